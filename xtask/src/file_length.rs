@@ -2,7 +2,7 @@
 //! than one purpose.
 //!
 //! Tests don't count. A file that should stay in one piece has a header line that starts with [`EXCEPTION`] and
-//! contains the reason.
+//! contains the reason. The check also refuses a file `x.rs` beside a folder `x`, so that all modules have one form.
 
 use std::path::Path;
 
@@ -18,7 +18,9 @@ const EXCEPTION: &str = "//! Longer than 500 lines because ";
 pub(crate) fn file_length(root: &Path) -> anyhow::Result<()> {
     let mut violations = Vec::new();
     for folder in ["crates", "xtask", "tests"] {
-        violations.extend(sources(root, folder)?.iter().filter_map(too_long));
+        let files = sources(root, folder)?;
+        violations.extend(files.iter().filter_map(too_long));
+        violations.extend(files.iter().filter_map(|file| beside_its_folder(root, file)));
     }
     outcome("file length", &violations)
 }
@@ -32,6 +34,12 @@ fn too_long(file: &Source) -> Option<String> {
         "{}: {length} lines; split it, or give the reason in a header line '{EXCEPTION}…'",
         file.path
     ))
+}
+
+fn beside_its_folder(root: &Path, file: &Source) -> Option<String> {
+    let folder = file.path.strip_suffix(".rs")?;
+    let advice = || format!("{}: the module of a folder is {folder}/mod.rs", file.path);
+    root.join(folder).is_dir().then(advice)
 }
 
 fn has_reason(file: &Source) -> bool {

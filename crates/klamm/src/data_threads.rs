@@ -4,7 +4,7 @@
 //! with one active worker instead of four, the brokers needed a fifth less CPU time per GB, and a single record took
 //! a fifth less time. But one worker is too few for a large machine, or while a call on a hanging disk blocks it
 //! (promise DISK). So the runtime has all workers, and this module suspends those that aren't needed. A separate
-//! thread measures the load every few milliseconds and decides.
+//! thread measures the load every few milliseconds and decides. `klamm.suspend.idle.threads.enable=false` turns it off.
 //!
 //! * CREW-1: at least one worker is active.
 //! * CREW-2: if the active workers are busy or blocked, more are resumed: within 0.1 s under load, within 0.4 s when
@@ -283,4 +283,5 @@ fn cpu_time() -> Duration {
 }
 
 #[cfg(test)]
+#[path = "data_threads_tests.rs"]
 mod tests;

@@ -88,7 +88,9 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
         .max_blocking_threads(THREADS_MAX)
         .thread_name("data")
         .build()?;
-    data_threads::watch(runtime.handle())?;
+    if config.suspend_idle_threads {
+        data_threads::watch(runtime.handle())?;
+    }
     let outcome = runtime.block_on(async {
         let mut stop = StopSignals::new()?;
         let node = tokio::select! {
@@ -227,4 +229,5 @@ mod tests {
 }
 
 #[cfg(test)]
+#[path = "wrong_configurations_tests.rs"]
 mod wrong_configurations;

@@ -2,13 +2,14 @@
 
 use std::fmt::Write as _;
 use std::fs;
-use std::net::TcpListener;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail, ensure};
+use processes::{ServerProcess, free_ports};
+use rustix::process::Signal;
 
 use super::meter::wait;
 use super::probe::{View, view};
@@ -142,7 +143,7 @@ pub(super) struct Nodes {
     programs: Programs,
     folder: PathBuf,
     ports: Vec<u16>,
-    children: Vec<Child>,
+    children: Vec<ServerProcess>,
 }
 
 impl Nodes {
@@ -189,16 +190,15 @@ impl Nodes {
         Ok(began.elapsed().as_secs_f64())
     }
 
-    fn spawn(&self, at: usize) -> anyhow::Result<Child> {
+    fn spawn(&self, at: usize) -> anyhow::Result<ServerProcess> {
         let log = self.folder.join(format!("{}.log", at + 1));
-        let out = fs::File::create(self.folder.join(format!("{}.out", at + 1)))?;
-        self.programs
-            .command(self.system, &self.properties(at), &log)
-            .stdin(Stdio::null())
-            .stdout(out.try_clone()?)
-            .stderr(out)
-            .spawn()
-            .with_context(|| format!("can't start a node of {}", self.system.name()))
+        let out = self.folder.join(format!("{}.out", at + 1));
+        let mut process = ServerProcess::new(format!("node {} of {}", at + 1, self.system.name()));
+        process.start(
+            &mut self.programs.command(self.system, &self.properties(at), &log),
+            &out,
+        )?;
+        Ok(process)
     }
 
     /// Kills a node and restarts it after `pause`. Returns the seconds from its restart until every node lists all
@@ -207,7 +207,6 @@ impl Nodes {
         let partitions = self.first_view()?.partitions;
         let child = self.children.get_mut(at).context("there is no such node")?;
         child.kill()?;
-        child.wait()?;
         let others = self.ports.iter().enumerate().filter(|(other, _)| *other != at);
         let others: Vec<u16> = others.map(|(_, port)| *port).collect();
         wait_until(READY_WITHIN, || {
@@ -231,7 +230,6 @@ impl Nodes {
         let partitions = self.first_view()?.partitions;
         for mut child in self.children.drain(..) {
             child.kill()?;
-            child.wait()?;
         }
         self.start(partitions)
     }
@@ -261,7 +259,7 @@ impl Nodes {
                 return Ok(());
             }
             for child in &mut self.children {
-                if let Some(status) = child.try_wait()? {
+                if let Some(status) = child.exited()? {
                     bail!(
                         "a node of {} exited with {status}: see {}",
                         self.system.name(),
@@ -288,7 +286,7 @@ impl Nodes {
 
     /// The process ids.
     pub(super) fn pids(&self) -> Vec<u32> {
-        self.children.iter().map(Child::id).collect()
+        self.children.iter().filter_map(ServerProcess::pid).collect()
     }
 
     /// The disk space of a topic on all nodes.
@@ -349,16 +347,11 @@ impl Nodes {
     /// Shuts all nodes down and waits for their end.
     pub(super) fn stop(&mut self) -> anyhow::Result<()> {
         for child in &self.children {
-            let pid = child.id().to_string();
-            let status = Command::new("kill").args(["-TERM", &pid]).status();
-            ensure!(
-                status.context("no kill")?.success(),
-                "can't send SIGTERM to process {pid}"
-            );
+            child.signal(Signal::TERM)?;
         }
         let deadline = Instant::now() + STOP_WITHIN;
         for mut child in self.children.drain(..) {
-            while child.try_wait()?.is_none() {
+            while child.is_started() && child.exited()?.is_none() {
                 if Instant::now() > deadline {
                     child.kill()?;
                 }
@@ -371,16 +364,6 @@ impl Nodes {
     /// Deletes the nodes' files.
     pub(super) fn wipe(self) -> anyhow::Result<()> {
         fs::remove_dir_all(&self.folder).with_context(|| format!("can't remove {}", self.folder.display()))
-    }
-}
-
-impl Drop for Nodes {
-    fn drop(&mut self) {
-        for child in &mut self.children {
-            // The process may have exited already.
-            let _ = child.kill();
-            let _ = child.wait();
-        }
     }
 }
 
@@ -455,15 +438,6 @@ fn properties(at: usize, ports: &[u16], controllers: &[u16], data: &Path) -> Str
         let _ = writeln!(text, "{key}={value}");
     }
     text
-}
-
-/// Ports below the ephemeral range, so that no client gets them before the nodes start.
-fn free_ports(count: usize) -> anyhow::Result<Vec<u16>> {
-    let start = 15_000 + u16::try_from(std::process::id() % 10_000)?;
-    let free = (start..32_000).filter(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok());
-    let ports: Vec<u16> = free.take(count).collect();
-    ensure!(ports.len() == count, "no free ports between {start} and 32000");
-    Ok(ports)
 }
 
 #[cfg(test)]

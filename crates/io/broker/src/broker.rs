@@ -16,13 +16,12 @@ use metadata::proto::{Listener, PartitionId, RegisterBrokerRequest};
 use rpc::{Network, PeerAddress, PeerIdentity, ReplicationService};
 use storage::{FileSystem, TailBudget};
 use tokio::sync::{Notify, mpsc, watch};
-use types::{BootId, BrokerEpoch, ClusterId};
+use types::{BootId, BrokerEpoch, Clock, ClusterId};
 
 use crate::apis::ApiState;
 use crate::blocking::BlockingPool;
 use crate::broker_shared::BrokerShared;
 use crate::clients::{ClientQuotas, ClientTelemetry};
-use crate::clock::Clock;
 use crate::context::{BrokerContext, NewUuid};
 use crate::coordinator::GroupCoordinator;
 use crate::fault::{Fault, FaultSink};

@@ -8,9 +8,8 @@ use arc_swap::ArcSwap;
 use metadata::MetadataImage;
 use storage::{DeletionTask, LogError, TailBudget};
 use tokio::sync::{Notify, mpsc};
-use types::{BrokerEpoch, BrokerId, TopicIdPartition};
+use types::{BrokerEpoch, BrokerId, Clock, TopicIdPartition};
 
-use crate::clock::Clock;
 use crate::metadata::{Peers, SessionLease};
 use crate::metrics::BrokerMetrics;
 

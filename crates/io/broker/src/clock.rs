@@ -1,15 +1,8 @@
-//! The wall clock as a trait, because the simulator has its own.
+//! The machine's wall clock.
 
-use std::fmt::Debug;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use types::TimestampMs;
-
-/// A wall clock, for timestamps. Deadlines use the runtime's timer instead.
-pub trait Clock: Debug + Send + Sync + 'static {
-    /// The current time.
-    fn now(&self) -> TimestampMs;
-}
+use types::{Clock, TimestampMs};
 
 /// The machine's clock.
 #[derive(Debug, Clone, Copy, Default)]

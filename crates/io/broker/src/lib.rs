@@ -23,7 +23,7 @@ pub use blocking::BlockingPool;
 pub use broker::{Broker, BrokerEnvironment};
 pub use broker_shared::BrokerShared;
 pub use clients::ClientTelemetry;
-pub use clock::{Clock, SystemClock};
+pub use clock::SystemClock;
 pub use context::{ApiRequest, BrokerContext, ClientConnection, ClientSoftware, NewUuid};
 pub use coordinator::GroupCoordinator;
 pub use fault::{Fault, FaultSink};

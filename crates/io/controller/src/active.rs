@@ -1,7 +1,7 @@
 //! Periodic work of the active controller: it writes the bootstrap records, watches brokers without a session, and
 //! returns leaderships to the preferred replicas.
 
-use std::fmt::{self, Debug};
+use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,15 +10,9 @@ use metadata::control::{ConfigRules, ControlDefaults};
 use metadata::proto::control_request::Request;
 use metadata::proto::{BootstrapRequest, ControlRequest, RebalanceLeadersRequest};
 use tokio::time::{Instant, MissedTickBehavior, interval};
-use types::BrokerId;
+use types::{BrokerId, Clock};
 
 use crate::service::Controller;
-
-/// The wall clock, passed in.
-pub trait WallClock: Debug + Send + Sync + 'static {
-    /// Milliseconds since 1970.
-    fn now_ms(&self) -> i64;
-}
 
 /// Settings of a controller.
 pub struct ControllerConfig {
@@ -37,7 +31,7 @@ pub struct ControllerConfig {
     /// Windows of the `controller_mutation_rate` quota (`controller.quota.window.num` and `.size.seconds`).
     pub mutation_windows: QuotaConfig,
     /// The wall clock.
-    pub clock: Arc<dyn WallClock>,
+    pub clock: Arc<dyn Clock>,
     /// Seed for random decisions, such as topic ids and replica placement.
     pub seed: u64,
 }

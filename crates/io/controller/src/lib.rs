@@ -17,6 +17,6 @@ mod transport;
 mod voters;
 mod writer;
 
-pub use active::{ControllerConfig, WallClock};
+pub use active::ControllerConfig;
 pub use service::Controller;
 pub use transport::RpcRaftTransport;

@@ -6,10 +6,10 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use rpc::proto::RaftCall;
-use rpc::{Network, NetworkError, PeerAddress, PeerIdentity};
+use rpc::{DialOutcome, Network, NetworkError, PeerAddress, PeerIdentity};
 use types::BrokerEpoch;
 
-use crate::raft::{DialOutcome, RaftTransport, TransportError, VoterAddress};
+use crate::raft::{RaftTransport, TransportError, VoterAddress};
 
 /// Timeout of a dial. An address that doesn't answer by then counts as silent.
 const DIAL_TIMEOUT: Duration = Duration::from_millis(200);
@@ -49,14 +49,8 @@ impl RaftTransport for RpcRaftTransport {
     }
 
     async fn dial(&self, to: &VoterAddress) -> DialOutcome {
-        match self
-            .network
+        self.network
             .dial(&PeerAddress::new(&to.host, to.port), DIAL_TIMEOUT)
             .await
-        {
-            rpc::DialOutcome::Refused => DialOutcome::Refused,
-            rpc::DialOutcome::Accepted => DialOutcome::Accepted,
-            rpc::DialOutcome::Silent => DialOutcome::Silent,
-        }
     }
 }

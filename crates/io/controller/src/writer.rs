@@ -20,7 +20,7 @@ use quota::Windows;
 use rand::rngs::StdRng;
 use rand::{RngCore, SeedableRng};
 use tokio::sync::{mpsc, oneshot};
-use types::{MetadataOffset, TimestampMs};
+use types::MetadataOffset;
 
 use crate::active::ControllerConfig;
 use crate::mutation_quotas::MutationQuotas;
@@ -207,7 +207,7 @@ impl Writer {
     fn decide(&self, image: &metadata::MetadataImage, requests: &[ControlRequest]) -> BatchDecision {
         let mut random = self.random.lock();
         let mut context = ControlContext {
-            now: TimestampMs(self.config.clock.now_ms()),
+            now: self.config.clock.now(),
             defaults: &self.config.defaults,
             random: &mut || random.next_u64(),
             config_rules: self.config.config_rules.as_ref(),
@@ -235,4 +235,5 @@ fn failure(error: &WriteError) -> WriteFailure {
 }
 
 #[cfg(test)]
+#[path = "writer_tests.rs"]
 mod tests;

@@ -12,7 +12,7 @@ use storage::FileSystem;
 
 use crate::addresses::{own_controller_address, voters};
 use crate::directories::{self, METADATA_LOG, NamedCluster};
-use crate::environment::{ControllerClock, NodeEnvironment};
+use crate::environment::NodeEnvironment;
 use crate::error::NodeError;
 use crate::ports::Ports;
 
@@ -89,7 +89,7 @@ fn controller_config(config: &ServerConfig, environment: &NodeEnvironment) -> Co
             .auto_leader_rebalance_enable
             .then_some(config.replication.leader_imbalance_check_interval),
         mutation_windows: config.controller_quotas,
-        clock: Arc::new(ControllerClock(Arc::clone(&environment.clock))),
+        clock: Arc::clone(&environment.clock),
         seed: environment.entropy.controller_seed(),
     }
 }

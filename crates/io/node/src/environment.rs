@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use broker::{BlockingPool, Clock, NewUuid};
-use controller::WallClock;
+use broker::{BlockingPool, NewUuid};
 use controller::raft::{LogIo, QuorumConfig, RaftThreads};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
@@ -11,7 +10,7 @@ use rand::{RngCore, SeedableRng};
 use rpc::Network;
 use storage::FileSystem;
 use tokio::sync::watch;
-use types::{BootId, Uuid, random_uuid};
+use types::{BootId, Clock, Uuid, random_uuid};
 
 /// What differs between a process on a machine and a simulated one.
 #[derive(Debug)]
@@ -119,15 +118,5 @@ impl NodeThreads {
                 quorum.image_cache = None;
             }
         }
-    }
-}
-
-/// The node's clock as the controller wants it.
-#[derive(Debug)]
-pub(crate) struct ControllerClock(pub(crate) Arc<dyn Clock>);
-
-impl WallClock for ControllerClock {
-    fn now_ms(&self) -> i64 {
-        self.0.now().0
     }
 }

@@ -478,4 +478,5 @@ fn api_name(api_key: i16) -> String {
 }
 
 #[cfg(test)]
+#[path = "client_tests.rs"]
 mod tests;

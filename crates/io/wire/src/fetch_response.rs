@@ -385,4 +385,5 @@ impl Chain {
 }
 
 #[cfg(test)]
+#[path = "fetch_response_tests.rs"]
 mod tests;

@@ -187,4 +187,5 @@ impl FrameReader {
 }
 
 #[cfg(test)]
+#[path = "frame_tests.rs"]
 mod tests;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use crate::describe::ConfigSource;
 use crate::dynamic::{BrokerScope, validate_broker_config};
-use crate::properties::Properties;
+use crate::sources::properties::Properties;
 use crate::topic_keys::{BrokerSynonym, SynonymUnit, broker_synonyms, topic_key};
 use crate::{broker_keys, value};
 

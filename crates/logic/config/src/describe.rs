@@ -281,7 +281,7 @@ fn normalized(kind: ConfigType, text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::properties::Properties;
+    use crate::sources::properties::Properties;
 
     fn named(entries: Vec<ConfigEntry>, name: &str) -> ConfigEntry {
         entries.into_iter().find(|entry| entry.name == name).unwrap()

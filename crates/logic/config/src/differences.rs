@@ -73,7 +73,12 @@ pub const DEFAULTS: &[DifferentDefault] = &[
 ];
 
 /// Keys that Klamm has and Apache Kafka doesn't.
-pub const OWN_KEYS: &[&str] = &["cluster.id", "klamm.empty.log.dirs.enable", "klamm.http.listener"];
+pub const OWN_KEYS: &[&str] = &[
+    "cluster.id",
+    "klamm.empty.log.dirs.enable",
+    "klamm.http.listener",
+    "klamm.suspend.idle.threads.enable",
+];
 
 #[cfg(test)]
 mod tests {

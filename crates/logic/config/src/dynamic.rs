@@ -147,7 +147,7 @@ impl BrokerDefaults {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::properties::Properties;
+    use crate::sources::properties::Properties;
 
     const FILE: &str = "process.roles=broker\nnode.id=1\nlisteners=PLAINTEXT://:1\ncontroller.listener.names=CONTROLLER\n\
                         controller.quorum.voters=2@localhost:2\nlog.dirs=/a,/b\nnum.io.threads=6\n";

@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::broker_keys::{broker_key, broker_keys, is_plugins, is_removed, nearest_broker_key};
 use crate::error::{ConfigError, Warning};
 use crate::key::DefaultValue;
-use crate::properties::Properties;
+use crate::sources::properties::Properties;
 use crate::value;
 
 #[derive(Debug)]

@@ -23,6 +23,7 @@ const PRODUCT: &[&str] = &[
     "crates/logic/telemetry",
     "crates/klamm/src/http.rs",
     "crates/klamm/src/node.rs",
+    "crates/klamm/src/server.rs",
 ];
 
 const FILE: &str = "process.roles=broker,controller\nnode.id=2\nlog.dirs=/a,/b\n\

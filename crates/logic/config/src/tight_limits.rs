@@ -2,7 +2,7 @@
 
 use crate::error::Warning;
 use crate::host_limits::host_limits;
-use crate::properties::Properties;
+use crate::sources::properties::Properties;
 use crate::value;
 
 /// A consumer opens two or three connections to each broker, and many applications have several clients.

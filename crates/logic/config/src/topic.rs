@@ -314,7 +314,7 @@ fn owned<K: AsRef<str>, V: AsRef<str>>(entries: impl IntoIterator<Item = (K, V)>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::properties::Properties;
+    use crate::sources::properties::Properties;
 
     fn resolved(overrides: &[(&str, &str)], broker: &str) -> TopicSettings {
         TopicSettings::resolve(

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::broker_keys::{broker_key, is_plugins};
 use crate::error::Warning;
 use crate::key::{ConfigKey, Support};
-use crate::properties::Properties;
+use crate::sources::properties::Properties;
 use crate::topic_keys::topic_key;
 
 /// The keys that `listener.name.NAME.KEY` can set for a single listener.

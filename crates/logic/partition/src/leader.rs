@@ -466,8 +466,9 @@ impl ReplicaProgress {
     }
 }
 
-mod full;
+#[path = "leader_full_members.rs"]
+mod full_members;
 
 #[cfg(test)]
-#[path = "leader/tests.rs"]
+#[path = "leader_tests.rs"]
 mod tests;

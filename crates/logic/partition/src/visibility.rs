@@ -251,5 +251,5 @@ fn check_lease(standing: &dyn ReplicaStanding) -> Result<(), ReadRefusal> {
 }
 
 #[cfg(test)]
-#[path = "visibility/tests.rs"]
+#[path = "visibility_tests.rs"]
 mod tests;

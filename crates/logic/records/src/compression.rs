@@ -3,13 +3,11 @@
 //! Each decoder writes to a buffer that grows with its output, up to the caller's limit. So a small batch that declares
 //! or contains gigabytes uses no more memory than the limit (RECORD-1).
 
-mod snappy;
-
 use std::io::{Read, Write};
 
 use bytes::Bytes;
 
-use crate::{BatchError, Compression};
+use crate::{BatchError, Compression, snappy};
 
 /// The default limit for a decompressed batch. Kafka needs none, because it decompresses in a stream. The largest
 /// common `max.message.bytes` is 10 MiB and text compresses about tenfold, so ordinary batches stay below the limit.

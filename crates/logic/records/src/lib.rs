@@ -20,6 +20,7 @@ mod control;
 mod error;
 mod header;
 mod record;
+mod snappy;
 mod stamp;
 #[cfg(test)]
 mod tests;

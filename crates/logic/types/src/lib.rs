@@ -3,11 +3,13 @@
 //! Each kind of number has a type of its own, so the compiler refuses an offset in place of an epoch. The inner values
 //! are public because the types check nothing.
 
+mod clock;
 mod error_code;
 mod ids;
 mod offsets;
 mod topic;
 
+pub use clock::Clock;
 pub use error_code::ErrorCode;
 pub use ids::{
     BootId, BrokerEpoch, BrokerId, ClientInstanceId, ClusterId, DirectoryId, FollowId, LeaderEpoch, MetadataOffset,

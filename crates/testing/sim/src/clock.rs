@@ -4,9 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use broker::Clock;
 use tokio::time::{Instant, sleep_until};
-use types::TimestampMs;
+use types::{Clock, TimestampMs};
 
 /// The wall clock's time when a run begins.
 const EPOCH_MS: i64 = 1_700_000_000_000;

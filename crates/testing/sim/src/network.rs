@@ -47,7 +47,7 @@ impl SimNetwork {
 
     /// This end's wall clock.
     pub(crate) fn now(&self) -> types::TimestampMs {
-        broker::Clock::now(&self.clock)
+        types::Clock::now(&self.clock)
     }
 
     fn unreachable(to: &PeerAddress, reason: &str) -> NetworkError {

@@ -16,10 +16,9 @@ use records::{BatchError, Compression, decompress};
 use telemetry::{
     ClientDescription, ClientInstances, ClientSamples, OWN_LABELS, Push, Sample, Subscription, TelemetryError, samples,
 };
-use types::{ClientInstanceId, ErrorCode};
+use types::{ClientInstanceId, Clock, ErrorCode};
 
 use crate::blocking::BlockingPool;
-use crate::clock::Clock;
 
 /// Maximum decompressed bytes of a push. Parsing may need thirty times as much memory for a moment.
 const PUSH_BYTES_MAX: usize = 2 << 20;

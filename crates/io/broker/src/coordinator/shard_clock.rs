@@ -4,9 +4,7 @@
 use std::time::Duration;
 
 use tokio::time::Instant;
-use types::TimestampMs;
-
-use crate::clock::Clock;
+use types::{Clock, TimestampMs};
 
 /// Advances steadily, whatever happens to the wall clock.
 #[derive(Debug, Clone, Copy)]

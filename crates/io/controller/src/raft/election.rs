@@ -13,9 +13,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::raft::TransferLeaderRequest;
+use rpc::DialOutcome;
 use tokio::time::Instant;
 
-use super::DialOutcome;
 use super::codec::{log_id_to, vote_to};
 use super::node::{Node, stopped};
 use super::proto;

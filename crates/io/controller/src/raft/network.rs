@@ -24,16 +24,16 @@ use tokio::sync::watch;
 
 use super::answers::{AppendOutcome, Matched, Resumption};
 use super::codec::{entry_to, log_id_from, log_id_to, member_from, member_to, vote_from, vote_to};
-use super::identity::Identity;
-use super::learner_terms::LearnerTerms;
+use super::files::identity::Identity;
+use super::files::snapshots::SnapshotFile;
 use super::log_store::LogStore;
+use super::members::learner_terms::LearnerTerms;
+use super::members::promises::Promise;
 use super::node::report_fatal;
 use super::peers::Peers;
-use super::promises::Promise;
 use super::proto::raft_request::Call;
 use super::proto::raft_response::Reply;
 use super::runtime::run_blocking;
-use super::snapshots::SnapshotFile;
 use super::type_config::{Member, Metrics, MetricsReceiver, Snapshot, TypeConfig, Vote};
 use super::{FatalError, RaftTransport, TransportError, VoterAddress, proto};
 

@@ -8,10 +8,10 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::sync::watch;
 use types::BrokerId;
 
+use super::files::snapshots::Snapshots;
 use super::log_store::LogStore;
 use super::network::Wire;
 use super::server::Receiving;
-use super::snapshots::Snapshots;
 use super::state_machine::Applied;
 use super::type_config::{Member, Metrics, Raft};
 use super::{FatalError, Leadership, QuorumConfig};

@@ -21,14 +21,14 @@ use types::ClusterId;
 use super::codec::{
     Malformed, entry_from, log_id_from, log_id_to, member_from, member_to, membership_to, vote_from, vote_to,
 };
+use super::files::snapshots::SnapshotFile;
+use super::members::promises::{Promise, may_vote};
 use super::node::Node;
-use super::promises::{Promise, may_vote};
 use super::proto;
 use super::proto::raft_request::Call;
 use super::proto::raft_response::Reply;
 use super::proto::refusal::Reason;
 use super::runtime::run_blocking;
-use super::snapshots::SnapshotFile;
 use super::type_config::{Member, TypeConfig, Vote};
 
 /// A snapshot that is being received.
@@ -362,7 +362,7 @@ fn chunk_answer(next_position: u64, vote: &super::type_config::Vote, installed: 
 /// Syncs and checks a completely received snapshot.
 fn finish(receiving: Receiving) -> io::Result<SnapshotFile> {
     receiving.file.sync_data()?;
-    let snapshot = super::snapshots::check(&receiving.path, Arc::clone(&receiving.file))?;
+    let snapshot = crate::raft::files::snapshots::check(&receiving.path, Arc::clone(&receiving.file))?;
     if snapshot.crc32c != receiving.crc32c || snapshot.meta != receiving.meta {
         return Err(io::Error::new(
             io::ErrorKind::InvalidData,

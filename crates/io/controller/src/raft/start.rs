@@ -10,16 +10,17 @@ use openraft::{Config, Raft, SnapshotPolicy};
 use storage::FileSystem;
 use tokio::sync::watch;
 
-use super::identity::Identity;
-use super::image_cache::ImageCache;
+use super::files::identity::Identity;
+use super::files::image_cache::ImageCache;
+use super::files::snapshots::Snapshots;
 use super::log_store::LogStore;
+use super::members::bootstrap;
 use super::network::{Network, Votes, Wire};
 use super::node::Node;
 use super::peers::Peers;
-use super::snapshots::Snapshots;
 use super::state_machine::{Applied, StateMachine};
 use super::type_config::{Member, SnapshotMeta};
-use super::{Leadership, LogIo, QuorumConfig, QuorumError, RaftTransport, bootstrap, election, leadership};
+use super::{Leadership, LogIo, QuorumConfig, QuorumError, RaftTransport, election, leadership};
 
 /// Maximum number of entries in a request. `MAX_READ_BYTES` of the log store limits their size.
 const MAX_PAYLOAD_ENTRIES: u64 = 300;
@@ -43,7 +44,10 @@ pub(super) async fn start(
     companion(&node, leadership::follow_metrics(Arc::clone(&node)));
     companion(&node, election::watch_leader(Arc::clone(&node)));
     companion(&node, bootstrap::run(Arc::clone(&node)));
-    companion(&node, super::learner_terms::pass_learner_terms(Arc::clone(&node)));
+    companion(
+        &node,
+        crate::raft::members::learner_terms::pass_learner_terms(Arc::clone(&node)),
+    );
     if node.is_only_voter() {
         // No other node can win, so the election needs no timeout.
         let _ = node.raft.trigger().elect(false).await;
@@ -89,7 +93,7 @@ async fn open(
         fatal: fatal.clone(),
         votes: Votes::default(),
         matched: super::answers::Matched::default(),
-        learner_terms: super::learner_terms::LearnerTerms::default(),
+        learner_terms: crate::raft::members::learner_terms::LearnerTerms::default(),
         log: log.clone(),
     });
     let raft = Raft::new(
@@ -116,7 +120,7 @@ async fn open(
         waiting: watch::Sender::new(None),
         receiving: tokio::sync::Mutex::new(None),
         admissions: tokio::sync::Mutex::new(()),
-        joins: tokio::sync::Semaphore::new(super::membership::JOINS_MAX),
+        joins: tokio::sync::Semaphore::new(crate::raft::members::membership::JOINS_MAX),
         operator: tokio::sync::Mutex::new(()),
         heard_of_recovery: AtomicBool::new(false),
         committed_elsewhere: AtomicU64::new(0),
@@ -168,7 +172,7 @@ pub(super) fn check_history(log: &LogStore, snapshots: &Snapshots) -> Result<(),
     let Some(purged) = log.purged() else { return Ok(()) };
     let newest = snapshots
         .newest()
-        .map_or(0, |snapshot| super::snapshots::last_index(&snapshot.meta));
+        .map_or(0, |snapshot| crate::raft::files::snapshots::last_index(&snapshot.meta));
     if newest < purged.index {
         return Err(QuorumError::Raft(format!(
             "the log begins after index {}, but no whole snapshot reaches that far (the newest: {newest}); empty the \

@@ -16,8 +16,8 @@ use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use tokio::sync::watch;
 
 use super::applied::{AppliedBatch, AppliedImage, RecentBatches, decode_records};
+use super::files::snapshots::{SnapshotFile, Snapshots};
 use super::runtime::run_blocking;
-use super::snapshots::{SnapshotFile, Snapshots};
 use super::type_config::{LogId, Outcome, Proposal, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 
 /// Interval between two attempts to write a snapshot to a full disk.

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use rpc::DialOutcome;
 
 use super::VoterAddress;
 
@@ -23,17 +24,6 @@ pub enum TransportError {
     /// The member refused the request because of its identity, cluster id or protocol version.
     #[error("refused by the peer: {0}")]
     Refused(String),
-}
-
-/// The result of a connection attempt.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum DialOutcome {
-    /// The host refused the connection, so the process isn't running.
-    Refused,
-    /// A process accepted the connection.
-    Accepted,
-    /// No answer in time, or an error that proves nothing about the process.
-    Silent,
 }
 
 /// The network between quorum members.

@@ -92,4 +92,5 @@ pub(super) async fn open_stream(mut channel: Channel) -> Result<Link<FollowerToL
 }
 
 #[cfg(test)]
+#[path = "replication_tests.rs"]
 mod tests;

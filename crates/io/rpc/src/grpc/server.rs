@@ -193,4 +193,5 @@ impl Controller for ControllerShell {
 }
 
 #[cfg(test)]
+#[path = "server_tests.rs"]
 mod tests;

@@ -3,10 +3,7 @@
 mod aborted_transactions;
 mod append;
 mod cached_file;
-mod cleaned_group;
-mod cleaner_progress;
-mod cleaning;
-mod cleaning_plan;
+mod compaction;
 mod durability;
 mod epoch_cache;
 mod flush;
@@ -30,9 +27,9 @@ mod timestamps;
 mod truncate;
 
 pub use append::{AppendOutcome, BegunAppend, PendingAppend};
-pub use cleaned_group::CleanedGroup;
-pub use cleaning::{Cleaning, CleaningStep};
-pub use cleaning_plan::CleaningInput;
+pub use compaction::cleaned_group::CleanedGroup;
+pub use compaction::cleaning::{Cleaning, CleaningStep};
+pub use compaction::cleaning_plan::CleaningInput;
 pub use epoch_cache::EpochEntry;
 pub use flush::{FlushTask, Flushed, FlushesEnd};
 pub use open::OpenInput;

@@ -13,8 +13,8 @@ use crate::file_names::{
     CLEANED, DELETED, INDEX, LEADER_EPOCH_CHECKPOINT, LOG, TIME_INDEX, TXN_INDEX, parse_segment_file,
 };
 use crate::file_system::FileSystem;
-use crate::log::cleaned_group::finish_swaps;
-use crate::log::cleaner_progress::CleanerProgress;
+use crate::log::compaction::cleaned_group::finish_swaps;
+use crate::log::compaction::cleaner_progress::CleanerProgress;
 use crate::log::durability::Durability;
 use crate::log::epoch_cache::EpochCache;
 use crate::log::producers::LogProducers;

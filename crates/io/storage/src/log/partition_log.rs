@@ -30,7 +30,7 @@ use std::path::Path;
 use partition::producer_state::{CompletedTransaction, ProducerStates};
 use types::{EpochEnd, LeaderEpoch, Offset, TopicId};
 
-use crate::log::cleaner_progress::CleanerProgress;
+use crate::log::compaction::cleaner_progress::CleanerProgress;
 use crate::log::durability::Durability;
 use crate::log::epoch_cache::EpochCache;
 use crate::log::producers::LogProducers;

@@ -52,6 +52,8 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "Whether a log directory without meta.properties may be used. With false the node doesn't start, as in Kafka, because the disk may not be mounted. Kafka doesn't have this key.";
     "klamm.http.listener": String = null, NonEmpty; Medium ReadOnly Acts;
         "The address, as host:port, of /metrics, /healthz and /readyz. By default there is none. Kafka doesn't have this key.";
+    "klamm.suspend.idle.threads.enable": Boolean = "true", Any; Low ReadOnly Acts;
+        "Whether worker threads are suspended while the load is low, which saves CPU time. With false all of them stay active. Kafka doesn't have this key.";
     "listener.security.protocol.map": String = "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", Any; Low PerBroker Acts;
         "The security protocol of each listener name, as NAME:PROTOCOL pairs.";
     "listeners": List = "PLAINTEXT://:9092", NonEmptyList; High PerBroker Acts;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::seconds;
+use super::server_config::seconds;
 use crate::reader::Reader;
 
 /// The key that enables group protocols.

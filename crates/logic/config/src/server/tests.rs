@@ -1,6 +1,6 @@
 use super::*;
-use crate::environment::properties_from_environment;
 use crate::listeners::{Listener, SecurityProtocol};
+use crate::sources::environment::properties_from_environment;
 
 /// A configuration file for Apache Kafka, as `xtask bench` writes it.
 const PASTED: &str = "\

@@ -1,7 +1,7 @@
 //! Checks of values that contradict each other, or that ask for a feature which Klamm doesn't have.
 
 use super::groups::PROTOCOLS;
-use super::{LEADER_SELECTOR, RACK_AWARE_SELECTOR, ServerConfig};
+use super::server_config::{LEADER_SELECTOR, RACK_AWARE_SELECTOR, ServerConfig};
 use crate::nearest::nearest;
 use crate::reader::Reader;
 use crate::without_effect::OF_ONE_LISTENER;

@@ -6,7 +6,7 @@ use thiserror::Error;
 use types::{BrokerEpoch, BrokerId, ErrorCode, TimestampMs, TopicId, random_uuid};
 
 use super::ConfigRules;
-use super::mutation_quota::{MutationAccount, MutationMeter, QuotaUsedUp};
+use crate::control::topics::mutation_quota::{MutationAccount, MutationMeter, QuotaUsedUp};
 use crate::image::MetadataImage;
 use crate::proto::MetadataRecord;
 

@@ -5,19 +5,19 @@
 use types::ErrorCode;
 
 use super::ApiError;
-use super::alter_configs::AlterConfigsError;
-use super::alter_partition::AlterPartitionError;
-use super::alter_partition_reassignments::ReassignmentError;
-use super::assignment::AssignmentError;
-use super::create_partitions::CreatePartitionsError;
-use super::create_topics::CreateTopicError;
 use super::decision::BrokerEpochError;
-use super::delete_topics::DeleteTopicError;
-use super::elect_leaders::ElectLeadersError;
-use super::placement::PlacementError;
-use super::register_broker::RegisterBrokerError;
-use super::topic_rules::BudgetError;
-use super::unregister_broker::UnregisterBrokerError;
+use crate::control::brokers::register_broker::RegisterBrokerError;
+use crate::control::brokers::unregister_broker::UnregisterBrokerError;
+use crate::control::configs::alter_configs::AlterConfigsError;
+use crate::control::partitions::alter_partition::AlterPartitionError;
+use crate::control::partitions::alter_partition_reassignments::ReassignmentError;
+use crate::control::partitions::elect_leaders::ElectLeadersError;
+use crate::control::topics::assignment::AssignmentError;
+use crate::control::topics::create_partitions::CreatePartitionsError;
+use crate::control::topics::create_topics::CreateTopicError;
+use crate::control::topics::delete_topics::DeleteTopicError;
+use crate::control::topics::placement::PlacementError;
+use crate::control::topics::topic_rules::BudgetError;
 
 impl AlterConfigsError {
     /// Kafka's code.

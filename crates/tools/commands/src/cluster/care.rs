@@ -293,5 +293,5 @@ fn named(partitions: &[String]) -> String {
 }
 
 #[cfg(test)]
-#[path = "care/tests.rs"]
+#[path = "care_tests.rs"]
 mod tests;

@@ -346,5 +346,5 @@ impl LogDirHealth {
 }
 
 #[cfg(test)]
-#[path = "description/tests.rs"]
+#[path = "description_tests.rs"]
 mod tests;

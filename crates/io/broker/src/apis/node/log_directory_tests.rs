@@ -10,14 +10,13 @@ use bytes::Bytes;
 use records::{BatchBuilder, NewRecord};
 use storage::testing::{MemoryFileSystem, Operation};
 use storage::{Checkpoint, FileSystem, RealFileSystem};
-use types::{BootId, BrokerEpoch, BrokerId, ErrorCode, Offset, PartitionIndex};
+use types::{BootId, BrokerEpoch, BrokerId, Clock, ErrorCode, Offset, PartitionIndex};
 use wire::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use wire::messages::{AlterReplicaLogDirsRequest, DescribeLogDirsRequest, ProduceRequest};
 
 use crate::apis::exchange::text;
 use crate::apis::fixture::{LoneBroker, topic_id_of};
-use crate::clock::Clock;
 use crate::{BlockingPool, SystemClock};
 
 fn produce() -> ProduceRequest {

@@ -13,7 +13,7 @@ use crate::apis::fixture::{LoneBroker, answer as decoded, topic_id_of};
 
 fn batch(value: &str) -> bytes::Bytes {
     let mut builder = BatchBuilder::new();
-    let now = crate::Clock::now(&crate::SystemClock);
+    let now = types::Clock::now(&crate::SystemClock);
     builder.append(NewRecord::new(TimestampMs(now.0), "key", value.to_owned()));
     builder.finish().unwrap()
 }

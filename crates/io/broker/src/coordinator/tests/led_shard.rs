@@ -5,11 +5,10 @@ use std::sync::Arc;
 use metadata::MetadataImage;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
-use types::{LeaderEpoch, PartitionIndex, TimestampMs};
+use types::{Clock, LeaderEpoch, PartitionIndex, TimestampMs};
 
 use super::FakeLog;
 use crate::apis::fixture;
-use crate::clock::Clock;
 use crate::coordinator::coordinator_kind::{CoordinatorKind, Request, Response};
 use crate::coordinator::image_view::ImageSource;
 use crate::coordinator::shard_clock::ShardClock;

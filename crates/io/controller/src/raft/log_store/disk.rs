@@ -24,7 +24,7 @@ use tokio::sync::{oneshot, watch};
 
 use super::frame::segment_header;
 use crate::raft::FatalError;
-use crate::raft::slot_file::SlotFile;
+use crate::raft::files::slot_file::SlotFile;
 use crate::raft::type_config::TypeConfig;
 
 /// Space reserved for the metadata log. It holds tens of thousands of changes after other data has filled the disk.

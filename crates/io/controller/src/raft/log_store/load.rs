@@ -14,7 +14,7 @@ use storage::{File, FileSystem, OpenMode};
 use super::disk::segment_path;
 use super::frame::{SEGMENT_HEADER_BYTES, check_segment_header, decode_entry, read_frame, was_durable};
 use super::index::{LogIndex, Slot};
-use crate::raft::slot_file::{about, write_again};
+use crate::raft::files::slot_file::{about, write_again};
 use crate::raft::type_config::LogId;
 
 /// The loaded log.

@@ -36,11 +36,11 @@ use self::index::{LogIndex, Slot};
 use self::load::{Evidence, load};
 use self::writer::LogWriter;
 use super::codec::{log_id_from, log_id_to, vote_from, vote_to};
-use super::promises::{Extent, Promise, Promises};
 use super::runtime::run_blocking;
-use super::slot_file::SlotFile;
 use super::type_config::{Entry, LogId, TypeConfig, Vote};
 use super::{FatalError, QuorumConfig, proto};
+use crate::raft::files::slot_file::SlotFile;
+use crate::raft::members::promises::{Extent, Promise, Promises};
 
 /// Limit for one read for replication, in bytes. A single larger entry is still returned. openraft itself limits only
 /// the number of entries in a request.

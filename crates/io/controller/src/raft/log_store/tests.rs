@@ -12,7 +12,7 @@ use types::{BrokerId, MetadataOffset};
 
 use super::*;
 use crate::raft::LogIo;
-use crate::raft::snapshots::Snapshots;
+use crate::raft::files::snapshots::Snapshots;
 use crate::raft::state_machine::{Applied, StateMachine};
 use crate::raft::type_config::{Proposal, log_id};
 

@@ -3,17 +3,18 @@
 use metadata::control::{AnyConfig, ControlDefaults};
 use metadata::proto::control_request::Request;
 use metadata::proto::{BootstrapRequest, ControlRequest};
+use types::Clock;
 
 use super::*;
-use crate::active::{ControllerConfig, WallClock};
+use crate::active::ControllerConfig;
 use crate::writer::{WriteFailure, Writer, WriterHandle};
 
 #[derive(Debug)]
 struct NoClock;
 
-impl WallClock for NoClock {
-    fn now_ms(&self) -> i64 {
-        0
+impl Clock for NoClock {
+    fn now(&self) -> types::TimestampMs {
+        types::TimestampMs(0)
     }
 }
 

@@ -1,0 +1,293 @@
+//! This node's directory id and cluster id, stored in the file `identity`.
+//!
+//! A blank node has only a directory id. The founder chooses the cluster id, and every other node takes it over when it
+//! joins. From then on this directory belongs to that cluster only (RAFT-6).
+//!
+//! The file also counts the forced recoveries of the quorum (RAFT-7). A lost voter may return with its old disk. It
+//! must neither vote nor lead, because the recovered quorum has the same cluster id.
+
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use prost::Message;
+use rand::rngs::SmallRng;
+use rand::{RngCore, SeedableRng};
+use storage::{FileLock, FileSystem};
+use tokio::sync::watch;
+use types::{BrokerId, ClusterId, DirectoryId, Uuid, random_uuid};
+
+use crate::raft::files::slot_file::{SlotFile, about};
+use crate::raft::runtime::run_blocking;
+use crate::raft::{QuorumConfig, QuorumError, proto};
+
+/// This node's identity. It holds the lock on the directory.
+#[derive(Debug)]
+pub(crate) struct Identity {
+    node_id: BrokerId,
+    pub(crate) directory_id: DirectoryId,
+    directory: PathBuf,
+    configured: Option<ClusterId>,
+    /// The cluster that the node's directories belong to.
+    registered_in: Option<ClusterId>,
+    cluster_id: watch::Sender<Option<ClusterId>>,
+    stored: Mutex<Stored>,
+    seed: Option<u64>,
+    lock: Arc<dyn FileLock>,
+}
+
+/// The open file, and its fields beside the ids.
+#[derive(Debug)]
+struct Stored {
+    file: SlotFile,
+    voted: bool,
+    recoveries: u64,
+    replaces_voter: bool,
+    emptying: bool,
+}
+
+impl Identity {
+    /// Reads the stored identity. A blank directory gets a new one.
+    pub(crate) fn open(config: &QuorumConfig, files: &Arc<dyn FileSystem>) -> Result<Self, QuorumError> {
+        storage::create_dir_durably(files.as_ref(), &config.directory).map_err(about(&config.directory))?;
+        let lock_path = config.directory.join("lock");
+        let lock = files.lock(&lock_path).map_err(|error| match error.kind() {
+            ErrorKind::WouldBlock => QuorumError::InUse(config.directory.display().to_string()),
+            _ => QuorumError::Io(about(&lock_path)(error)),
+        })?;
+        let (file, bytes) = SlotFile::open(files.as_ref(), &config.directory.join("identity"), true)?;
+        let found = bytes.map(|bytes| check_stored(config, bytes)).transpose()?;
+        let blank = found.is_none();
+        let new = || {
+            config
+                .directory_id
+                .unwrap_or_else(|| DirectoryId(new_uuid(config.seed)))
+        };
+        let (directory_id, stored) = found.unwrap_or_else(|| (new(), proto::StoredIdentity::default()));
+        let cluster_id = Some(stored.cluster_id.clone())
+            .filter(|id| !id.is_empty())
+            .map(ClusterId)
+            // The id is stored at once, because this start replaces the formatted `meta.properties` with Klamm's own.
+            .or_else(|| config.formatted_for.clone().filter(|_| blank));
+        let identity = Self {
+            node_id: config.node_id,
+            directory_id,
+            directory: config.directory.clone(),
+            configured: config.cluster_id.clone(),
+            registered_in: config.registered_in.clone().or_else(|| config.formatted_for.clone()),
+            cluster_id: watch::Sender::new(cluster_id),
+            stored: Mutex::new(Stored {
+                file,
+                voted: stored.voted,
+                recoveries: stored.recoveries,
+                replaces_voter: stored.replaces_voter,
+                emptying: stored.emptying,
+            }),
+            seed: config.seed,
+            lock: lock.into(),
+        };
+        if blank {
+            identity.store(identity.cluster_id().as_ref(), |_| {})?;
+        }
+        if stored.emptying {
+            identity.empty(files.as_ref())?;
+        }
+        Ok(identity)
+    }
+
+    /// Replaces the directory id and deletes the directory's content, for a voter that joins again as a blank node.
+    /// After a crash the next start finishes the deletion.
+    pub(crate) fn begin_anew(&self, files: &dyn FileSystem) -> std::io::Result<Self> {
+        let (file, _) = SlotFile::open(files, &self.directory.join("identity"), true)?;
+        let anew = Self {
+            node_id: self.node_id,
+            directory_id: DirectoryId(new_uuid(self.seed)),
+            directory: self.directory.clone(),
+            configured: self.configured.clone(),
+            registered_in: self.registered_in.clone(),
+            cluster_id: watch::Sender::new(None),
+            stored: Mutex::new(Stored {
+                file,
+                voted: false,
+                recoveries: 0,
+                replaces_voter: true,
+                emptying: true,
+            }),
+            seed: self.seed,
+            lock: Arc::clone(&self.lock),
+        };
+        anew.store(None, |_| {})?;
+        anew.empty(files)?;
+        Ok(anew)
+    }
+
+    /// Deletes everything but the identity and the lock.
+    fn empty(&self, files: &dyn FileSystem) -> std::io::Result<()> {
+        for name in files.read_dir(&self.directory)? {
+            let path = self.directory.join(&name);
+            match name.as_str() {
+                "identity" | "lock" => {}
+                _ if files.is_dir(&path)? => files.remove_dir_all(&path)?,
+                _ => files.remove_file(&path)?,
+            }
+        }
+        files.sync_dir(&self.directory)?;
+        self.store(None, |stored| stored.emptying = false)
+    }
+
+    /// Whether this directory replaces one of the same node that was a voter.
+    pub(crate) fn replaces_voter(&self) -> bool {
+        self.stored.lock().replaces_voter
+    }
+
+    /// Whether this directory has ever been a voter.
+    pub(crate) fn has_voted(&self) -> bool {
+        self.stored.lock().voted
+    }
+
+    /// Stores that this directory is a voter.
+    pub(crate) fn remember_vote(&self) -> std::io::Result<()> {
+        if self.has_voted() {
+            return Ok(());
+        }
+        self.store(self.cluster_id().as_ref(), |stored| stored.voted = true)
+    }
+
+    /// Number of forced recoveries of the quorum that this node knows of.
+    pub(crate) fn recoveries(&self) -> u64 {
+        self.stored.lock().recoveries
+    }
+
+    /// Counts a forced recovery from this directory.
+    pub(crate) fn count_recovery(&self) -> std::io::Result<()> {
+        self.store(self.cluster_id().as_ref(), |stored| stored.recoveries += 1)
+    }
+
+    /// Checks this node against a member that counts `theirs` forced recoveries. Returns a message if the quorum was
+    /// recovered without this node.
+    pub(crate) fn outdated(&self, theirs: u64, holds_data: bool) -> Option<String> {
+        let ours = self.recoveries();
+        (holds_data && theirs > ours).then(|| {
+            format!(
+                "the metadata quorum was recovered without node {} (`klamm quorum recover`), so what {} holds is no longer \
+                 part of it; empty that directory, so that the node joins the recovered quorum as a new voter",
+                self.node_id,
+                self.directory.display()
+            )
+        })
+    }
+
+    /// The cluster id. `None` for a blank node.
+    pub(crate) fn cluster_id(&self) -> Option<ClusterId> {
+        self.cluster_id.borrow().clone()
+    }
+
+    pub(crate) fn watch_cluster_id(&self) -> watch::Receiver<Option<ClusterId>> {
+        self.cluster_id.subscribe()
+    }
+
+    /// The id of a new cluster: the configured one, the one chosen before a crash, or a random one.
+    pub(crate) fn choose_cluster_id(&self) -> ClusterId {
+        self.configured
+            .clone()
+            .or_else(|| self.cluster_id())
+            .unwrap_or_else(|| {
+                let seed = self.seed.map(|seed| seed.wrapping_add(1));
+                ClusterId(DirectoryId(new_uuid(seed)).to_string())
+            })
+    }
+
+    /// Returns a message if this node can't join the cluster `offered`, because it is configured for another cluster or
+    /// holds data of one.
+    pub(crate) fn mismatch(&self, offered: &ClusterId, holds_data: bool) -> Option<String> {
+        let own = match (&self.configured, holds_data) {
+            (Some(configured), _) => Some(configured.clone()),
+            (None, true) => self.cluster_id(),
+            (None, false) => self.registered_in.clone(),
+        };
+        own.filter(|own| own != offered).map(|own| {
+            format!(
+                "node {} belongs to cluster {own} ({}), the other side to cluster {offered}; set cluster.id and the quorum's \
+                 addresses to one cluster, or empty the data directories of the node that is to change over",
+                self.node_id,
+                self.directory.display()
+            )
+        })
+    }
+
+    /// Stores the cluster id. The caller has checked [`mismatch`](Self::mismatch) and [`outdated`](Self::outdated).
+    pub(crate) fn adopt(&self, cluster_id: &ClusterId, recoveries: u64) -> std::io::Result<()> {
+        if self.cluster_id.borrow().as_ref() == Some(cluster_id) && self.recoveries() >= recoveries {
+            return Ok(());
+        }
+        self.store(Some(cluster_id), |stored| {
+            stored.recoveries = stored.recoveries.max(recoveries);
+        })?;
+        self.cluster_id.send_replace(Some(cluster_id.clone()));
+        tracing::info!(cluster_id = %cluster_id, node_id = %self.node_id, "this node belongs to the cluster");
+        Ok(())
+    }
+
+    fn store(&self, cluster_id: Option<&ClusterId>, change: impl FnOnce(&mut Stored)) -> std::io::Result<()> {
+        let mut stored = self.stored.lock();
+        change(&mut stored);
+        let encoded = proto::StoredIdentity {
+            node_id: self.node_id.0,
+            directory_id: Bytes::copy_from_slice(self.directory_id.0.as_bytes()),
+            cluster_id: cluster_id.map(|id| id.0.clone()).unwrap_or_default(),
+            voted: stored.voted,
+            recoveries: stored.recoveries,
+            replaces_voter: stored.replaces_voter,
+            emptying: stored.emptying,
+        };
+        run_blocking(|| stored.file.write_durably(&encoded.encode_to_vec()))
+    }
+}
+
+/// The node id of the metadata log in a directory, without locking it. `None` when there is no log.
+pub(crate) fn stored_node(files: &dyn FileSystem, directory: &Path) -> Result<Option<BrokerId>, QuorumError> {
+    let path = directory.join("identity");
+    if !files.exists(&path)? {
+        return Ok(None);
+    }
+    let (_, stored) = SlotFile::open(files, &path, true)?;
+    let stored = stored.map(proto::StoredIdentity::decode).transpose();
+    let stored = stored.map_err(|error| std::io::Error::new(ErrorKind::InvalidData, error))?;
+    Ok(stored.map(|stored| BrokerId(stored.node_id)))
+}
+
+fn check_stored(config: &QuorumConfig, bytes: Bytes) -> Result<(DirectoryId, proto::StoredIdentity), QuorumError> {
+    let invalid = |what: String| QuorumError::Io(std::io::Error::new(std::io::ErrorKind::InvalidData, what));
+    let stored = proto::StoredIdentity::decode(bytes).map_err(|error| invalid(error.to_string()))?;
+    let directory_id = DirectoryId(Uuid::from_slice(&stored.directory_id).map_err(|error| invalid(error.to_string()))?);
+    if stored.node_id != config.node_id.0 || config.directory_id.is_some_and(|configured| configured != directory_id) {
+        return Err(QuorumError::ForeignDirectory {
+            directory: config.directory.display().to_string(),
+            stored: BrokerId(stored.node_id),
+            stored_directory: directory_id,
+            configured: config.node_id,
+        });
+    }
+    match &config.cluster_id {
+        Some(configured) if !stored.cluster_id.is_empty() && stored.cluster_id != configured.0 => {
+            Err(QuorumError::ForeignCluster {
+                directory: config.directory.display().to_string(),
+                stored: ClusterId(stored.cluster_id),
+                configured: configured.clone(),
+            })
+        }
+        _ => Ok((directory_id, stored)),
+    }
+}
+
+fn new_uuid(seed: Option<u64>) -> Uuid {
+    match seed {
+        Some(seed) => {
+            let mut random = SmallRng::seed_from_u64(seed);
+            random_uuid(|| random.next_u64())
+        }
+        None => random_uuid(rand::random),
+    }
+}

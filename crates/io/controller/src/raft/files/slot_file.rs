@@ -1,0 +1,156 @@
+//! A small value in two slots of one file, each with a checksum and a sequence number.
+//!
+//! A durable write syncs the first slot before it writes the second. So one slot is intact at any moment. After the
+//! write both contain the value, so a single damaged slot can't lose an acknowledged vote (RAFT-1). Opening the file
+//! writes a durable value again, because its last sync may have failed.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use bytes::{Buf, Bytes};
+use storage::{File, FileSystem, OpenMode, is_full};
+
+/// Each slot has a sector of its own, so a torn write can't damage the other slot.
+const SLOT_BYTES: usize = 4096;
+const HEADER_BYTES: usize = 16;
+
+/// The open file and the sequence number of its newest slot.
+#[derive(Debug)]
+pub(crate) struct SlotFile {
+    path: PathBuf,
+    file: Arc<dyn File>,
+    sequence: u64,
+}
+
+impl SlotFile {
+    /// Opens or creates the file, and reads its newest value.
+    ///
+    /// If both slots are damaged, a `durable` value is lost, which is an error. Otherwise the file counts as empty.
+    pub(crate) fn open(files: &dyn FileSystem, path: &Path, durable: bool) -> io::Result<(Self, Option<Bytes>)> {
+        let created = !files.exists(path)?;
+        let file = files.open(path, OpenMode::CREATE).map_err(about(path))?;
+        if created {
+            file.sync_data()?;
+            if let Some(parent) = path.parent() {
+                files.sync_dir(parent)?;
+            }
+        }
+        let length = file.len()?;
+        let mut newest: Option<(u64, Bytes)> = None;
+        for slot in 0..2 {
+            let mut bytes = vec![0; SLOT_BYTES];
+            let read = file.read_at(&mut bytes, slot * SLOT_BYTES as u64)?;
+            bytes.truncate(read);
+            if let Some(found) = decode(&bytes.into())
+                && newest.as_ref().is_none_or(|(sequence, _)| *sequence < found.0)
+            {
+                newest = Some(found);
+            }
+        }
+        // The second slot is written only after a sync of the first. So a file with two slots once had an intact one.
+        if newest.is_none() && durable && length > SLOT_BYTES as u64 {
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidData,
+                format!(
+                    "{}: both copies are damaged (offsets 0 and {SLOT_BYTES}), so this disk lost acknowledged metadata: \
+                     empty the metadata log directory, so that the node joins again as a new voter",
+                    path.display()
+                ),
+            ));
+        }
+        let sequence = newest.as_ref().map_or(0, |(sequence, _)| *sequence);
+        let value = newest.map(|(_, value)| value);
+        let mut opened = Self {
+            path: path.to_owned(),
+            file,
+            sequence,
+        };
+        if let Some(value) = value.as_ref().filter(|_| durable) {
+            write_again(|| opened.write_durably(value))?;
+        }
+        Ok((opened, value))
+    }
+
+    /// Writes and syncs both slots.
+    pub(crate) fn write_durably(&mut self, value: &[u8]) -> io::Result<()> {
+        self.sequence += 1;
+        let bytes = self.encode(value)?;
+        for slot in 0..2 {
+            self.file.write_all_at(&bytes, slot * SLOT_BYTES as u64)?;
+            self.file.sync_data()?;
+        }
+        Ok(())
+    }
+
+    /// Writes the older slot without a sync. For values that a power cut may revert.
+    pub(crate) fn write_soon(&mut self, value: &[u8]) -> io::Result<()> {
+        self.sequence += 1;
+        let bytes = self.encode(value)?;
+        self.file.write_all_at(&bytes, (self.sequence % 2) * SLOT_BYTES as u64)
+    }
+
+    /// Syncs the value of the last [`write_soon`](Self::write_soon).
+    pub(crate) fn sync(&self) -> io::Result<()> {
+        self.file.sync_data()
+    }
+
+    fn encode(&self, value: &[u8]) -> io::Result<Vec<u8>> {
+        if value.len() + HEADER_BYTES > SLOT_BYTES {
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidInput,
+                format!(
+                    "{} bytes do not fit into a slot of {}",
+                    value.len(),
+                    self.path.display()
+                ),
+            ));
+        }
+        let mut checked = self.sequence.to_le_bytes().to_vec();
+        checked.extend_from_slice(value);
+        let mut bytes = u32::try_from(value.len()).unwrap_or(u32::MAX).to_le_bytes().to_vec();
+        bytes.extend_from_slice(&crc32c::crc32c(&checked).to_le_bytes());
+        bytes.extend_from_slice(&checked);
+        Ok(bytes)
+    }
+}
+
+/// Adds the file to an error of the operating system, which names none.
+pub(crate) fn about(path: &Path) -> impl FnOnce(io::Error) -> io::Error {
+    move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}
+
+/// Writes data again that was just read from the same place. A copy-on-write file system may be too full for that. The
+/// node must start anyway, and relies on the data that it has read.
+pub(crate) fn write_again(write: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+    match write() {
+        Err(error) if is_full(&error) => Ok(()),
+        written => written,
+    }
+}
+
+fn decode(bytes: &Bytes) -> Option<(u64, Bytes)> {
+    let mut header = bytes.get(..HEADER_BYTES)?;
+    let length = usize::try_from(header.get_u32_le()).ok()?;
+    let crc = header.get_u32_le();
+    let sequence = header.get_u64_le();
+    let end = HEADER_BYTES.checked_add(length)?;
+    let checked = bytes.get(8..end)?;
+    (crc32c::crc32c(checked) == crc).then(|| (sequence, bytes.slice(HEADER_BYTES..end)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_that_cant_be_opened_is_named() {
+        let folder = tempfile::tempdir().unwrap();
+        let error = SlotFile::open(&storage::RealFileSystem, folder.path(), true).unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::IsADirectory);
+        assert!(
+            error.to_string().starts_with(&folder.path().display().to_string()),
+            "{error}"
+        );
+    }
+}

@@ -1,0 +1,467 @@
+//! How a node joins a cluster or founds one (RAFT-6), and how it remains a member.
+//!
+//! A blank node asks every listed voter for its identity. If any voter has a cluster, the node joins that cluster. The
+//! node founds a cluster only if all listed voters answered, all are blank, and it has the lowest id. The voters are
+//! exactly the (node, directory) pairs that answered. Otherwise the node waits and names the missing voters, because
+//! one of them might have a cluster.
+//!
+//! A member without contact to a leader asks, too. Its log may lack its own removal, or the others may know an outdated
+//! address.
+//!
+//! The node stops (`Node::report_fatal`) when most listed voters belong to another cluster, or when another live
+//! process has its id. Waiting wouldn't help in these cases.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use types::ClusterId;
+
+use crate::raft::codec::{member_from, membership_from};
+use crate::raft::leadership::MAJORITY_REMEDY;
+use crate::raft::node::{Node, stopped};
+use crate::raft::proto;
+use crate::raft::proto::join_response::Outcome;
+use crate::raft::proto::raft_request::Call;
+use crate::raft::proto::raft_response::Reply;
+use crate::raft::type_config::{Member, Membership};
+use crate::raft::{TransportError, VoterAddress};
+
+/// First pause before the node asks again. It doubles. It is short because nodes that start together miss each other by
+/// milliseconds.
+const FIRST_PAUSE: Duration = Duration::from_millis(10);
+const ASK_DEADLINE: Duration = Duration::from_secs(2);
+/// Timeout of a join request. The leader has to commit a membership change.
+const JOIN_DEADLINE: Duration = Duration::from_secs(15);
+/// Interval between two log lines about the same wait.
+const LOG_INTERVAL: Duration = Duration::from_secs(5);
+/// Interval between two warnings about the same wait.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+/// After this time without a leader or the other voters, the log lines about the wait are warnings.
+const ELECTION_OVERDUE: Duration = Duration::from_secs(10);
+/// The leader forgets a dead process after one link timeout. A node that is refused for this many link timeouts has a
+/// live duplicate.
+const DUPLICATE_LINK_TIMEOUTS: u32 = 4;
+
+/// The response of one address.
+pub(crate) enum Answer {
+    /// The address is this node's own.
+    ThisNode,
+    Blank(Member),
+    Cluster(ClusterMember),
+    Silent(String),
+}
+
+/// A member of an existing cluster.
+pub(crate) struct ClusterMember {
+    pub(crate) cluster_id: ClusterId,
+    recoveries: u64,
+    /// The leader that the member is in contact with.
+    leader: Option<Member>,
+    pub(crate) member: Member,
+    membership: Membership,
+}
+
+type Answers = BTreeMap<VoterAddress, Answer>;
+
+/// Why a node isn't settled in a quorum yet.
+struct Wait {
+    reason: String,
+    /// The leader knows a live process with this node's id.
+    duplicate: bool,
+    /// The node is a member without contact to a leader. A short wait is an ordinary election.
+    is_member: bool,
+}
+
+impl From<String> for Wait {
+    fn from(reason: String) -> Self {
+        Self {
+            reason,
+            duplicate: false,
+            is_member: false,
+        }
+    }
+}
+
+/// Logs a wait at intervals, and measures how long it lasts.
+#[derive(Default)]
+struct WaitLog {
+    last: Option<(String, Instant)>,
+    since: Option<Instant>,
+    duplicate_since: Option<Instant>,
+    /// Whether the last log line was a warning.
+    is_warned: bool,
+}
+
+/// Runs until the node stops.
+pub(crate) async fn run(node: Arc<Node>) {
+    let mut stop = node.stop_signal();
+    let mut wait_log = WaitLog::default();
+    let mut soon = FIRST_PAUSE;
+    loop {
+        let settled = tokio::select! {
+            biased;
+            () = stopped(&mut stop) => return,
+            settled = node.settle() => settled,
+        };
+        let pause = match settled {
+            Ok(()) => {
+                wait_log = WaitLog::default();
+                node.waiting.send_replace(None);
+                node.link_timeout()
+            }
+            Err(wait) => {
+                wait_log.hear(&node, wait);
+                let pause = soon;
+                soon = (soon * 2).min(node.config.heartbeat * 2);
+                pause
+            }
+        };
+        tokio::select! {
+            biased;
+            () = stopped(&mut stop) => return,
+            () = tokio::time::sleep(pause) => {}
+        }
+    }
+}
+
+impl WaitLog {
+    fn hear(&mut self, node: &Node, wait: Wait) {
+        let now = Instant::now();
+        let since = *self.since.get_or_insert(now);
+        if wait.duplicate {
+            let duplicate = *self.duplicate_since.get_or_insert(now);
+            if now.duration_since(duplicate) > node.link_timeout() * DUPLICATE_LINK_TIMEOUTS {
+                node.report_fatal(wait.reason.clone());
+            }
+        } else {
+            self.duplicate_since = None;
+        }
+        let patient = wait.is_member && now.duration_since(since) < node.link_timeout();
+        let news = self.last.as_ref().is_none_or(|(last, at)| {
+            *last != wait.reason && now.duration_since(*at) > node.config.election_min
+                || now.duration_since(*at) > if self.is_warned { WARNING_INTERVAL } else { LOG_INTERVAL }
+        });
+        if news && !patient {
+            self.is_warned = now.duration_since(since) > ELECTION_OVERDUE;
+            if self.is_warned && wait.is_member {
+                tracing::warn!(node_id = %node.node_id(), "{}: {MAJORITY_REMEDY}", wait.reason);
+            } else if self.is_warned {
+                tracing::warn!(node_id = %node.node_id(), "{}", wait.reason);
+            } else {
+                tracing::info!(node_id = %node.node_id(), "{}", wait.reason);
+            }
+            self.last = Some((wait.reason.clone(), now));
+        }
+        node.waiting.send_replace(Some(wait.reason));
+    }
+}
+
+impl Node {
+    /// Makes one attempt to join or found a cluster. The error says what the node waits for.
+    async fn settle(&self) -> Result<(), Wait> {
+        let metrics = self.metrics();
+        let membership = metrics.membership_config.membership();
+        let is_voter = membership.voter_ids().any(|voter| voter == self.raft_id());
+        let is_known = membership.get_node(&self.raft_id()) == Some(&self.wire.member);
+        let is_member = is_known && (is_voter || !self.wants_vote());
+        let leads = metrics.state.is_leader();
+        let alone = membership.voter_ids().count() <= 1;
+        // A leader with followers belongs to their cluster. A leader without any may have been configured for the wrong
+        // cluster.
+        let in_touch = is_member && self.leader_in_touch().is_some();
+        let heard_of_recovery = self.heard_of_recovery.swap(false, Ordering::Relaxed);
+        if in_touch && !(leads && alone) && !heard_of_recovery {
+            return Ok(());
+        }
+        let listed: BTreeSet<VoterAddress> = self.config.voters.iter().cloned().collect();
+        let mut addresses = listed.clone();
+        addresses.extend(membership.nodes().map(|(_, member)| member.address()));
+        addresses.retain(|address| !self.is_own(address));
+        let asked = addresses.iter().map(|address| self.ask(address));
+        let answers: Answers = futures::future::join_all(asked).await.into_iter().collect();
+        self.refuse_strangers(&listed, &answers)?;
+        let voters: BTreeSet<u64> = membership.voter_ids().collect();
+        let voters = membership.nodes().filter(|(id, _)| voters.contains(id));
+        let trusted: BTreeSet<VoterAddress> = voters.map(|(_, voter)| voter.address()).chain(listed.clone()).collect();
+        self.end_when_left_behind(&trusted, &answers)?;
+        if is_member && leads || in_touch {
+            return Ok(());
+        }
+        if let Some(wait) = self.join_found(is_member, &answers).await {
+            return Err(wait);
+        }
+        if !self.is_blank() {
+            return Err(Wait {
+                reason: format!("no leader of the metadata quorum; {}", describe_missing(&answers)),
+                duplicate: false,
+                is_member,
+            });
+        }
+        Ok(self.found(&listed, &answers).await?)
+    }
+
+    /// Whether the node asks to become a voter. Only an operator can make a removed voter a voter again. The same holds
+    /// for a controller without automatic joining, unless it is a listed voter.
+    fn wants_vote(&self) -> bool {
+        let listed = || {
+            self.config
+                .voters
+                .iter()
+                .any(|voter| voter.node_id == Some(self.node_id()))
+        };
+        let may_join = self.config.auto_join || listed() || self.wire.identity.replaces_voter();
+        self.config.wants_vote && may_join && !self.wire.identity.has_voted()
+    }
+
+    fn is_own(&self, address: &VoterAddress) -> bool {
+        match address.node_id {
+            Some(node) => node == self.node_id(),
+            None => address.host == self.config.host && address.port == self.config.port,
+        }
+    }
+
+    async fn ask(&self, address: &VoterAddress) -> (VoterAddress, Answer) {
+        (address.clone(), self.identify_at(address).await)
+    }
+
+    /// Asks the process at an address for its identity.
+    pub(crate) async fn identify_at(&self, address: &VoterAddress) -> Answer {
+        let asked = self
+            .wire
+            .call(address, 0, Call::Identify(proto::IdentifyRequest {}), ASK_DEADLINE)
+            .await;
+        match asked {
+            Ok(Reply::Identify(response)) => self.understand(address, response).unwrap_or_else(Answer::Silent),
+            Ok(_) => Answer::Silent("sent an unexpected response".to_owned()),
+            Err(TransportError::Refused(message)) => {
+                tracing::warn!(address = %address, message, "a listed controller refused this node's request");
+                Answer::Silent(message)
+            }
+            Err(error) => Answer::Silent(error.to_string()),
+        }
+    }
+
+    fn understand(&self, address: &VoterAddress, response: proto::IdentifyResponse) -> Result<Answer, String> {
+        let member = response.member.ok_or("didn't send its identity")?;
+        let member = member_from(member).map_err(|malformed| malformed.to_string())?;
+        if member.directory_id == self.wire.member.directory_id {
+            return Ok(Answer::ThisNode);
+        }
+        if address.node_id.is_some_and(|listed| listed != member.node_id) {
+            return Err(format!("is node {}, listed as {address}", member.node_id));
+        }
+        if response.blank {
+            return Ok(Answer::Blank(member));
+        }
+        // This member joined a moment ago, and the leader hasn't sent it the cluster id yet. It can't accept other
+        // nodes before.
+        if response.cluster_id.is_empty() {
+            return Err("has no cluster id yet".to_owned());
+        }
+        let membership = membership_from(response.membership.unwrap_or_default()).map_err(|error| error.to_string())?;
+        Ok(Answer::Cluster(ClusterMember {
+            cluster_id: ClusterId(response.cluster_id),
+            recoveries: response.recoveries,
+            leader: response.leader.and_then(|leader| member_from(leader).ok()),
+            member,
+            membership,
+        }))
+    }
+
+    /// Stops this node when it is configured for the wrong cluster. That is so when at least half of the listed voters
+    /// belong to another cluster, and at most as many to this one. A single foreign voter must not stop the nodes of a
+    /// healthy quorum.
+    fn refuse_strangers(&self, listed: &BTreeSet<VoterAddress>, answers: &Answers) -> Result<(), String> {
+        let mut ours = usize::from(listed.is_empty());
+        let mut strangers = Vec::new();
+        let mut clusters = BTreeMap::new();
+        for address in listed {
+            match answers.get(address) {
+                None | Some(Answer::ThisNode) => ours += 1,
+                Some(Answer::Cluster(found)) => {
+                    clusters.insert(found.cluster_id.clone(), address);
+                    match self.wire.identity.mismatch(&found.cluster_id, !self.is_blank()) {
+                        Some(mismatch) => strangers.push(format!("{address}: {mismatch}")),
+                        None => ours += 1,
+                    }
+                }
+                Some(Answer::Blank(_) | Answer::Silent(_)) => {}
+            }
+        }
+        if let Some(stranger) = strangers.first() {
+            if strangers.len() >= ours && strangers.len() * 2 >= listed.len() {
+                self.report_fatal(stranger.clone());
+            }
+            return Err(stranger.clone());
+        }
+        if clusters.len() > 1 {
+            let names: Vec<String> = clusters
+                .iter()
+                .map(|(cluster, address)| format!("{address} to {cluster}"))
+                .collect();
+            return Err(format!(
+                "the listed controllers belong to different clusters, so this node joins none: {}; give each cluster addresses \
+                 of its own",
+                names.join(", ")
+            ));
+        }
+        Ok(())
+    }
+
+    /// Stops this node when the quorum was recovered without it (RAFT-7). Only voters and listed addresses are trusted
+    /// with that, because anyone can add a learner.
+    fn end_when_left_behind(&self, trusted: &BTreeSet<VoterAddress>, answers: &Answers) -> Result<(), String> {
+        for (_, answer) in answers.iter().filter(|(address, _)| trusted.contains(*address)) {
+            let Answer::Cluster(found) = answer else { continue };
+            if Some(&found.cluster_id) == self.wire.identity.cluster_id().as_ref()
+                && let Some(outdated) = self.wire.identity.outdated(found.recoveries, !self.is_blank())
+            {
+                self.report_fatal(outdated.clone());
+                return Err(outdated);
+            }
+        }
+        Ok(())
+    }
+
+    /// Joins the cluster of a node that answered. `None` when there is no cluster, or when this node is already a
+    /// member.
+    async fn join_found(&self, is_member: bool, answers: &Answers) -> Option<Wait> {
+        for answer in answers.values() {
+            let Answer::Cluster(found) = answer else { continue };
+            if self
+                .wire
+                .identity
+                .outdated(found.recoveries, !self.is_blank())
+                .is_some()
+            {
+                continue;
+            }
+            // A member joins again only when a node with a leader no longer lists it.
+            let is_removed = found.leader.is_some() && found.membership.get_node(&self.raft_id()).is_none();
+            if is_member && !is_removed {
+                continue;
+            }
+            if let Err(error) = self.wire.identity.adopt(&found.cluster_id, found.recoveries) {
+                self.report_fatal(format!("metadata log: {error}"));
+                return Some(error.to_string().into());
+            }
+            return Some(self.join(found).await);
+        }
+        None
+    }
+
+    async fn join(&self, found: &ClusterMember) -> Wait {
+        let to = found.leader.as_ref().unwrap_or(&found.member);
+        let wants_vote = self.wants_vote();
+        let request = Call::Join(proto::JoinRequest { wants_vote });
+        let joined = self
+            .wire
+            .call(&to.address(), to.raft_id(), request, JOIN_DEADLINE)
+            .await;
+        let reason = match joined {
+            Ok(Reply::Join(response)) => match response.outcome() {
+                Outcome::Refused => response.message,
+                Outcome::Duplicate => {
+                    return Wait {
+                        reason: response.message,
+                        duplicate: true,
+                        is_member: false,
+                    };
+                }
+                // The join is complete when this node's own log contains the membership.
+                Outcome::Admitted | Outcome::InProgress | Outcome::NotLeader | Outcome::Unknown => {
+                    let role = if wants_vote { "" } else { " as an observer" };
+                    format!(
+                        "joining the metadata quorum of cluster {}{role} through {to}",
+                        found.cluster_id
+                    )
+                }
+            },
+            Ok(_) => format!("{to} sent an unexpected response"),
+            Err(error) => format!("joining the metadata quorum through {to}: {error}"),
+        };
+        reason.into()
+    }
+
+    /// Founds the cluster if all listed voters are blank and this node has the lowest id.
+    async fn found(&self, listed: &BTreeSet<VoterAddress>, answers: &Answers) -> Result<(), String> {
+        let mut founders = BTreeMap::from([(self.raft_id(), self.wire.member.clone())]);
+        let mut missing = Vec::new();
+        let mut listed_myself = listed.is_empty();
+        for address in listed {
+            match answers.get(address) {
+                None | Some(Answer::ThisNode) => listed_myself = true,
+                Some(Answer::Blank(member)) => {
+                    founders.insert(member.raft_id(), member.clone());
+                }
+                Some(Answer::Silent(why)) => missing.push(format!("{address} ({why})")),
+                Some(Answer::Cluster(_)) => missing.push(address.to_string()),
+            }
+        }
+        if !missing.is_empty() {
+            return Err(format!(
+                "no cluster yet: a new one needs an answer from every listed controller. Waiting for {}",
+                missing.join(", ")
+            ));
+        }
+        if !listed_myself || !self.config.wants_vote {
+            return Err(format!(
+                "no cluster yet: node {} isn't a listed voter and waits for the voters",
+                self.node_id()
+            ));
+        }
+        if let Some(cluster) = &self.config.registered_in {
+            return Err(format!(
+                "the log directories of node {} hold data of cluster {cluster}, but every listed controller is blank, and a \
+                 new cluster would not know that data: restore the metadata log directories, or empty the log directories",
+                self.node_id()
+            ));
+        }
+        let nodes: BTreeSet<_> = founders.values().map(|member| member.node_id).collect();
+        if nodes.len() != founders.len() {
+            let names: Vec<String> = founders.values().map(ToString::to_string).collect();
+            return Err(format!(
+                "two of the listed controllers have the same node.id: {}",
+                names.join(", ")
+            ));
+        }
+        if let Some((lowest, member)) = founders.first_key_value()
+            && *lowest != self.raft_id()
+        {
+            return Err(format!(
+                "no cluster yet: waiting until {member}, the voter with the lowest id, creates it"
+            ));
+        }
+        let cluster_id = self.wire.identity.choose_cluster_id();
+        if let Err(error) = self.wire.identity.adopt(&cluster_id, 0) {
+            self.report_fatal(format!("metadata log: {error}"));
+            return Err(error.to_string());
+        }
+        tracing::info!(cluster_id = %cluster_id, voters = founders.len(), "no listed controller belongs to a cluster: creating a new one");
+        match self.raft.initialize(founders).await {
+            Ok(()) => Ok(()),
+            // Another founder's vote request arrived first, so a cluster exists. The next attempt joins it.
+            Err(error) => Err(format!("failed to found the cluster: {error}")),
+        }
+    }
+}
+
+/// Names the listed voters without a usable answer. If all answered, an election is under way.
+fn describe_missing(answers: &Answers) -> String {
+    let silent: Vec<String> = answers
+        .iter()
+        .filter_map(|(address, answer)| match answer {
+            Answer::Silent(why) => Some(format!("{address} ({why})")),
+            Answer::Blank(_) => Some(format!("{address} (its disk is blank)")),
+            Answer::ThisNode | Answer::Cluster(_) => None,
+        })
+        .collect();
+    if silent.is_empty() {
+        "an election is under way".to_owned()
+    } else {
+        format!("waiting for {}", silent.join(", "))
+    }
+}

@@ -1,0 +1,155 @@
+//! Learners whose vote is in a higher term than the leader's (RAFT-9).
+//!
+//! A voter without contact to the others may vote in a term that never gets a leader. If it is removed meanwhile, it
+//! returns as a learner. Then it refuses the leader's appends, because their term is lower.
+//!
+//! The learner must not forget its vote. An operator may make it a voter again, and it could then vote twice in one
+//! term. Instead the leader takes the learner's term and stands for election in the next one. The other voters grant
+//! that at once, as in a leadership transfer.
+//!
+//! A learner's response proves nothing (ANSWER-1). So learners cause at most one election per [`ELECTION_INTERVAL`],
+//! and each raises the term by little more than [`MAX_TERMS_AHEAD`]. The term can't reach its maximum this way.
+//!
+//! The leader first checks that a majority answers, so a deposed leader disturbs nothing. A crash in between leads to
+//! an ordinary election.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use openraft::ReadPolicy;
+use openraft::raft::VoteRequest;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use crate::raft::node::{Node, stopped};
+use crate::raft::type_config::{Vote, log_id};
+
+/// Interval between two elections for learners.
+pub(crate) const ELECTION_INTERVAL: Duration = Duration::from_secs(60);
+/// Terms that a learner may be ahead of the leader. A voter without contact gets ahead by a few, because pre-votes
+/// don't raise the term.
+pub(crate) const MAX_TERMS_AHEAD: u64 = 1000;
+
+/// Terms that learners have reported to this node as the leader. All are higher than the leader's.
+#[derive(Debug, Default)]
+pub(crate) struct LearnerTerms {
+    reported: Mutex<BTreeMap<u64, u64>>,
+    changed: Notify,
+}
+
+impl LearnerTerms {
+    /// Records that a learner refused an append or a snapshot because of its term.
+    pub(crate) fn report(&self, learner: u64, term: u64) {
+        self.reported.lock().insert(learner, term);
+        self.changed.notify_one();
+    }
+
+    fn take(&self) -> BTreeMap<u64, u64> {
+        std::mem::take(&mut *self.reported.lock())
+    }
+}
+
+/// Whether the leader may stand for election above a learner's term.
+fn is_in_reach(own: u64, learner: u64) -> bool {
+    learner.saturating_sub(own) <= MAX_TERMS_AHEAD && learner < u64::MAX
+}
+
+/// Passes the reported terms until the node stops.
+pub(crate) async fn pass_learner_terms(node: Arc<Node>) {
+    let mut stop = node.stop_signal();
+    let mut out_of_reach = BTreeSet::new();
+    loop {
+        tokio::select! {
+            biased;
+            () = stopped(&mut stop) => return,
+            () = node.wire.learner_terms.changed.notified() => {}
+        }
+        let pause = if node.pass_reported_terms(&mut out_of_reach).await {
+            ELECTION_INTERVAL
+        } else {
+            node.link_timeout()
+        };
+        tokio::select! {
+            biased;
+            () = stopped(&mut stop) => return,
+            () = tokio::time::sleep(pause) => {}
+        }
+    }
+}
+
+impl Node {
+    /// Handles the reported terms. True when this node stood for election.
+    async fn pass_reported_terms(&self, out_of_reach: &mut BTreeSet<u64>) -> bool {
+        let metrics = self.metrics();
+        let own = metrics.current_term;
+        let membership = metrics.membership_config.membership();
+        let voters: BTreeSet<u64> = membership.voter_ids().collect();
+        out_of_reach.retain(|learner| membership.get_node(learner).is_some());
+        let mut highest = None;
+        for (learner, term) in self.wire.learner_terms.take() {
+            let Some(member) = membership.get_node(&learner).filter(|_| !voters.contains(&learner)) else {
+                continue;
+            };
+            if is_in_reach(own, term) {
+                highest = highest.max(Some((term, learner)));
+            } else if out_of_reach.insert(learner) {
+                tracing::warn!(
+                    learner = %member,
+                    learner_term = term,
+                    term = own,
+                    "a learner of the metadata quorum has an impossible term: empty its metadata log directory"
+                );
+            }
+        }
+        match highest {
+            Some((term, learner)) if term > own && voters.contains(&self.raft_id()) => {
+                self.stand_above(term, learner).await
+            }
+            _ => false,
+        }
+    }
+
+    async fn stand_above(&self, term: u64, learner: u64) -> bool {
+        // A change of the members that is being committed would fail with the leadership.
+        let Ok(_one) = self.admissions.try_lock() else {
+            return false;
+        };
+        let confirmed = self.raft.ensure_linearizable(ReadPolicy::ReadIndex);
+        if !matches!(tokio::time::timeout(self.link_timeout(), confirmed).await, Ok(Ok(_))) {
+            return false;
+        }
+        tracing::info!(
+            learner_term = term,
+            "a learner has a higher term than the leader: standing for election above it"
+        );
+        // This is the node's only vote in that term. No candidate receives it, so the end of the log only has to be
+        // higher than the leader's.
+        let vote = Vote::new(term, learner);
+        let request = VoteRequest {
+            vote,
+            last_log_id: Some(log_id(term, 0)),
+            leadership_transfer: true,
+        };
+        if !matches!(self.raft.vote(request).await, Ok(response) if response.vote_granted) {
+            return false;
+        }
+        self.stand(vote, None).await;
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_terms_shortly_ahead_are_in_reach() {
+        assert!(is_in_reach(5, 6));
+        assert!(is_in_reach(5, 5 + MAX_TERMS_AHEAD));
+        assert!(!is_in_reach(5, 6 + MAX_TERMS_AHEAD));
+        assert!(!is_in_reach(5, u64::MAX));
+        assert!(is_in_reach(u64::MAX - 2, u64::MAX - 1));
+        assert!(!is_in_reach(u64::MAX - 1, u64::MAX), "no term would be left");
+    }
+}

@@ -1,0 +1,225 @@
+//! Admits nodes to the quorum, first as a learner and then as a voter, one change at a time.
+//!
+//! The new node repeats its request (see `bootstrap`). Each request makes one step with a time limit, so a dead learner
+//! blocks nothing. A node's new directory replaces its old one in the same change, so the number of voters stays the
+//! same. That happens only when the old directory has no live link (RAFT-2).
+//!
+//! The rules for an operator's changes hold here, too (VOTER-1, VOTER-2). The new node must answer with its identity,
+//! and a majority must answer after the change.
+//!
+//! ADMIT-1: `admissions` is locked while a change is being committed, but not while nodes are asked for their identity.
+//! Otherwise an address that doesn't answer would block all changes. So a change is committed only if the membership
+//! hasn't changed since the decision.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use openraft::ChangeMembers;
+use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
+
+use crate::raft::MembershipError;
+use crate::raft::codec::member_to;
+use crate::raft::node::Node;
+use crate::raft::proto;
+use crate::raft::type_config::{Member, Metrics, TypeConfig};
+
+/// A change that takes longer has lost its majority.
+const CHANGE_DEADLINE: Duration = Duration::from_secs(10);
+/// A learner with at most this many missing entries counts as caught up. The entries are already being sent.
+pub(crate) const PROMOTION_LAG: u64 = 16;
+/// Maximum number of learners. The leader sends the whole log to each, and any node may ask to become one.
+const MAX_LEARNERS: usize = 32;
+
+/// Maximum number of join requests handled at once. Each may contact several addresses, and any node may send one.
+pub(crate) const JOINS_MAX: usize = 8;
+
+type Outcome = proto::join_response::Outcome;
+
+impl Node {
+    /// Makes one step to admit `member`, and returns the response to its request.
+    pub(crate) async fn admit(&self, member: Member, wants_vote: bool) -> proto::JoinResponse {
+        let step = async {
+            let _place = self.joins.try_acquire().map_err(|_| MembershipError::InProgress)?;
+            self.admission_step(&member, wants_vote).await
+        };
+        let (outcome, message) = match step.await {
+            Ok(true) => (Outcome::Admitted, String::new()),
+            Ok(false) | Err(MembershipError::InProgress | MembershipError::NotCaughtUp(_)) => {
+                (Outcome::InProgress, String::new())
+            }
+            Err(MembershipError::NotLeader) => (Outcome::NotLeader, MembershipError::NotLeader.to_string()),
+            Err(error @ MembershipError::StillAlive { .. }) => (Outcome::Duplicate, error.to_string()),
+            Err(error) => {
+                tracing::warn!(member = %member, %error, "refused to admit a node to the metadata quorum");
+                (Outcome::Refused, error.to_string())
+            }
+        };
+        let leader = self.leader().map(|(_, leader)| member_to(&leader));
+        proto::JoinResponse {
+            outcome: outcome.into(),
+            message,
+            leader,
+        }
+    }
+
+    /// Makes one step to admit `member`. True when the admission is complete.
+    pub(crate) async fn admission_step(&self, member: &Member, wants_vote: bool) -> Result<bool, MembershipError> {
+        let metrics = self.metrics();
+        if !metrics.state.is_leader() {
+            return Err(MembershipError::NotLeader);
+        }
+        let id = member.raft_id();
+        let membership = metrics.membership_config.membership();
+        let former: Vec<(u64, Member)> = membership
+            .nodes()
+            .filter(|(other, known)| known.node_id == member.node_id && **other != id)
+            .map(|(other, known)| (*other, known.clone()))
+            .collect();
+        #[cfg(feature = "bugs")]
+        let former = if bugs::is_planted(bugs::Bug::TwoVotersOfOneId) {
+            Vec::new()
+        } else {
+            former
+        };
+        if let Some((_, live)) = former
+            .iter()
+            .find(|(other, _)| self.has_live_link(*other) || *other == self.raft_id())
+        {
+            return Err(MembershipError::StillAlive {
+                node: member.node_id,
+                live: live.directory_id,
+                new: member.directory_id,
+            });
+        }
+        let is_voter = membership.voter_ids().any(|voter| voter == id);
+        match membership.get_node(&id) {
+            None => {
+                let learners = membership.nodes().count() - membership.voter_ids().count();
+                if learners >= MAX_LEARNERS {
+                    return Err(MembershipError::Rejected(format!(
+                        "there are already {learners} observers, the maximum: remove one with `klamm quorum remove`"
+                    )));
+                }
+                self.check_answers(member).await?;
+                let added = ChangeMembers::AddNodes(BTreeMap::from([(id, member.clone())]));
+                self.change_on(&metrics, added).await?;
+                tracing::info!(member = %member, "added to the metadata quorum as a learner");
+                return Ok(!wants_vote);
+            }
+            Some(known) if known.directory_id != member.directory_id => {
+                return Err(MembershipError::Rejected(format!(
+                    "the Raft ids of {known} and {member} collide: empty the new node's metadata log directory"
+                )));
+            }
+            Some(known) if known != member => {
+                // A voter with a new address is accepted only if no other process answers at the old address.
+                if is_voter && self.another_answers(known, member).await {
+                    return Err(MembershipError::StillAlive {
+                        node: known.node_id,
+                        live: known.directory_id,
+                        new: member.directory_id,
+                    });
+                }
+                self.check_answers(member).await?;
+                let moved = ChangeMembers::SetNodes(BTreeMap::from([(id, member.clone())]));
+                self.change_on(&metrics, moved).await?;
+                tracing::info!(member = %member, former = %known, "a member of the metadata quorum has a new address");
+                // The next request decides on the new membership.
+                return Ok(!wants_vote || is_voter);
+            }
+            Some(_) => {}
+        }
+        if !wants_vote || is_voter {
+            return Ok(true);
+        }
+        let matched = metrics
+            .replication
+            .as_ref()
+            .and_then(|all| all.get(&id).copied().flatten());
+        let lag = metrics
+            .last_log_index
+            .unwrap_or(0)
+            .checked_sub(matched.map_or(0, |matched| matched.index));
+        if matched.is_none() || lag.is_some_and(|lag| lag > PROMOTION_LAG) {
+            return Err(MembershipError::NotCaughtUp(member.node_id));
+        }
+        let former: BTreeSet<u64> = former.into_iter().map(|(other, _)| other).collect();
+        let mut changes = vec![ChangeMembers::AddVoterIds(BTreeSet::from([id]))];
+        let voters: BTreeSet<u64> = membership.voter_ids().filter(|voter| former.contains(voter)).collect();
+        let learners: BTreeSet<u64> = former.difference(&voters).copied().collect();
+        if !voters.is_empty() {
+            changes.push(ChangeMembers::RemoveVoters(voters));
+        }
+        let mut after: BTreeSet<u64> = membership.voter_ids().filter(|voter| !former.contains(voter)).collect();
+        after.insert(id);
+        if !learners.is_empty() {
+            changes.push(ChangeMembers::RemoveNodes(learners));
+        }
+        self.check_majority(&after, None).await?;
+        self.change_on(&metrics, ChangeMembers::Batch(changes)).await?;
+        tracing::info!(member = %member, "admitted to the metadata quorum as a voter");
+        Ok(true)
+    }
+
+    /// Completes a change of the voters that an earlier leader left unfinished. Until then a commit needs a majority of
+    /// both the old and the new voters. The old voters may include a dead directory. The new voter itself doesn't
+    /// repeat its request, because it is already a voter.
+    pub(crate) fn end_unfinished_change(self: &Arc<Self>) {
+        let is_joint = |node: &Self| {
+            let metrics = node.metrics();
+            metrics.membership_config.membership().get_joint_config().len() > 1
+        };
+        if !is_joint(self) {
+            return;
+        }
+        let node = Arc::clone(self);
+        tokio::spawn(async move {
+            // The lock is taken while this leader commits a change of its own.
+            let Ok(_one) = node.admissions.try_lock() else { return };
+            if !is_joint(&node) {
+                return;
+            }
+            match node.change(ChangeMembers::AddVoterIds(BTreeSet::new())).await {
+                Ok(()) => tracing::info!("completed an earlier leader's change of the voters"),
+                Err(error) => tracing::debug!(%error, "failed to complete an earlier leader's change of the voters"),
+            }
+        });
+    }
+
+    /// Commits a change that was decided on `seen`, unless the membership has changed since then (ADMIT-1).
+    pub(crate) async fn change_on(
+        &self,
+        seen: &Metrics,
+        change: ChangeMembers<u64, Member>,
+    ) -> Result<(), MembershipError> {
+        let _one = self.admissions.try_lock().map_err(|_| MembershipError::InProgress)?;
+        if self.metrics().membership_config.log_id() != seen.membership_config.log_id() {
+            return Err(MembershipError::InProgress);
+        }
+        self.change(change).await
+    }
+
+    pub(crate) async fn change(&self, change: ChangeMembers<u64, Member>) -> Result<(), MembershipError> {
+        let changed = tokio::time::timeout(CHANGE_DEADLINE, self.raft.change_membership(change, false)).await;
+        match changed {
+            Err(_) => Err(MembershipError::Rejected(
+                "the change wasn't committed in time, a majority may be unreachable".to_owned(),
+            )),
+            Ok(Ok(_)) => Ok(()),
+            Ok(Err(error)) => Err(refusal(&error)),
+        }
+    }
+}
+
+fn refusal(error: &RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> MembershipError {
+    match error {
+        RaftError::APIError(ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_)) => {
+            MembershipError::NotLeader
+        }
+        RaftError::APIError(ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(_))) => {
+            MembershipError::InProgress
+        }
+        other => MembershipError::Rejected(other.to_string()),
+    }
+}

@@ -1,0 +1,9 @@
+//! How nodes join and leave the quorum, also after the loss of a disk or of the majority.
+
+pub(crate) mod bootstrap;
+pub(crate) mod learner_terms;
+pub(crate) mod membership;
+pub(crate) mod promises;
+pub(crate) mod recover;
+pub(crate) mod restored;
+pub(crate) mod voters;

@@ -1,0 +1,164 @@
+//! Recovers a quorum that has lost its majority for good. It runs offline, on the log of one surviving voter.
+//!
+//! The log gets one more entry, in a new term: a membership with the survivor as the only voter. After its next start
+//! the survivor is the leader. Metadata that only the lost voters had committed is lost, which only an operator can
+//! accept.
+//!
+//! The survivor counts the recovery, so it refuses former voters that return with their old disks (RAFT-7).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use openraft::EntryPayload;
+use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
+use storage::FileSystem;
+use tokio::sync::watch;
+use types::{BrokerId, ClusterId, DirectoryId};
+
+use crate::raft::codec::membership_from;
+use crate::raft::files::identity::{Identity, stored_node};
+use crate::raft::files::snapshots::Snapshots;
+use crate::raft::log_store::LogStore;
+use crate::raft::start::check_history;
+use crate::raft::type_config::{Entry, LogId, Member, Membership, TypeConfig, Vote, log_id};
+use crate::raft::{LogIo, QuorumConfig, QuorumError, VoterAddress};
+
+/// The locked metadata log of a stopped voter.
+#[derive(Debug)]
+pub struct Survivor {
+    identity: Identity,
+    log: LogStore,
+    member: Member,
+    cluster_id: ClusterId,
+    membership: Membership,
+    last: LogId,
+    term: u64,
+}
+
+impl Survivor {
+    /// Opens the log of a stopped voter. Like a start, it truncates unsynced entries at the end. It changes nothing
+    /// else.
+    ///
+    /// # Errors
+    /// The log is missing, in use, damaged, or not a voter's.
+    pub fn open(file_system: Arc<dyn FileSystem>, directory: &Path) -> Result<Self, QuorumError> {
+        let refuse = |what: &str| QuorumError::Config(format!("{} {what}", directory.display()));
+        let node = stored_node(file_system.as_ref(), directory)?
+            .ok_or_else(|| refuse("contains no metadata log: give the metadata.log.dir of a voter"))?;
+        let mut config = QuorumConfig::new(node, "", 0, directory);
+        config.log_io = LogIo::Inline;
+        let identity = Identity::open(&config, &file_system)?;
+        let log = LogStore::open(&config, Arc::clone(&file_system), watch::Sender::new(None))?;
+        let snapshots = Snapshots::open(file_system, directory)?;
+        check_history(&log, &snapshots)?;
+        let cluster_id = identity
+            .cluster_id()
+            .ok_or_else(|| refuse("belongs to no cluster yet: there is nothing to recover"))?;
+        let last = log
+            .last_log_id()
+            .ok_or_else(|| refuse("contains no metadata: there is nothing to recover"))?;
+        let membership = match log.last_membership()? {
+            Some(membership) => membership,
+            None => snapshots
+                .newest()
+                .and_then(|snapshot| snapshot.meta.membership?.membership)
+                .map(membership_from)
+                .transpose()
+                .map_err(io::Error::from)?
+                .ok_or_else(|| refuse("contains no voters"))?,
+        };
+        let own = membership
+            .nodes()
+            .find(|(_, member)| member.directory_id == identity.directory_id)
+            .map(|(id, member)| (*id, member.clone()))
+            .filter(|(id, _)| membership.voter_ids().any(|voter| voter == *id));
+        let (_, member) = own.ok_or_else(|| refuse("doesn't belong to a voter: use the directory of a voter"))?;
+        let term = log.vote_term().max(last.leader_id.term);
+        Ok(Self {
+            identity,
+            log,
+            member,
+            cluster_id,
+            membership,
+            last,
+            term,
+        })
+    }
+
+    /// The survivor's cluster.
+    #[must_use]
+    pub fn cluster_id(&self) -> &ClusterId {
+        &self.cluster_id
+    }
+
+    /// The survivor's node id.
+    #[must_use]
+    pub fn node_id(&self) -> BrokerId {
+        self.member.node_id
+    }
+
+    /// The survivor's directory id.
+    #[must_use]
+    pub fn directory_id(&self) -> DirectoryId {
+        self.member.directory_id
+    }
+
+    /// The other voters in the survivor's log.
+    #[must_use]
+    pub fn other_voters(&self) -> Vec<VoterAddress> {
+        let voters: BTreeSet<u64> = self.membership.voter_ids().collect();
+        let others = self
+            .membership
+            .nodes()
+            .filter(|(id, member)| voters.contains(id) && member.directory_id != self.member.directory_id);
+        others.map(|(_, member)| member.address()).collect()
+    }
+
+    /// Term of the last entry.
+    #[must_use]
+    pub fn last_term(&self) -> u64 {
+        self.last.leader_id.term
+    }
+
+    /// Index of the last entry.
+    #[must_use]
+    pub fn last_index(&self) -> u64 {
+        self.last.index
+    }
+
+    /// Makes the survivor the only voter. After a crash the call can be repeated.
+    ///
+    /// # Errors
+    /// The disk failed.
+    pub async fn recover(mut self) -> io::Result<()> {
+        // The count must be stored first. A new membership without it would still accept the votes of the lost voters.
+        self.identity.count_recovery()?;
+        let (id, term) = (self.member.raft_id(), self.term + 1);
+        let members = BTreeMap::from([(id, self.member.clone())]);
+        let membership = Membership::new(vec![BTreeSet::from([id])], members).map_err(io::Error::other)?;
+        self.log.save_vote(&Vote::new(term, id)).await?;
+        let entry = Entry {
+            log_id: log_id(term, self.last.index + 1),
+            payload: EntryPayload::Membership(membership),
+        };
+        RaftLogStorageExt::<TypeConfig>::blocking_append(&mut self.log, [entry]).await?;
+        self.log.flush().await
+    }
+}
+
+impl LogStore {
+    /// The newest membership in the log. `None` if only a snapshot contains it.
+    fn last_membership(&self) -> io::Result<Option<Membership>> {
+        let end = self.last_log_id().map_or(0, |last| last.index + 1);
+        let first = self.purged().map_or(0, |purged| purged.index + 1);
+        for index in (first..end).rev() {
+            let entries = self.entries((index, index + 1))?;
+            if let Some(EntryPayload::Membership(membership)) = entries.into_iter().next().map(|entry| entry.payload) {
+                return Ok(Some(membership));
+            }
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,164 @@
+//! A voter whose disk was restored from an older copy joins again with another directory id (RAFT-8).
+//!
+//! A disk can be restored only while its process is down. So a starting voter first asks the others for its promises.
+//! If its log lacks promised data, it asks the leader for permission to replace its directory. The leader agrees if
+//! every other voter answers and has caught up. Then the quorum doesn't depend on this voter, and no two are replaced
+//! at once. The node empties its directory and joins like a node with a blank disk.
+//!
+//! Without permission the node remains a voter, and the leader sends the missing entries again. Until then it keeps its
+//! promises in elections (`promises`).
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use openraft::async_runtime::WatchReceiver;
+use tokio::time::{Instant, timeout_at};
+
+use crate::raft::MembershipError;
+use crate::raft::codec::member_from;
+use crate::raft::members::membership::PROMOTION_LAG;
+use crate::raft::node::Node;
+use crate::raft::proto;
+use crate::raft::proto::raft_request::Call;
+use crate::raft::proto::raft_response::Reply;
+use crate::raft::type_config::Member;
+
+/// Timeout for the leader's decision. The leader asks every other voter first.
+const LEAVE_DEADLINE: Duration = Duration::from_secs(5);
+
+impl Node {
+    /// Whether this voter's log lacks promised data and the leader permits replacing the directory. Waits for the other
+    /// voters' answers for one heartbeat interval at most, because voters that start at the same time don't answer yet.
+    pub(crate) async fn is_to_join_anew(&self) -> bool {
+        if !self.wire.identity.has_voted() {
+            return false;
+        }
+        let until = Instant::now() + self.config.heartbeat;
+        let mut metrics = self.raft.metrics();
+        // Raft's core publishes the membership of the log shortly after its start.
+        while metrics
+            .borrow_watched()
+            .membership_config
+            .membership()
+            .nodes()
+            .next()
+            .is_none()
+        {
+            if !matches!(timeout_at(until, metrics.changed()).await, Ok(Ok(()))) {
+                return false;
+            }
+        }
+        let metrics = self.metrics();
+        let membership = metrics.membership_config.membership();
+        let voters: BTreeSet<u64> = membership.voter_ids().collect();
+        if !voters.contains(&self.raft_id()) {
+            return false;
+        }
+        let others = membership
+            .nodes()
+            .filter(|(id, _)| **id != self.raft_id() && voters.contains(id));
+        let mut asked: FuturesUnordered<_> = others
+            .map(|(id, member)| async move {
+                let question = Call::Identify(proto::IdentifyRequest {});
+                let address = member.address();
+                self.wire.call(&address, *id, question, self.config.heartbeat).await
+            })
+            .collect();
+        let mut leader = None;
+        // Each answer repeats this voter's promises.
+        while let Ok(Some(answer)) = timeout_at(until, asked.next()).await {
+            if let Ok(Reply::Identify(answer)) = answer {
+                leader = leader.or(answer.leader);
+            }
+        }
+        if self.wire.owed().is_none() {
+            return false;
+        }
+        let Some(leader) = leader.and_then(|leader| member_from(leader).ok()) else {
+            return false;
+        };
+        let request = Call::Replace(proto::ReplaceRequest {});
+        let leave = self
+            .wire
+            .call(&leader.address(), leader.raft_id(), request, LEAVE_DEADLINE)
+            .await;
+        match leave {
+            Ok(Reply::Replace(answer)) if answer.granted => true,
+            Ok(Reply::Replace(answer)) => {
+                tracing::warn!(
+                    reason = answer.message,
+                    "the leader didn't permit replacing this voter's directory: the voter catches up"
+                );
+                false
+            }
+            Ok(_) | Err(_) => false,
+        }
+    }
+
+    /// Handles a restored voter's request to replace its directory. This node must be the leader.
+    pub(crate) async fn grant_replacement(&self, voter: &Member) -> proto::ReplaceResponse {
+        match self.check_replaceable(voter).await {
+            Ok(()) => {
+                tracing::warn!(
+                    voter = %voter,
+                    "a voter lacks acknowledged entries (restored from a copy?): it joins again with a new directory id"
+                );
+                proto::ReplaceResponse {
+                    granted: true,
+                    message: String::new(),
+                }
+            }
+            Err(error) => {
+                tracing::warn!(
+                    voter = %voter,
+                    %error,
+                    "a voter lacks acknowledged entries (restored from a copy?): it remains a voter and catches up"
+                );
+                proto::ReplaceResponse {
+                    granted: false,
+                    message: error.to_string(),
+                }
+            }
+        }
+    }
+
+    async fn check_replaceable(&self, voter: &Member) -> Result<(), MembershipError> {
+        let _one = self.admissions.try_lock().map_err(|_| MembershipError::InProgress)?;
+        let metrics = self.metrics();
+        let Some(replication) = metrics.replication.filter(|_| metrics.state.is_leader()) else {
+            return Err(MembershipError::NotLeader);
+        };
+        let membership = metrics.membership_config.membership();
+        if membership.get_joint_config().len() > 1 {
+            return Err(MembershipError::InProgress);
+        }
+        let voters: BTreeSet<u64> = membership.voter_ids().collect();
+        if !voters.contains(&voter.raft_id()) {
+            return Err(MembershipError::Unknown(voter.node_id));
+        }
+        // The old directory stops voting before a majority admits the new one.
+        let (needed, alive) = (voters.len() / 2 + 1, voters.len() - 1);
+        if alive < needed {
+            return Err(MembershipError::WouldLoseMajority {
+                voters: voters.len(),
+                needed,
+                alive,
+                silent: voter.to_string(),
+            });
+        }
+        let last = metrics.last_log_index.unwrap_or(0);
+        let others = membership
+            .nodes()
+            .filter(|(id, _)| voters.contains(id) && **id != voter.raft_id() && **id != self.raft_id());
+        for (id, other) in others {
+            let matched = replication.get(id).copied().flatten();
+            if matched.is_none_or(|matched| last.saturating_sub(matched.index) > PROMOTION_LAG) {
+                return Err(MembershipError::NotCaughtUp(other.node_id));
+            }
+            self.check_answers(other).await?;
+        }
+        Ok(())
+    }
+}

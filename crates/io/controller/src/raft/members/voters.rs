@@ -1,0 +1,187 @@
+//! Adds and removes voters for an operator, one at a time, and never so that the majority is lost.
+//!
+//! VOTER-1: a new node must answer with its identity first. Then it follows as a learner, and becomes a voter when it
+//! has caught up. If it dies meanwhile, the request times out and the voters are unchanged.
+//!
+//! VOTER-2: a majority of the voters must answer after a change. The leader asks each of them first, because a voter
+//! that has just died still has a live link. A change that leaves fewer is refused with the names of the silent voters.
+//! It could neither be committed nor reverted.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use openraft::ChangeMembers;
+use tokio::time::{Instant, sleep};
+use types::{BrokerId, DirectoryId};
+
+use crate::raft::members::bootstrap::Answer;
+use crate::raft::node::Node;
+use crate::raft::type_config::Member;
+use crate::raft::{MembershipError, VoterAddress};
+
+impl Node {
+    /// See [`crate::raft::MetadataQuorum::add_voter`].
+    pub(crate) async fn add_voter(
+        &self,
+        node: BrokerId,
+        directory: DirectoryId,
+        address: Option<VoterAddress>,
+        deadline: Duration,
+    ) -> Result<(), MembershipError> {
+        let until = Instant::now() + deadline;
+        let _one = self.operator.try_lock().map_err(|_| MembershipError::InProgress)?;
+        let metrics = self.metrics();
+        if !metrics.state.is_leader() {
+            return Err(MembershipError::NotLeader);
+        }
+        let membership = metrics.membership_config.membership();
+        let known = membership
+            .nodes()
+            .find(|(_, member)| member.node_id == node && member.directory_id == directory)
+            .map(|(_, member)| member.clone());
+        let was_known = known.is_some();
+        let member = match (known, address) {
+            (Some(member), _) => member,
+            (None, Some(address)) => Member {
+                node_id: node,
+                directory_id: directory,
+                host: address.host,
+                port: address.port,
+            },
+            (None, None) => return Err(MembershipError::Unknown(node)),
+        };
+        let id = member.raft_id();
+        let voters: BTreeSet<u64> = membership.voter_ids().collect();
+        if voters.contains(&id) {
+            return Err(MembershipError::AlreadyVoter(node));
+        }
+        self.check_answers(&member).await?;
+        // The change also removes a dead directory of the same node.
+        let replaced = |voter: &u64| {
+            membership
+                .get_node(voter)
+                .is_some_and(|other| other.node_id == node && !self.has_live_link(*voter))
+        };
+        let mut after: BTreeSet<u64> = voters.iter().copied().filter(|voter| !replaced(voter)).collect();
+        after.insert(id);
+        self.check_majority(&after, Some(id)).await?;
+        loop {
+            match self.admission_step(&member, true).await {
+                Ok(true) => return Ok(()),
+                Ok(false) | Err(MembershipError::InProgress | MembershipError::NotCaughtUp(_)) => {}
+                Err(error) => return Err(error),
+            }
+            if Instant::now() >= until {
+                break;
+            }
+            sleep(self.config.heartbeat).await;
+        }
+        if !was_known {
+            // The operator asked for a voter, so the learner is removed again. If that fails, it does no harm.
+            let _ = self.change(ChangeMembers::RemoveNodes(BTreeSet::from([id]))).await;
+        }
+        Err(MembershipError::TooSlow {
+            node,
+            seconds: deadline.as_secs(),
+        })
+    }
+
+    /// Removes a voter or a learner.
+    pub(crate) async fn remove(&self, node: BrokerId, directory: DirectoryId) -> Result<(), MembershipError> {
+        let metrics = self.metrics();
+        if !metrics.state.is_leader() {
+            return Err(MembershipError::NotLeader);
+        }
+        let membership = metrics.membership_config.membership();
+        let id = membership
+            .nodes()
+            .find(|(_, member)| member.node_id == node && member.directory_id == directory)
+            .map(|(id, _)| *id)
+            .ok_or(MembershipError::Unknown(node))?;
+        let voters: BTreeSet<u64> = membership.voter_ids().collect();
+        if !voters.contains(&id) {
+            let removed = ChangeMembers::RemoveNodes(BTreeSet::from([id]));
+            return self.change_on(&metrics, removed).await;
+        }
+        let after: BTreeSet<u64> = voters.into_iter().filter(|voter| *voter != id).collect();
+        if after.is_empty() {
+            return Err(MembershipError::LastVoter(node));
+        }
+        self.check_majority(&after, None).await?;
+        tracing::info!(%node, %directory, "removing a voter from the metadata quorum");
+        self.change_on(&metrics, ChangeMembers::RemoveVoters(BTreeSet::from([id])))
+            .await
+    }
+
+    /// Checks that the member answers at its address with its own identity.
+    pub(crate) async fn check_answers(&self, member: &Member) -> Result<(), MembershipError> {
+        let unreachable = |why: String| MembershipError::Unreachable {
+            node: member.node_id,
+            why,
+        };
+        let answered = match self.identify_at(&member.address()).await {
+            Answer::Cluster(found) => {
+                if let Some(mismatch) = self.wire.identity.mismatch(&found.cluster_id, true) {
+                    return Err(unreachable(mismatch));
+                }
+                found.member
+            }
+            Answer::Blank(found) => found,
+            Answer::ThisNode if member.raft_id() == self.raft_id() => return Ok(()),
+            Answer::ThisNode => return Err(unreachable(format!("{member} is the address of the active controller"))),
+            Answer::Silent(why) => return Err(unreachable(format!("{} doesn't answer: {why}", member.address()))),
+        };
+        if answered.raft_id() == member.raft_id() {
+            Ok(())
+        } else {
+            Err(unreachable(format!(
+                "at {} node {} answers with directory id {}",
+                member.address(),
+                answered.node_id,
+                answered.directory_id
+            )))
+        }
+    }
+
+    /// Whether another process answers at a voter's old address. If the voter only has a new name, its old address may
+    /// still reach it, and it answers with the new one.
+    pub(crate) async fn another_answers(&self, known: &Member, renamed: &Member) -> bool {
+        let answered = match self.identify_at(&known.address()).await {
+            Answer::Cluster(found) => found.member,
+            Answer::Blank(found) => found,
+            Answer::ThisNode | Answer::Silent(_) => return false,
+        };
+        answered.raft_id() == known.raft_id() && answered != *renamed
+    }
+
+    /// Checks that a majority of the voters in `after` answers (VOTER-2).
+    pub(crate) async fn check_majority(
+        &self,
+        after: &BTreeSet<u64>,
+        newcomer: Option<u64>,
+    ) -> Result<(), MembershipError> {
+        let membership = self.metrics().membership_config;
+        let others = after
+            .iter()
+            .filter(|voter| **voter != self.raft_id() && Some(**voter) != newcomer)
+            .filter_map(|voter| membership.membership().get_node(voter));
+        let asked = others.map(|member| async move { (member, self.check_answers(member).await.is_ok()) });
+        let silent: Vec<String> = futures::future::join_all(asked)
+            .await
+            .into_iter()
+            .filter(|(_, answers)| !answers)
+            .map(|(member, _)| format!("node {}", member.node_id))
+            .collect();
+        let needed = after.len() / 2 + 1;
+        let alive = after.len() - silent.len();
+        if alive >= needed {
+            return Ok(());
+        }
+        Err(MembershipError::WouldLoseMajority {
+            voters: after.len(),
+            needed,
+            alive,
+            silent: silent.join(", "),
+        })
+    }
+}

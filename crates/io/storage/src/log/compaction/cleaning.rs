@@ -1,0 +1,370 @@
+//! Compaction: rewrites closed segments without the records that a later record of the same key has replaced.
+//!
+//! A pass ([`Cleaning`]) is planned under the owner's lock and runs outside it, in steps. It rewrites each group of neighbouring segments
+//! into one ([`CleanedGroup`]), which the owner installs under the lock.
+//!
+//! - CLEAN-1: a pass only rewrites closed segments below the high watermark and the checkpointed recovery point. Batches that a start has
+//!   to scan, above all for their epochs, stay as they were appended.
+//! - CLEAN-2: a rewritten segment keeps the base offset of its group, and the end offset. So segments still join (REC-2).
+//! - CLEAN-3: a pass that fails, or whose segments retention or a truncation removes, has replaced whole groups only.
+//! - CLEAN-4: a damaged batch, or one of a transaction, ends the pass and is kept.
+//! - CLEAN-5: a pass leaves room on the disk for records.
+//! - CLEAN-6: the progress is checkpointed only when no power cut can bring the old segments back. Otherwise a later pass would take their
+//!   records for compacted ones, and remove the tombstones that hide them.
+
+use std::collections::HashMap;
+use std::hash::RandomState;
+use std::io;
+
+use partition::compaction::{Compacted, CompactionPass};
+use records::Batch;
+use types::{Offset, ProducerId, TimestampMs};
+
+use crate::directory_health::RESUME_BYTES;
+use crate::file_names::LOG;
+use crate::log::compaction::cleaned_group::{CleanedGroup, Replaced};
+use crate::log::durability::LogVersion;
+use crate::log_config::LogConfig;
+use crate::log_error::{LogError, StorageContext};
+use crate::log_files::LogFiles;
+use crate::segment::scan::{Located, SegmentScan};
+use crate::segment::{ActiveSegment, ClosedSegment};
+
+/// Bytes of one write.
+const WRITE_BYTES: usize = 256 << 10;
+/// Bytes of one sync: a sync of a whole segment could take so long that the disk seems to hang.
+const SYNC_BYTES: u64 = 8 << 20;
+
+/// A pass over a log. See the module for its invariants.
+#[derive(Debug)]
+#[must_use = "call step until the pass is done"]
+pub struct Cleaning {
+    pub(crate) files: LogFiles,
+    pub(crate) version: LogVersion,
+    pub(crate) config: LogConfig,
+    pub(crate) first_dirty: Offset,
+    pub(crate) pass: CompactionPass<RandomState>,
+    /// The last offset of each producer's newest batch. These batches keep their headers, which have the producers' last sequences.
+    pub(crate) last_of_producers: HashMap<ProducerId, Offset>,
+    /// All segments below the pass's end, oldest first.
+    pub(crate) segments: Vec<Source>,
+    /// How many of them this stage has finished.
+    pub(crate) done: usize,
+    pub(crate) stage: Stage,
+}
+
+/// A segment to be read.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Source {
+    pub(crate) base_offset: Offset,
+    pub(crate) end: Offset,
+    pub(crate) size_bytes: u64,
+    pub(crate) created: TimestampMs,
+    pub(crate) last_append: TimestampMs,
+}
+
+#[derive(Debug)]
+pub(crate) enum Stage {
+    /// Reads dirty segments for the last offset of each key.
+    Note(Option<SegmentScan>),
+    /// Rewrites groups of segments.
+    Write(Option<Box<Writing>>),
+}
+
+/// A group that is being rewritten.
+#[derive(Debug)]
+pub(crate) struct Writing {
+    /// The group's segments: this many from `done` on.
+    count: usize,
+    /// The index within the group of the segment that is being read.
+    at: usize,
+    scan: SegmentScan,
+    output: ActiveSegment,
+    unwritten: Vec<u8>,
+    unsynced: u64,
+    changed: bool,
+}
+
+/// The result of a step.
+#[derive(Debug)]
+#[must_use = "install the group"]
+pub enum CleaningStep {
+    /// The step has read and written this many bytes. Call the next one.
+    More(u64),
+    /// A group is rewritten: install it before the next step.
+    Group(Box<CleanedGroup>),
+    /// Retention or a truncation has removed segments of the pass, which is over.
+    Overtaken,
+    /// The pass is over. Everything below this offset is compacted.
+    Done(Offset),
+}
+
+impl Cleaning {
+    /// Reads and writes about `bytes`. Blocks on the disk.
+    ///
+    /// # Errors
+    /// `Storage`, also without room; `Corrupt`, `Uncleanable`. The pass is over then. Installed groups stay.
+    pub fn step(&mut self, bytes: u64) -> Result<CleaningStep, LogError> {
+        let step = match &self.stage {
+            Stage::Note(_) => self.note(bytes),
+            Stage::Write(_) => self.write(bytes),
+        };
+        match step {
+            Err(LogError::Storage { source, .. }) if source.kind() == io::ErrorKind::NotFound => {
+                Ok(CleaningStep::Overtaken)
+            }
+            step => step,
+        }
+    }
+
+    /// Removes the files of an unfinished group. Blocks on the disk. Those that can't be removed are removed at the next start.
+    pub fn abandon(self) {
+        if let Stage::Write(Some(writing)) = &self.stage {
+            CleanedGroup::remove_files(&self.files, writing.output.base_offset);
+        }
+    }
+
+    fn open(&self, segment: &Source) -> Result<SegmentScan, LogError> {
+        let path = self.files.path(segment.base_offset, LOG);
+        let file = self.files.open_log(segment.base_offset)?;
+        Ok(SegmentScan::new(file, path, 0, segment.size_bytes, segment.base_offset).sequential())
+    }
+
+    /// Notes the last offset of each key in the dirty segments.
+    fn note(&mut self, bytes: u64) -> Result<CleaningStep, LogError> {
+        let mut read = 0;
+        while let Some(segment) = self.segments.get(self.done).copied() {
+            let mut scan = match std::mem::replace(&mut self.stage, Stage::Note(None)) {
+                Stage::Note(Some(scan)) => scan,
+                Stage::Note(None) | Stage::Write(_) => self.open(&segment)?,
+            };
+            while let Some(batch) = next_batch(&mut scan)? {
+                read += batch.bytes.len() as u64;
+                if batch.header.last_offset() >= self.first_dirty && !self.note_batch(&batch)? {
+                    // No room for more keys: the pass ends before this batch.
+                    self.pass.end = batch.header.base_offset;
+                    let end = self
+                        .segments
+                        .partition_point(|segment| segment.base_offset < self.pass.end);
+                    self.segments.truncate(end);
+                    return Ok(self.begin_writing(read));
+                }
+                if read >= bytes {
+                    self.stage = Stage::Note(Some(scan));
+                    return Ok(CleaningStep::More(read));
+                }
+            }
+            self.done += 1;
+        }
+        Ok(self.begin_writing(read))
+    }
+
+    /// Returns false when there is no room for its keys.
+    fn note_batch(&mut self, batch: &Batch) -> Result<bool, LogError> {
+        if batch.header.is_control() || batch.header.is_transactional() {
+            return Err(self.uncleanable("it holds a transaction"));
+        }
+        for record in batch.records()? {
+            let record = record?;
+            let Some(key) = &record.key else { continue };
+            if !self.pass.last.note(key, record.offset) {
+                return if batch.header.base_offset > self.first_dirty {
+                    Ok(false)
+                } else {
+                    Err(self.uncleanable("log.cleaner.dedupe.buffer.size has no room for the keys of one batch"))
+                };
+            }
+        }
+        Ok(true)
+    }
+
+    fn uncleanable(&self, reason: &str) -> LogError {
+        LogError::Uncleanable {
+            path: self.files.directory().to_owned(),
+            reason: reason.to_owned(),
+        }
+    }
+
+    fn begin_writing(&mut self, read: u64) -> CleaningStep {
+        self.done = 0;
+        self.stage = Stage::Write(None);
+        CleaningStep::More(read)
+    }
+
+    /// How many segments, from `done` on, fit into one.
+    fn group(&self) -> usize {
+        let rest = self.segments.get(self.done..).unwrap_or_default();
+        let Some(first) = rest.first() else { return 0 };
+        let mut bytes = 0_u64;
+        let together = rest.iter().take_while(|segment| {
+            bytes = bytes.saturating_add(segment.size_bytes);
+            let spans = segment.end.0.saturating_sub(first.base_offset.0);
+            bytes <= u64::from(self.config.segment_bytes) && spans <= i64::from(i32::MAX)
+        });
+        together.count().max(1)
+    }
+
+    fn begin_group(&self, first: &Source) -> Result<Box<Writing>, LogError> {
+        let count = self.group();
+        self.check_room(count)?;
+        Ok(Box::new(Writing {
+            count,
+            at: 0,
+            scan: self.open(first)?,
+            output: ActiveSegment::create_cleaned(&self.files, first.base_offset, first.created)?,
+            unwritten: Vec::new(),
+            unsynced: 0,
+            changed: false,
+        }))
+    }
+
+    /// CLEAN-5: the old segments and the new one exist side by side for a while. That must leave room for records.
+    fn check_room(&self, count: usize) -> Result<(), LogError> {
+        let group = self.segments.iter().skip(self.done).take(count);
+        let needed = group
+            .map(|segment| segment.size_bytes)
+            .sum::<u64>()
+            .saturating_add(RESUME_BYTES);
+        let directory = self.files.directory();
+        let free = self.files.fs().free_bytes(directory).during("stat", directory)?;
+        if free < needed {
+            let reason = format!("compaction needs {needed} bytes, {free} are free");
+            return Err(io::Error::new(io::ErrorKind::StorageFull, reason)).during("write", directory);
+        }
+        Ok(())
+    }
+
+    /// Rewrites groups of segments.
+    fn write(&mut self, bytes: u64) -> Result<CleaningStep, LogError> {
+        let Some(first) = self.segments.get(self.done).copied() else {
+            return Ok(CleaningStep::Done(self.pass.end));
+        };
+        let mut writing = match std::mem::replace(&mut self.stage, Stage::Write(None)) {
+            Stage::Write(Some(writing)) => writing,
+            Stage::Write(None) | Stage::Note(_) => self.begin_group(&first)?,
+        };
+        let written = self.write_group(&mut writing, bytes);
+        if !matches!(written, Ok(None)) {
+            // Also after a failure, so that `abandon` can remove the files.
+            self.stage = Stage::Write(Some(writing));
+            return written.map(|read| CleaningStep::More(read.unwrap_or(0)));
+        }
+        let group = self.finish_group(*writing)?;
+        Ok(group.map_or(CleaningStep::More(0), |group| CleaningStep::Group(Box::new(group))))
+    }
+
+    /// Returns the bytes read and written when the step has had enough of them. `None` at the end of the group.
+    fn write_group(&self, writing: &mut Writing, bytes: u64) -> Result<Option<u64>, LogError> {
+        let mut read = 0;
+        loop {
+            while let Some(batch) = next_batch(&mut writing.scan)? {
+                read += batch.bytes.len() as u64;
+                read += self.write_batch(writing, &batch)?;
+                if read >= bytes {
+                    return Ok(Some(read));
+                }
+            }
+            writing.at += 1;
+            match self.segments.get(self.done + writing.at) {
+                Some(next) if writing.at < writing.count => writing.scan = self.open(next)?,
+                _ => return Ok(None),
+            }
+        }
+    }
+
+    /// Returns the bytes of the compacted batch.
+    fn write_batch(&self, writing: &mut Writing, batch: &Batch) -> Result<u64, LogError> {
+        let header = &batch.header;
+        if header.is_control() || header.is_transactional() {
+            return Err(self.uncleanable("it holds a transaction"));
+        }
+        let ends_group = writing.at + 1 == writing.count && writing.scan.is_at_end();
+        let ends_sequence = self.last_of_producers.get(&header.producer_id) == Some(&header.last_offset());
+        let kept = match self.pass.compact(batch, ends_group || ends_sequence)? {
+            Compacted::Kept => batch.clone(),
+            Compacted::Gone => {
+                writing.changed = true;
+                return Ok(0);
+            }
+            Compacted::Rewritten(bytes) => {
+                writing.changed = true;
+                Batch::parse(&bytes)?
+            }
+        };
+        writing.unwritten.extend_from_slice(&kept.bytes);
+        writing.output.note_batch(self.files.fs(), &self.config, &kept.header)?;
+        if writing.unwritten.len() >= WRITE_BYTES {
+            self.write_out(writing)?;
+        }
+        Ok(kept.bytes.len() as u64)
+    }
+
+    fn write_out(&self, writing: &mut Writing) -> Result<(), LogError> {
+        let (output, path) = (&writing.output, writing.output.path());
+        let at = output.size_bytes.saturating_sub(writing.unwritten.len() as u64);
+        let file = output.file(self.files.fs())?;
+        file.write_all_at(&writing.unwritten, at).during("write", path)?;
+        writing.unsynced += writing.unwritten.len() as u64;
+        if writing.unsynced >= SYNC_BYTES {
+            file.sync_data().during("sync", path)?;
+            writing.unsynced = 0;
+        }
+        writing.unwritten.clear();
+        Ok(())
+    }
+
+    /// Closes the rewritten segment. `None` when it equals the old one.
+    fn finish_group(&mut self, mut writing: Writing) -> Result<Option<CleanedGroup>, LogError> {
+        let base_offset = writing.output.base_offset;
+        let sources = self
+            .segments
+            .get(self.done..self.done + writing.count)
+            .unwrap_or_default();
+        let replaced = sources.iter().map(|segment| Replaced {
+            base_offset: segment.base_offset,
+            size_bytes: segment.size_bytes,
+        });
+        let replaced: Vec<_> = replaced.collect();
+        let last_append = sources.iter().map(|segment| segment.last_append).max();
+        self.done += writing.count;
+        if writing.count == 1 && !writing.changed {
+            CleanedGroup::remove_files(&self.files, base_offset);
+            return Ok(None);
+        }
+        // The file keeps the time of its records, also for the next start. Kafka's Cleaner does the same.
+        writing.output.last_append = last_append.unwrap_or(writing.output.created);
+        let finished = self.write_out(&mut writing).and_then(|()| {
+            let output = &writing.output;
+            let file = output.file(self.files.fs())?;
+            file.set_changed(output.last_append)
+                .during("set the time of", output.path())?;
+            writing.output.write_indexes(self.files.fs())?;
+            CleanedGroup::sync_files(&self.files, &writing.output)
+        });
+        if let Err(error) = finished {
+            CleanedGroup::remove_files(&self.files, base_offset);
+            return Err(error);
+        }
+        let closed = ClosedSegment {
+            unsynced: None,
+            ..writing.output.into_closed()
+        };
+        Ok(Some(CleanedGroup {
+            files: self.files.clone(),
+            version: self.version.clone(),
+            replaced,
+            closed,
+        }))
+    }
+}
+
+/// The next batch. Its CRC is checked, so that damage isn't copied.
+fn next_batch(scan: &mut SegmentScan) -> Result<Option<Batch>, LogError> {
+    let Some(located): Option<Located> = scan.next_checked()? else {
+        return Ok(None);
+    };
+    Ok(Some(Batch {
+        header: located.header,
+        bytes: scan.batch_bytes(&located)?,
+    }))
+}

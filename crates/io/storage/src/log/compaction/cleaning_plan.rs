@@ -1,0 +1,157 @@
+//! Decides when a compaction pass is due, and which segments it covers.
+
+use std::hash::RandomState;
+
+use partition::compaction::{CompactionPass, LastOffsets};
+use types::{Offset, TimestampMs};
+
+use crate::log::Log;
+use crate::log::compaction::cleaning::{Cleaning, Source, Stage};
+use crate::log::segment_ages::cleanable_before;
+use crate::log_config::CompactionConfig;
+use crate::segment::ClosedSegment;
+
+const MILLION: u128 = 1_000_000;
+
+/// The limits of a pass that the log doesn't know.
+#[derive(Debug, Clone, Copy)]
+pub struct CleaningInput {
+    /// The current time.
+    pub now: TimestampMs,
+    /// Records at or above it aren't compacted.
+    pub high_watermark: Offset,
+    /// The recovery point in the directory's checkpoint: a start scans from there on.
+    pub checkpointed: Offset,
+    /// The most memory for keys.
+    pub key_bytes_max: usize,
+}
+
+impl Log {
+    /// Earlier passes have compacted everything below.
+    #[must_use]
+    pub fn first_dirty_offset(&self) -> Offset {
+        let first_dirty = self.cleaner.first_dirty();
+        first_dirty.max(self.log_start_offset).min(self.log_end_offset)
+    }
+
+    /// [`Log::first_dirty_offset`] for the checkpoint (CLEAN-6). `None` when nothing is compacted, or a power cut could undo it.
+    #[must_use]
+    pub fn cleaned_up_to(&self) -> Option<Offset> {
+        let cleaned = self.first_dirty_offset();
+        let is_durable = self.durability.are_names_synced(self.cleaner.names_version());
+        (cleaned > self.log_start_offset && is_durable).then_some(cleaned)
+    }
+
+    /// Takes the offset over from `cleaner-offset-checkpoint`. One outside the log is ignored: nothing counts as compacted.
+    pub fn set_first_dirty_offset(&mut self, offset: Offset) {
+        let within = offset >= self.log_start_offset && offset <= self.log_end_offset;
+        let first_dirty = if within { offset } else { self.log_start_offset };
+        self.cleaner.set_first_dirty(first_dirty);
+    }
+
+    /// Whether the active segment has reached [`CompactionConfig::roll_bytes`]. Roll and sync it, so that it can be compacted.
+    #[must_use]
+    pub fn wants_roll_for_cleaning(&self, high_watermark: Offset) -> bool {
+        let limit = self.config.compaction.as_ref().and_then(|config| config.roll_bytes);
+        let active = self.segments.active();
+        limit.is_some_and(|limit| active.size_bytes >= limit) && high_watermark > active.base_offset
+    }
+
+    /// Plans a pass when one is due. It reads no file. A segment of unknown age counts as too young, so run [`Log::ages_for_cleaning`]
+    /// before.
+    #[must_use]
+    pub fn plan_cleaning(&self, input: CleaningInput) -> Option<Cleaning> {
+        let rules = self.config.compaction.as_ref().filter(|_| !self.is_poisoned())?;
+        let segments = self.cleanable_segments(rules, input);
+        let first_dirty = self.first_dirty_offset();
+        let (dirty, clean): (Vec<Source>, Vec<Source>) =
+            segments.iter().copied().partition(|segment| segment.end > first_dirty);
+        let (first, end) = dirty.first().zip(dirty.last().map(|last| last.end))?;
+        let size = |segments: &[Source]| {
+            segments
+                .iter()
+                .map(|segment| u128::from(segment.size_bytes))
+                .sum::<u128>()
+        };
+        let (dirty_bytes, clean_bytes) = (size(&dirty), size(&clean));
+        let limit = u128::from(rules.min_dirty_millionths) * (dirty_bytes + clean_bytes);
+        if dirty_bytes * MILLION <= limit && !self.is_overdue(first.base_offset, rules, input.now) {
+            return None;
+        }
+        let last_of_producers = self.producers.states().entries().filter_map(|entry| {
+            let last = entry.last_batch()?;
+            Some((entry.producer_id, last.last_offset))
+        });
+        Some(Cleaning {
+            files: self.files.clone(),
+            version: self.durability.version().clone(),
+            config: self.config.clone(),
+            first_dirty,
+            pass: CompactionPass {
+                last: LastOffsets::new(RandomState::new(), RandomState::new(), input.key_bytes_max),
+                end,
+                now: input.now,
+                delete_retention_ms: rules.delete_retention_ms,
+            },
+            last_of_producers: last_of_producers.collect(),
+            // The first stage reads only the dirty segments.
+            done: clean.len(),
+            segments,
+            stage: Stage::Note(None),
+        })
+    }
+
+    /// A pass has ended: everything below `end` is compacted. The checkpoint gets `end` after the next flush.
+    pub fn on_cleaned(&mut self, cleaning: &Cleaning, end: Offset) {
+        if self.is_cleaned_by(cleaning) {
+            self.cleaner.on_cleaned(end, self.durability.names_version());
+        }
+    }
+
+    /// Whether the pass is still valid: the log was neither truncated nor moved since it began.
+    #[must_use]
+    pub fn is_cleaned_by(&self, cleaning: &Cleaning) -> bool {
+        *self.durability.version() == cleaning.version
+    }
+
+    /// The closed segments that may be compacted (CLEAN-1).
+    fn cleanable_segments(&self, rules: &CompactionConfig, input: CleaningInput) -> Vec<Source> {
+        let undecided = self
+            .producers
+            .states()
+            .first_undecided_offset()
+            .unwrap_or(Offset(i64::MAX));
+        let bound = input
+            .high_watermark
+            .min(input.checkpointed)
+            .min(self.recovery_point())
+            .min(undecided);
+        let old = cleanable_before(rules, input.now);
+        let mut segments = Vec::new();
+        for (at, segment) in self.segments.closed().iter().enumerate() {
+            let end = self.segments.end_of_closed(at);
+            if end > bound || segment.unsynced.is_some() {
+                break;
+            }
+            if old.is_some_and(|time| segment.is_older(time) != Some(true)) {
+                break;
+            }
+            segments.push(Source {
+                base_offset: segment.base_offset,
+                end,
+                size_bytes: segment.size_bytes,
+                created: segment.created,
+                last_append: segment.last_append,
+            });
+        }
+        segments
+    }
+
+    /// Whether the segment's first record has waited for `max.compaction.lag.ms`.
+    fn is_overdue(&self, base_offset: Offset, rules: &CompactionConfig, now: TimestampMs) -> bool {
+        let mut closed = self.segments.closed().iter();
+        let segment = closed.find(|segment| segment.base_offset == base_offset);
+        let first = segment.and_then(ClosedSegment::first_timestamp);
+        rules.max_lag_ms != i64::MAX && first.is_some_and(|first| now.0.saturating_sub(first.0) > rules.max_lag_ms)
+    }
+}

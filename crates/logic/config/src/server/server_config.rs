@@ -1,0 +1,413 @@
+//! A node's configuration, typed and checked as a whole.
+//!
+//! The binary reads it once at start, and each component gets its own struct. Settings that can change at run time are
+//! metadata records, layered over `BrokerDefaults`. All errors are reported together.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use types::{BrokerId, ClusterId};
+
+use super::groups::GroupConfig;
+use crate::defaults::BrokerDefaults;
+use crate::error::{ConfigError, ConfigErrors, Warning};
+use crate::listeners::{Endpoint, Listeners};
+use crate::quorum::QuorumConfig;
+use crate::reader::Reader;
+use crate::sources::properties::Properties;
+use crate::{tight_limits, without_effect};
+
+/// The replica selector that prefers the consumer's rack. Besides it and the default, no class can be loaded.
+pub(super) const RACK_AWARE_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
+/// The default replica selector.
+pub(super) const LEADER_SELECTOR: &str = "org.apache.kafka.common.replica.LeaderSelector";
+
+/// `process.roles`. At least one is set.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ProcessRoles {
+    /// Serves clients and hosts replicas.
+    pub broker: bool,
+    /// Votes in the metadata quorum.
+    pub controller: bool,
+}
+
+/// The session between a broker and the active controller.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SessionConfig {
+    /// The interval that is used: the configured one, limited to 250 ms and to an eighth of the session timeout. At
+    /// least 1 ms.
+    pub heartbeat_interval: Duration,
+    /// A broker without a heartbeat for this long is fenced.
+    pub session_timeout: Duration,
+    /// A starting broker tries to register for this long.
+    pub initial_registration_timeout: Duration,
+}
+
+/// Limits of connections and requests.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NetworkConfig {
+    /// `SO_SNDBUF`; `None` leaves it to the kernel.
+    pub socket_send_buffer_bytes: Option<u32>,
+    /// `SO_RCVBUF`; `None` leaves it to the kernel.
+    pub socket_receive_buffer_bytes: Option<u32>,
+    /// The largest request that is accepted. At least 1.
+    pub socket_request_max_bytes: u32,
+    /// The length of the kernel's queue of new connections.
+    pub listen_backlog: u32,
+    /// An idle connection is closed after this time.
+    pub connections_max_idle: Duration,
+    /// The most bytes in one fetch response.
+    pub fetch_max_bytes: u32,
+    /// The number of cached incremental fetch sessions.
+    pub fetch_session_slots: u32,
+    /// The most bytes in one telemetry push of a client. At least 1.
+    pub telemetry_max_bytes: u32,
+}
+
+/// Background work on logs. `TopicSettings` has the settings of single topics.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LogConfig {
+    /// How often old segments are deleted.
+    pub retention_check_interval: Duration,
+    /// How often the recovery points are checkpointed.
+    pub recovery_point_checkpoint_interval: Duration,
+    /// How often the log start offsets are checkpointed.
+    pub log_start_offset_checkpoint_interval: Duration,
+    /// How often the high watermarks are checkpointed.
+    pub high_watermark_checkpoint_interval: Duration,
+    /// The partitions of one directory that are recovered in parallel. At least 1.
+    pub recovery_threads_per_data_dir: u32,
+    /// The state of an idempotent producer is removed after this time without a write.
+    pub producer_id_expiration: Duration,
+    /// How often the state of such producers is removed.
+    pub producer_id_expiration_check_interval: Duration,
+    /// Whether logs are compacted.
+    pub cleaner_enable: bool,
+}
+
+/// The windows over which clients' use is measured.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct QuotaConfig {
+    /// The number of windows.
+    pub windows: u32,
+    /// The length of each window.
+    pub window: Duration,
+}
+
+/// In-sync replicas and leadership.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ReplicationConfig {
+    /// A follower that hasn't caught up for this long leaves the ISR.
+    pub replica_lag_time_max: Duration,
+    /// Whether preferred replicas become leaders again automatically.
+    pub auto_leader_rebalance_enable: bool,
+    /// How often the controller checks for partitions without their preferred leader.
+    pub leader_imbalance_check_interval: Duration,
+    /// Whether consumers may fetch from a follower in their rack (KIP-392).
+    pub rack_aware_reads: bool,
+}
+
+/// Creation and deletion of topics.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TopicCreationConfig {
+    /// Whether a request for an unknown topic creates it.
+    pub auto_create_topics_enable: bool,
+    /// Whether topics can be deleted.
+    pub delete_topic_enable: bool,
+    /// The default number of partitions. At least 1.
+    pub num_partitions: i32,
+    /// The default replication factor.
+    pub default_replication_factor: i16,
+}
+
+/// The transaction coordinator.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TransactionConfig {
+    /// Partitions of `__transaction_state`.
+    pub state_log_num_partitions: i32,
+    /// Replicas of `__transaction_state`.
+    pub state_log_replication_factor: i16,
+    /// In-sync replicas that `__transaction_state` needs.
+    pub state_log_min_isr: i32,
+    /// Segment size of `__transaction_state`.
+    pub state_log_segment_bytes: u32,
+    /// The longest transaction timeout.
+    pub max_timeout: Duration,
+    /// An unused transactional id is removed after this time.
+    pub transactional_id_expiration: Duration,
+    /// How often transactions are checked for their timeout.
+    pub abort_timed_out_interval: Duration,
+}
+
+/// The whole configuration of a node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ServerConfig {
+    /// `node.id`, or `broker.id`.
+    pub node_id: BrokerId,
+    /// `process.roles`.
+    pub roles: ProcessRoles,
+    /// `cluster.id`, if it is set.
+    pub cluster_id: Option<ClusterId>,
+    /// `broker.rack`.
+    pub rack: Option<String>,
+    /// All listeners.
+    pub listeners: Listeners,
+    /// The voters of the metadata quorum, or the servers to find them.
+    pub quorum: QuorumConfig,
+    /// The session with the active controller.
+    pub sessions: SessionConfig,
+    /// `log.dirs`, in the configured order; at least one.
+    pub log_dirs: Vec<PathBuf>,
+    /// The directory of the metadata log.
+    pub metadata_log_dir: PathBuf,
+    /// Whether a log directory without `meta.properties` may be used.
+    pub empty_log_dirs_enable: bool,
+    /// Whether worker threads are suspended while the load is low.
+    pub suspend_idle_threads: bool,
+    /// The address for metrics and health checks.
+    pub http_listener: Option<Endpoint>,
+    /// Connections and requests.
+    pub network: NetworkConfig,
+    /// The log's background work.
+    pub log: LogConfig,
+    /// In-sync replicas and leadership.
+    pub replication: ReplicationConfig,
+    /// Client quotas.
+    pub quotas: QuotaConfig,
+    /// The quota for created and deleted partitions (KIP-599).
+    pub controller_quotas: QuotaConfig,
+    /// Topic creation.
+    pub topics: TopicCreationConfig,
+    /// The group coordinator.
+    pub groups: GroupConfig,
+    /// The transaction coordinator.
+    pub transactions: TransactionConfig,
+    /// The static configuration, for topics and DescribeConfigs.
+    pub defaults: BrokerDefaults,
+}
+
+impl ServerConfig {
+    /// Reads and checks a node's properties (file, environment and overrides merged by the caller).
+    ///
+    /// # Errors
+    /// All errors, each with its key, its value and what is allowed.
+    pub fn from_properties(properties: &Properties) -> Result<(Self, Vec<Warning>), ConfigErrors> {
+        let (config, reader) = Self::check(properties);
+        if reader.errors.is_empty() {
+            Ok((config, reader.warnings))
+        } else {
+            Err(ConfigErrors(reader.errors))
+        }
+    }
+
+    /// The warnings alone. If a required key is missing, one of them may name its misspelt form.
+    #[must_use]
+    pub fn warnings(properties: &Properties) -> Vec<Warning> {
+        Self::check(properties).1.warnings
+    }
+
+    fn check(properties: &Properties) -> (Self, Reader<'_>) {
+        let mut reader = Reader::new(properties);
+        let config = Self::read(&mut reader, properties);
+        config.check_together(&mut reader);
+        reader.warnings.extend(without_effect::warnings(properties));
+        reader.warnings.extend(tight_limits::warnings(properties));
+        (config, reader)
+    }
+
+    fn read(reader: &mut Reader<'_>, properties: &Properties) -> Self {
+        let node_id = read_node_id(reader);
+        let role_names = reader.list("process.roles");
+        let roles = ProcessRoles {
+            broker: role_names.contains(&"broker"),
+            controller: role_names.contains(&"controller"),
+        };
+        let listeners = Listeners::read(reader, roles);
+        let quorum = QuorumConfig::read(reader, node_id, roles);
+        let log_dirs: Vec<PathBuf> = match reader.list("log.dirs") {
+            none if none.is_empty() => reader.list("log.dir"),
+            given => given,
+        }
+        .into_iter()
+        .map(PathBuf::from)
+        .collect();
+        let metadata_log_dir = match reader.given("metadata.log.dir") {
+            Some(given) => PathBuf::from(given),
+            None => log_dirs.first().cloned().unwrap_or_default(),
+        };
+        let mut file = properties.clone();
+        file.set("node.id", node_id.to_string());
+        file.set("broker.id", node_id.to_string());
+        Self {
+            node_id,
+            roles,
+            cluster_id: reader.given("cluster.id").map(|id| ClusterId(id.to_owned())),
+            rack: reader.given("broker.rack").map(str::to_owned),
+            listeners,
+            quorum,
+            sessions: read_sessions(reader),
+            log_dirs,
+            metadata_log_dir,
+            empty_log_dirs_enable: reader.boolean("klamm.empty.log.dirs.enable"),
+            suspend_idle_threads: reader.boolean("klamm.suspend.idle.threads.enable"),
+            http_listener: read_http_listener(reader),
+            network: read_network(reader),
+            log: read_log(reader),
+            replication: ReplicationConfig {
+                replica_lag_time_max: reader.milliseconds("replica.lag.time.max.ms"),
+                auto_leader_rebalance_enable: reader.boolean("auto.leader.rebalance.enable"),
+                leader_imbalance_check_interval: seconds(reader.long("leader.imbalance.check.interval.seconds")),
+                rack_aware_reads: reader.text("replica.selector.class") == Some(RACK_AWARE_SELECTOR),
+            },
+            quotas: QuotaConfig {
+                windows: reader.size("quota.window.num").unwrap_or(1).max(1),
+                window: seconds(reader.long("quota.window.size.seconds")).max(Duration::from_secs(1)),
+            },
+            controller_quotas: QuotaConfig {
+                windows: reader.size("controller.quota.window.num").unwrap_or(1).max(1),
+                window: seconds(reader.long("controller.quota.window.size.seconds")).max(Duration::from_secs(1)),
+            },
+            topics: TopicCreationConfig {
+                auto_create_topics_enable: reader.boolean("auto.create.topics.enable"),
+                delete_topic_enable: reader.boolean("delete.topic.enable"),
+                num_partitions: reader.int("num.partitions"),
+                default_replication_factor: i16::try_from(reader.int("default.replication.factor")).unwrap_or(i16::MAX),
+            },
+            groups: GroupConfig::read(reader),
+            transactions: TransactionConfig {
+                state_log_num_partitions: reader.int("transaction.state.log.num.partitions"),
+                state_log_replication_factor: reader.short("transaction.state.log.replication.factor"),
+                state_log_min_isr: reader.int("transaction.state.log.min.isr"),
+                state_log_segment_bytes: reader.size("transaction.state.log.segment.bytes").unwrap_or(u32::MAX),
+                max_timeout: reader.milliseconds("transaction.max.timeout.ms"),
+                transactional_id_expiration: reader.milliseconds("transactional.id.expiration.ms"),
+                abort_timed_out_interval: reader
+                    .milliseconds("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
+            },
+            defaults: BrokerDefaults::new(file),
+        }
+    }
+}
+
+/// Turns warnings about unknown keys into errors, for `--strict`.
+///
+/// # Errors
+/// All unknown keys, if there are any.
+pub fn refuse_unknown_keys(warnings: Vec<Warning>) -> Result<Vec<Warning>, ConfigErrors> {
+    let mut kept = Vec::new();
+    let mut errors = Vec::new();
+    for warning in warnings {
+        match warning {
+            Warning::UnknownKey { key, nearest } => errors.push(ConfigError::Unknown { key, nearest }),
+            Warning::NotActedOn { .. } | Warning::Doubtful { .. } => kept.push(warning),
+        }
+    }
+    if errors.is_empty() {
+        Ok(kept)
+    } else {
+        Err(ConfigErrors(errors))
+    }
+}
+
+fn read_node_id(reader: &mut Reader<'_>) -> BrokerId {
+    match (reader.given("node.id"), reader.given("broker.id")) {
+        (Some(node), Some(broker)) if node != broker => {
+            reader.invalid(
+                "broker.id",
+                broker,
+                format!("must be the same as node.id ({node}); leave it out"),
+            );
+        }
+        (None, None) => reader.missing("node.id", "a unique number for each node of the cluster, as in 1"),
+        (None, Some(broker)) if broker.starts_with('-') => {
+            reader.invalid(
+                "broker.id",
+                broker,
+                "must not be negative: since 4.0 Kafka doesn't generate broker ids",
+            );
+        }
+        (None | Some(_), _) => {}
+    }
+    let key = if reader.given("node.id").is_some() {
+        "node.id"
+    } else {
+        "broker.id"
+    };
+    BrokerId(reader.int(key))
+}
+
+/// The upper limit of the heartbeat interval.
+///
+/// Each heartbeat response extends the broker's lease, to at most a second after the controller last heard from its
+/// majority. With Kafka's default of 2 s, the lease would expire between two heartbeats. A healthy leader couldn't
+/// answer OFFSET_OUT_OF_RANGE to a consumer then.
+const LONGEST_HEARTBEAT: Duration = Duration::from_millis(250);
+
+fn read_sessions(reader: &mut Reader<'_>) -> SessionConfig {
+    let session_timeout = reader.milliseconds("broker.session.timeout.ms");
+    let configured = reader.milliseconds("broker.heartbeat.interval.ms");
+    let longest = (session_timeout / 8).clamp(Duration::from_millis(1), LONGEST_HEARTBEAT);
+    if configured > longest
+        && let Some(given) = reader.given("broker.heartbeat.interval.ms")
+    {
+        let message = format!(
+            "{given} ms is too long to detect a dead broker quickly; {} ms is used",
+            longest.as_millis()
+        );
+        reader.doubtful("broker.heartbeat.interval.ms", message);
+    }
+    SessionConfig {
+        heartbeat_interval: configured.clamp(Duration::from_millis(1), longest),
+        session_timeout,
+        initial_registration_timeout: reader.milliseconds("initial.broker.registration.timeout.ms"),
+    }
+}
+
+fn read_http_listener(reader: &mut Reader<'_>) -> Option<Endpoint> {
+    let text = reader.given("klamm.http.listener")?;
+    let endpoint = Endpoint::parse(text);
+    if endpoint.is_none() {
+        reader.invalid("klamm.http.listener", text, "expected host:port, as in 127.0.0.1:9644");
+    }
+    endpoint
+}
+
+fn read_network(reader: &Reader<'_>) -> NetworkConfig {
+    NetworkConfig {
+        socket_send_buffer_bytes: reader.size("socket.send.buffer.bytes"),
+        socket_receive_buffer_bytes: reader.size("socket.receive.buffer.bytes"),
+        socket_request_max_bytes: reader.size("socket.request.max.bytes").unwrap_or(1).max(1),
+        listen_backlog: reader.size("socket.listen.backlog.size").unwrap_or(1).max(1),
+        // As in Kafka, a negative time means that idle connections are never closed.
+        connections_max_idle: match reader.long("connections.max.idle.ms") {
+            negative if negative < 0 => Duration::MAX,
+            _ => reader.milliseconds("connections.max.idle.ms"),
+        },
+        fetch_max_bytes: reader.size("fetch.max.bytes").unwrap_or(1024),
+        fetch_session_slots: reader
+            .size("max.incremental.fetch.session.cache.slots")
+            .unwrap_or_default(),
+        telemetry_max_bytes: reader.size("telemetry.max.bytes").unwrap_or(1).max(1),
+    }
+}
+
+fn read_log(reader: &Reader<'_>) -> LogConfig {
+    LogConfig {
+        retention_check_interval: reader.milliseconds("log.retention.check.interval.ms"),
+        recovery_point_checkpoint_interval: reader.milliseconds("log.flush.offset.checkpoint.interval.ms"),
+        log_start_offset_checkpoint_interval: reader.milliseconds("log.flush.start.offset.checkpoint.interval.ms"),
+        high_watermark_checkpoint_interval: reader.milliseconds("replica.high.watermark.checkpoint.interval.ms"),
+        recovery_threads_per_data_dir: reader.size("num.recovery.threads.per.data.dir").unwrap_or(1).max(1),
+        producer_id_expiration: reader.milliseconds("producer.id.expiration.ms"),
+        producer_id_expiration_check_interval: reader.milliseconds("producer.id.expiration.check.interval.ms"),
+        cleaner_enable: reader.boolean("log.cleaner.enable"),
+    }
+}
+
+pub(super) fn seconds(count: i64) -> Duration {
+    Duration::from_secs(u64::try_from(count).unwrap_or_default())
+}
+
+#[cfg(test)]
+#[path = "tests.rs"]
+mod tests;

@@ -1,0 +1,153 @@
+//! A node's properties from all sources, and where each was set, so that a message can name the file and line.
+//!
+//! Overrides win over the environment, and the environment wins over the file.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+
+use crate::error::{ConfigError, ConfigErrors, Warning};
+use crate::sources::environment::key_of;
+use crate::sources::properties::Properties;
+
+/// Properties, each with the place that sets it.
+#[derive(Debug, Clone, Default)]
+pub struct GatheredProperties {
+    properties: Properties,
+    places: BTreeMap<String, String>,
+    file: Option<String>,
+    warnings: Vec<Warning>,
+}
+
+impl GatheredProperties {
+    /// Without any properties yet.
+    #[must_use]
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Adds the entries of a file. If a key occurs twice, the last line counts, as in Java, and there is a warning.
+    pub fn add_file(&mut self, name: &str, text: &str) {
+        self.file = Some(name.to_owned());
+        for (line, key, value) in Properties::parse_lines(text) {
+            if self
+                .properties
+                .get(&key)
+                .is_some_and(|before| before.trim() != value.trim())
+            {
+                let message = "an earlier line sets it to another value; this line counts".to_owned();
+                self.warnings.push(Warning::Doubtful {
+                    key: key.clone(),
+                    message,
+                });
+            }
+            self.set(key, value, format!("{name}:{line}"));
+        }
+    }
+
+    /// Adds what the environment's variables set.
+    pub fn add_environment(&mut self, variables: impl IntoIterator<Item = (String, String)>) {
+        for (name, value) in variables {
+            if let Some(key) = key_of(&name) {
+                self.set(key, value, format!("environment variable {name}"));
+            }
+        }
+    }
+
+    /// Adds one `--override key=value`.
+    ///
+    /// # Errors
+    /// `ConfigError::Invalid` when there is no `=` or nothing before it.
+    pub fn add_override(&mut self, assignment: &str) -> Result<(), ConfigError> {
+        self.properties.apply_override(assignment)?;
+        let key = assignment.split_once('=').map_or(assignment, |(key, _)| key).trim();
+        self.places.insert(key.to_owned(), "--override".to_owned());
+        Ok(())
+    }
+
+    fn set(&mut self, key: String, value: String, place: String) {
+        self.places.insert(key.clone(), place);
+        self.properties.set(key, value);
+    }
+
+    /// The properties of all sources together.
+    #[must_use]
+    pub fn properties(&self) -> &Properties {
+        &self.properties
+    }
+
+    /// Warnings about keys that a file sets twice.
+    #[must_use]
+    pub fn warnings(&self) -> &[Warning] {
+        &self.warnings
+    }
+
+    /// The place that sets a key, as in `server.properties:12`.
+    #[must_use]
+    pub fn place_of(&self, key: &str) -> Option<&str> {
+        self.places.get(key).map(String::as_str)
+    }
+
+    /// Adds the place that sets a key to a message about it.
+    #[must_use]
+    pub fn locate(&self, key: &str, message: impl Display) -> String {
+        match self.place_of(key) {
+            Some(place) => format!("{place}: {message}"),
+            None => message.to_string(),
+        }
+    }
+
+    /// The text of all errors, each with its place. An error about a missing key names the file.
+    #[must_use]
+    pub fn explain(&self, errors: &ConfigErrors) -> String {
+        let explain = |error: &ConfigError| match (error, &self.file) {
+            (ConfigError::Missing { .. }, Some(file)) => format!("{file}: {error}"),
+            _ => self.locate(error.key(), error),
+        };
+        let lines: Vec<String> = errors.0.iter().map(explain).collect();
+        match lines.as_slice() {
+            [one] => one.clone(),
+            many => format!(
+                "{} errors in the configuration:\n  - {}",
+                many.len(),
+                many.join("\n  - ")
+            ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn messages_name_the_place_that_counts() {
+        let mut gathered = GatheredProperties::new();
+        gathered.add_file(
+            "s.properties",
+            "# a\r\nnode.id=1\nlisteners=a,\\\n  b\nnode.id=2\nbroker.rack=a\n",
+        );
+        gathered.add_environment([("KAFKA_BROKER_RACK".to_owned(), "b".to_owned())]);
+        gathered.add_override("log.dirs = /data").unwrap();
+        for (key, place) in [
+            ("node.id", "s.properties:5: x"),
+            ("listeners", "s.properties:3: x"),
+            ("broker.rack", "environment variable KAFKA_BROKER_RACK: x"),
+            ("log.dirs", "--override: x"),
+            ("log.dir", "x"),
+        ] {
+            assert_eq!(gathered.locate(key, "x"), place);
+        }
+        assert_eq!(gathered.properties().get("broker.rack"), Some("b"));
+        let twice: Vec<&str> = gathered.warnings().iter().map(Warning::key).collect();
+        assert_eq!(twice, ["node.id"]);
+        let missing = ConfigError::Missing {
+            key: "a".to_owned(),
+            expected: "b".to_owned(),
+        };
+        assert!(
+            gathered
+                .explain(&ConfigErrors(vec![missing]))
+                .starts_with("s.properties: missing")
+        );
+    }
+}

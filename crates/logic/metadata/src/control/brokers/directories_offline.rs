@@ -1,0 +1,87 @@
+//! Handles failed log directories of a broker. The replicas there lose their leaderships and leave the ISRs (KIP-112).
+//!
+//! In Kafka the metadata has the directory of every replica (KIP-858). In Klamm the broker lists the replicas in the
+//! failed directory, so the metadata only grows when a disk fails. In both systems this state ends when the broker
+//! registers again.
+
+use std::collections::BTreeSet;
+
+use types::{BrokerEpoch, BrokerId, TopicIdPartition};
+
+use crate::control::decision::check_broker_epoch;
+use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder};
+use crate::control::{BrokerEpochError, ControlContext, Decision};
+use crate::image::MetadataImage;
+use crate::proto::{BrokerChange, DirectoriesOfflineRequest, DirectoriesOfflineResponse, DirectoryIds, ReplicaOf};
+use crate::record::uuid_bytes;
+
+/// The most replicas in one decision. The broker reports the others again.
+const REPLICAS_MAX: usize = 2_000;
+
+/// Decides on failed directories. A replica that is the last member of its ISR stays in it, but doesn't lead (META-3).
+/// Its records return with the disk.
+///
+/// The broker's record comes last. If only a part of the records is committed, the broker reports the other replicas
+/// again.
+///
+/// # Errors
+/// The broker has registered again, with a newer epoch.
+pub fn directories_offline(
+    image: &MetadataImage,
+    request: &DirectoriesOfflineRequest,
+    context: &ControlContext<'_>,
+) -> Result<Decision<DirectoriesOfflineResponse>, BrokerEpochError> {
+    let id = BrokerId(request.broker_id);
+    check_broker_epoch(image, id, BrokerEpoch(request.broker_epoch))?;
+    let named = request
+        .replicas
+        .iter()
+        .filter_map(|id| TopicIdPartition::try_from(id).ok());
+    let lost: BTreeSet<TopicIdPartition> = named
+        .filter(|partition| !image.is_replica_offline(*partition, id))
+        .filter(|partition| {
+            image
+                .partition(*partition)
+                .is_some_and(|partition| partition.replicas.contains(&id))
+        })
+        .take(REPLICAS_MAX)
+        .collect();
+    let liveness = Liveness::without_replica(image, id);
+    let mut records: Vec<_> = lost
+        .iter()
+        .filter_map(|partition| {
+            PartitionChangeBuilder::new(liveness, *partition, context.defaults)?
+                .without_in_sync(id)
+                .build()
+        })
+        .collect();
+    let directories = image.broker(id).map(|broker| &broker.directories);
+    let gone = |directory: &types::DirectoryId| request.directory_ids.contains(&uuid_bytes(directory.0));
+    let left = directories
+        .filter(|directories| directories.iter().any(gone))
+        .map(|directories| DirectoryIds {
+            ids: directories
+                .iter()
+                .filter(|directory| !gone(directory))
+                .map(|directory| uuid_bytes(directory.0))
+                .collect(),
+        });
+    if left.is_some() || !lost.is_empty() {
+        let offline = lost.iter().map(|partition| ReplicaOf {
+            topic_id: uuid_bytes(partition.topic_id.0),
+            index: partition.partition.0,
+        });
+        let change = BrokerChange {
+            broker_id: id.0,
+            broker_epoch: request.broker_epoch,
+            directories: left,
+            offline_replicas: offline.collect(),
+            ..BrokerChange::default()
+        };
+        records.push(change.into());
+    }
+    Ok(Decision {
+        records,
+        response: DirectoriesOfflineResponse {},
+    })
+}

@@ -1,0 +1,54 @@
+//! Fences a broker that has lost its session. Its leaderships move, and it leaves the ISRs (KIP-631, KIP-966).
+
+use types::{BrokerEpoch, BrokerId};
+
+use crate::control::decision::check_broker_epoch;
+use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder};
+use crate::control::{BrokerEpochError, ControlContext, Decision};
+use crate::image::MetadataImage;
+use crate::proto::{BrokerChange, FenceBrokerRequest, FenceBrokerResponse, MetadataRecord};
+
+/// Decides on fencing. The cost depends only on the broker's own partitions.
+///
+/// The broker's record comes last. If only a part of the records is committed, the broker is still unfenced. The next
+/// active controller finds no session, and fences it again.
+///
+/// # Errors
+/// The broker has registered again, with a newer epoch. The new incarnation must not be fenced.
+pub fn fence_broker(
+    image: &MetadataImage,
+    request: &FenceBrokerRequest,
+    context: &ControlContext<'_>,
+) -> Result<Decision<FenceBrokerResponse>, BrokerEpochError> {
+    let id = BrokerId(request.broker_id);
+    check_broker_epoch(image, id, BrokerEpoch(request.broker_epoch))?;
+    let mut records = leave_in_sync(image, id, context);
+    if image.broker(id).is_some_and(|broker| !broker.fenced) {
+        // A controlled shutdown ends when the broker is fenced. If the broker returns, it isn't shutting down.
+        let change = BrokerChange {
+            broker_id: id.0,
+            broker_epoch: request.broker_epoch,
+            fenced: Some(true),
+            in_controlled_shutdown: None,
+            ..BrokerChange::default()
+        };
+        records.push(change.into());
+    }
+    Ok(Decision {
+        records,
+        response: FenceBrokerResponse {},
+    })
+}
+
+/// Removes the broker from every leadership, and from every ISR in which it isn't the last member.
+pub(crate) fn leave_in_sync(image: &MetadataImage, id: BrokerId, context: &ControlContext<'_>) -> Vec<MetadataRecord> {
+    let liveness = Liveness::without(image, id);
+    image
+        .partitions_of(id)
+        .filter_map(|partition| {
+            PartitionChangeBuilder::new(liveness, partition, context.defaults)?
+                .without_in_sync(id)
+                .build()
+        })
+        .collect()
+}

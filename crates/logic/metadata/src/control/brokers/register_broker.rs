@@ -1,0 +1,190 @@
+//! Registers a broker (KIP-631, KIP-966).
+//!
+//! A new incarnation loses all leaderships in the same decision, with a new leader epoch, even if the old one was never
+//! fenced. Otherwise records that only the old incarnation had would seem to belong to the current leadership. After an
+//! unclean shutdown, the broker also leaves ISR and ELR, because its log may lack acknowledged records.
+
+use std::collections::BTreeSet;
+
+use thiserror::Error;
+use types::{BrokerEpoch, BrokerId, TopicIdPartition};
+
+use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder};
+use crate::control::{ControlContext, Decision};
+use crate::image::{BrokerRegistration, MetadataImage};
+use crate::proto::{MetadataRecord, RegisterBroker, RegisterBrokerRequest, RegisterBrokerResponse};
+
+/// Why a registration is refused.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+pub enum RegisterBrokerError {
+    /// The broker's directories belong to another cluster.
+    #[error("expected cluster id {expected}, but got cluster id {actual}")]
+    InconsistentClusterId {
+        /// This cluster's id.
+        expected: String,
+        /// The broker's cluster id.
+        actual: String,
+    },
+    /// The cluster has no id yet.
+    #[error("the cluster has no id yet")]
+    NotFormed,
+    /// Another running process has this broker id.
+    #[error("another broker is registered with that broker id ({0}) and its session is alive")]
+    Duplicate(BrokerId),
+    /// A negative id, no listeners, or a malformed id or listener.
+    #[error("{0}")]
+    Invalid(String),
+}
+
+/// Decides on a registration. If the same incarnation repeats its request, it keeps its epoch.
+///
+/// # Errors
+/// The broker belongs to another cluster, its registration is invalid, or another running process has its id.
+pub fn register_broker(
+    image: &MetadataImage,
+    request: &RegisterBrokerRequest,
+    context: &ControlContext<'_>,
+) -> Result<Decision<RegisterBrokerResponse>, RegisterBrokerError> {
+    let cluster_id = image.cluster_id().ok_or(RegisterBrokerError::NotFormed)?.0.clone();
+    if !request.cluster_id.is_empty() && request.cluster_id != cluster_id {
+        let actual = request.cluster_id.clone();
+        return Err(RegisterBrokerError::InconsistentClusterId {
+            expected: cluster_id,
+            actual,
+        });
+    }
+    let requested = requested_registration(request)?;
+    let id = requested.id;
+    if let Some(present) = image.broker(id)
+        && present.incarnation_id == requested.incarnation_id
+    {
+        return Ok(register_again(present, requested, cluster_id));
+    }
+    if image.broker(id).is_some() && request.previous_incarnation_lives {
+        return Err(RegisterBrokerError::Duplicate(id));
+    }
+
+    let mut records = leave_leaderships(image, id, &unclean_partitions(image, request)?, context);
+    let epoch = image
+        .offset()
+        .0
+        .saturating_add(i64::try_from(records.len()).unwrap_or(i64::MAX));
+    records.push(
+        BrokerRegistration {
+            epoch: BrokerEpoch(epoch),
+            ..requested
+        }
+        .to_record()
+        .into(),
+    );
+    Ok(Decision {
+        records,
+        response: RegisterBrokerResponse {
+            broker_epoch: epoch,
+            cluster_id,
+        },
+    })
+}
+
+/// A repeated registration, after a lost response or with new listeners. The epoch and the fenced state don't change.
+fn register_again(
+    present: &BrokerRegistration,
+    requested: BrokerRegistration,
+    cluster_id: String,
+) -> Decision<RegisterBrokerResponse> {
+    let again = BrokerRegistration {
+        epoch: present.epoch,
+        fenced: present.fenced,
+        in_controlled_shutdown: present.in_controlled_shutdown,
+        offline_replicas: present.offline_replicas.clone(),
+        full_replicas: present.full_replicas.clone(),
+        unreachable: present.unreachable,
+        ..requested
+    };
+    let records = if again == *present {
+        Vec::new()
+    } else {
+        vec![again.to_record().into()]
+    };
+    Decision {
+        records,
+        response: RegisterBrokerResponse {
+            broker_epoch: present.epoch.0,
+            cluster_id,
+        },
+    }
+}
+
+fn requested_registration(request: &RegisterBrokerRequest) -> Result<BrokerRegistration, RegisterBrokerError> {
+    let invalid = |error: String| RegisterBrokerError::Invalid(error);
+    if request.broker_id < 0 {
+        return Err(invalid(format!("broker id {} is negative", request.broker_id)));
+    }
+    if request.listeners.is_empty() {
+        return Err(invalid("a broker needs a listener".to_owned()));
+    }
+    let record = RegisterBroker {
+        broker_id: request.broker_id,
+        broker_epoch: -1,
+        incarnation_id: request.incarnation_id.clone(),
+        listeners: request.listeners.clone(),
+        rack: request.rack.clone(),
+        directory_ids: request.directory_ids.clone(),
+        fenced: true,
+        in_controlled_shutdown: false,
+        features: request.features.clone(),
+        // A new incarnation reports its offline and full replicas again.
+        offline_replicas: Vec::new(),
+        full_replicas: Vec::new(),
+        // The controller tries the broker's addresses before it unfences the broker.
+        unreachable: false,
+    };
+    BrokerRegistration::from_record(&record).map_err(|error| invalid(error.to_string()))
+}
+
+enum Unclean {
+    All,
+    Some(BTreeSet<TopicIdPartition>),
+}
+
+fn unclean_partitions(image: &MetadataImage, request: &RegisterBrokerRequest) -> Result<Unclean, RegisterBrokerError> {
+    let registered = image.broker(BrokerId(request.broker_id)).map(|broker| broker.epoch.0);
+    // The directories should have the epoch of the last registration. Otherwise they were restored, exchanged or wiped,
+    // or missed that registration. Their records may then differ from the acknowledged ones (KIP-966).
+    let other_epoch = registered.is_some() && request.previous_broker_epoch != registered;
+    if request.unclean_shutdown || other_epoch {
+        return Ok(Unclean::All);
+    }
+    let ids = request
+        .unclean_partitions
+        .iter()
+        .map(TopicIdPartition::try_from)
+        .collect::<Result<_, _>>();
+    ids.map(Unclean::Some)
+        .map_err(|error| RegisterBrokerError::Invalid(error.to_string()))
+}
+
+fn leave_leaderships(
+    image: &MetadataImage,
+    id: BrokerId,
+    unclean: &Unclean,
+    context: &ControlContext<'_>,
+) -> Vec<MetadataRecord> {
+    let liveness = Liveness::without(image, id);
+    image
+        .partitions_of(id)
+        .filter_map(|partition| {
+            let builder = PartitionChangeBuilder::new(liveness, partition, context.defaults)?;
+            let is_unclean = match unclean {
+                Unclean::All => true,
+                Unclean::Some(partitions) => partitions.contains(&partition),
+            };
+            let builder = if is_unclean {
+                builder.without_unclean(id)
+            } else {
+                builder.without_in_sync(id)
+            };
+            builder.build()
+        })
+        .collect()
+}

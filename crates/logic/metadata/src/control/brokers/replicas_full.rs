@@ -1,0 +1,81 @@
+//! Handles log directories of a broker that are full, or have room again. Full replicas lose their leaderships.
+//!
+//! Kafka's broker stops instead. A full replica can still be read, so it stays leader if no other member has room
+//! (META-11). Preferred leaders return when they have room again.
+
+use std::collections::BTreeSet;
+
+use types::{BrokerEpoch, BrokerId, TopicIdPartition};
+
+use crate::control::decision::check_broker_epoch;
+use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder};
+use crate::control::{BrokerEpochError, ControlContext, Decision};
+use crate::image::{MetadataImage, replica_records};
+use crate::proto::{BrokerChange, MetadataRecord, PartitionId, ReplicasFullRequest, ReplicasFullResponse};
+
+/// The most full replicas in one decision, and the most with room again. The broker reports the others again.
+const REPLICAS_MAX: usize = 2_000;
+
+/// Decides on full replicas, and on those with room again.
+///
+/// The broker's record comes last. If only a part of the records is committed, the broker reports the same replicas
+/// again.
+///
+/// # Errors
+/// The broker has registered again, with a newer epoch.
+pub fn replicas_full(
+    image: &MetadataImage,
+    request: &ReplicasFullRequest,
+    context: &ControlContext<'_>,
+) -> Result<Decision<ReplicasFullResponse>, BrokerEpochError> {
+    let id = BrokerId(request.broker_id);
+    check_broker_epoch(image, id, BrokerEpoch(request.broker_epoch))?;
+    let holds = |partition: &TopicIdPartition| {
+        image
+            .partition(*partition)
+            .is_some_and(|partition| partition.replicas.contains(&id))
+    };
+    let full = named(&request.full, |partition| {
+        holds(partition) && !image.is_replica_full(*partition, id)
+    });
+    // This includes replicas that were removed. Nothing else removes them from the registration.
+    let not_full = named(&request.not_full, |partition| image.is_replica_full(*partition, id));
+    let mut records = changes(image, id, &full, true, context);
+    records.extend(changes(image, id, &not_full, false, context));
+    if !full.is_empty() || !not_full.is_empty() {
+        let change = BrokerChange {
+            broker_id: id.0,
+            broker_epoch: request.broker_epoch,
+            full_replicas: replica_records(&full),
+            not_full_replicas: replica_records(&not_full),
+            ..BrokerChange::default()
+        };
+        records.push(change.into());
+    }
+    Ok(Decision {
+        records,
+        response: ReplicasFullResponse {},
+    })
+}
+
+fn named(ids: &[PartitionId], news: impl Fn(&TopicIdPartition) -> bool) -> BTreeSet<TopicIdPartition> {
+    ids.iter()
+        .filter_map(|id| TopicIdPartition::try_from(id).ok())
+        .filter(news)
+        .take(REPLICAS_MAX)
+        .collect()
+}
+
+fn changes(
+    image: &MetadataImage,
+    id: BrokerId,
+    partitions: &BTreeSet<TopicIdPartition>,
+    full: bool,
+    context: &ControlContext<'_>,
+) -> Vec<MetadataRecord> {
+    let liveness = Liveness::with_full_replica(image, id, full);
+    partitions
+        .iter()
+        .filter_map(|partition| PartitionChangeBuilder::new(liveness, *partition, context.defaults)?.build())
+        .collect()
+}

@@ -1,0 +1,66 @@
+//! Unfences a broker when it has applied its own registration.
+
+use types::{BrokerEpoch, BrokerId, TopicIdPartition};
+
+use crate::control::decision::check_broker_epoch;
+use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder};
+use crate::control::{BrokerEpochError, ControlContext, Decision};
+use crate::image::MetadataImage;
+use crate::proto::{BrokerChange, MetadataRecord, UnfenceBrokerRequest, UnfenceBrokerResponse};
+
+/// Elects the broker for its partitions without a leader, or with one that is unreachable (META-10) or full (META-11).
+pub(crate) fn take_over(
+    image: &MetadataImage,
+    id: BrokerId,
+    liveness: Liveness<'_>,
+    context: &ControlContext<'_>,
+) -> Vec<MetadataRecord> {
+    let waits = |partition: &TopicIdPartition| {
+        image.partition(*partition).is_some_and(|found| {
+            found
+                .leader
+                .is_none_or(|leader| !image.is_reachable(leader) || image.is_replica_full(*partition, leader))
+        })
+    };
+    image
+        .partitions_of(id)
+        .filter(waits)
+        .filter_map(|partition| PartitionChangeBuilder::new(liveness, partition, context.defaults)?.build())
+        .collect()
+}
+
+/// Decides on unfencing. The broker also becomes leader of partitions that had no other eligible replica.
+///
+/// The broker must have applied the record of its registration. It then also knows that its former incarnation has lost
+/// all leaderships.
+///
+/// # Errors
+/// The broker has registered again, with a newer epoch.
+pub fn unfence_broker(
+    image: &MetadataImage,
+    request: &UnfenceBrokerRequest,
+    context: &ControlContext<'_>,
+) -> Result<Decision<UnfenceBrokerResponse>, BrokerEpochError> {
+    let id = BrokerId(request.broker_id);
+    check_broker_epoch(image, id, BrokerEpoch(request.broker_epoch))?;
+    if image.broker(id).is_some_and(|broker| !broker.fenced) {
+        return Ok(Decision::unchanged(UnfenceBrokerResponse { unfenced: true }));
+    }
+    // The offset of the registration's record is the broker epoch. An image with that record has a higher offset.
+    if request.metadata_offset <= request.broker_epoch {
+        return Ok(Decision::unchanged(UnfenceBrokerResponse { unfenced: false }));
+    }
+    let change = BrokerChange {
+        broker_id: id.0,
+        broker_epoch: request.broker_epoch,
+        fenced: Some(false),
+        in_controlled_shutdown: Some(false),
+        ..BrokerChange::default()
+    };
+    let mut records = vec![change.into()];
+    records.extend(take_over(image, id, Liveness::with(image, id), context));
+    Ok(Decision {
+        records,
+        response: UnfenceBrokerResponse { unfenced: true },
+    })
+}

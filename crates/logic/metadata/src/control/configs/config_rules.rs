@@ -1,0 +1,44 @@
+//! The interface for the rules of configurations.
+
+use crate::control::AlterConfigsError;
+use crate::image::{ConfigMap, ConfigResource};
+
+/// The deciding node's rules for configuration keys and values.
+pub trait ConfigRules {
+    /// Checks the whole configuration of a resource after a change.
+    ///
+    /// # Errors
+    /// The first error, with Kafka's code.
+    fn validate(&self, resource: &ConfigResource, configs: &ConfigMap) -> Result<(), AlterConfigsError>;
+
+    /// Whether a stored value has an effect. An invalid value, which an earlier release accepted, has none.
+    fn holds(&self, resource: &ConfigResource, key: &str, value: &str) -> bool;
+
+    /// Whether the key is a comma-separated list. Only lists support APPEND and SUBTRACT.
+    fn is_list(&self, resource: &ConfigResource, key: &str) -> bool;
+
+    /// The default of the key for this resource. APPEND and SUBTRACT start from it.
+    fn default_value(&self, resource: &ConfigResource, key: &str) -> Option<String>;
+}
+
+/// Allows every configuration, for tests and simulations of other subjects.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct AnyConfig;
+
+impl ConfigRules for AnyConfig {
+    fn validate(&self, _: &ConfigResource, _: &ConfigMap) -> Result<(), AlterConfigsError> {
+        Ok(())
+    }
+
+    fn holds(&self, _: &ConfigResource, _: &str, _: &str) -> bool {
+        true
+    }
+
+    fn is_list(&self, _: &ConfigResource, key: &str) -> bool {
+        matches!(key, "cleanup.policy") || key.ends_with(".replication.throttled.replicas")
+    }
+
+    fn default_value(&self, _: &ConfigResource, _: &str) -> Option<String> {
+        None
+    }
+}

@@ -1,0 +1,259 @@
+//! Changes the ISR of partitions for their leader (KIP-497, KIP-841, KIP-903, KIP-704).
+//!
+//! The request must have the current partition epoch. New members must be active, and registered with the broker epoch
+//! that the leader knows. So a replica that restarted with an older log isn't accepted under its old id.
+//!
+//! ISR-4: the refusal of a member also raises the partition epoch. After the refusal, the leader commits without that
+//! member. A delayed copy of the request must then not be accepted, even if the member has become eligible. Kafka's
+//! leader relies on the response alone.
+//!
+//! A replica with a full log directory can't join while another member has room, because it couldn't follow that leader
+//! (META-11).
+
+use std::collections::BTreeSet;
+
+use thiserror::Error;
+use types::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicIdPartition};
+
+use crate::control::decision::check_broker_epoch;
+use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder};
+use crate::control::{BrokerEpochError, ControlContext, Decision};
+use crate::image::{LeaderRecovery, MetadataImage, PartitionRegistration, numbers};
+use crate::proto::{
+    AlterPartitionItem, AlterPartitionRequest, AlterPartitionResponse, AlterPartitionResult, IsrMember, MetadataRecord,
+};
+
+/// Why a partition's new ISR is refused.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+pub enum AlterPartitionError {
+    /// The topic doesn't exist.
+    #[error("no topic with this id")]
+    UnknownTopicId,
+    /// The topic has no such partition.
+    #[error("no such partition")]
+    UnknownPartition,
+    /// The leader knows a newer epoch, so this controller isn't the active one.
+    #[error("the leader knows a newer epoch than this controller")]
+    NotController,
+    /// Another leader has been elected.
+    #[error("leader epoch {requested} is fenced, the partition has {present}")]
+    FencedLeaderEpoch {
+        /// The partition's epoch.
+        present: LeaderEpoch,
+        /// The epoch in the request.
+        requested: LeaderEpoch,
+    },
+    /// Another change of the partition came first.
+    #[error("partition epoch {requested} is old, the partition has {present}")]
+    InvalidUpdateVersion {
+        /// The partition's epoch.
+        present: PartitionEpoch,
+        /// The epoch in the request.
+        requested: PartitionEpoch,
+    },
+    /// The request isn't from the leader, or the ISR is invalid.
+    #[error("{0}")]
+    Invalid(&'static str),
+    /// A member is fenced, shutting down, not registered, or restarted, or it would join without room.
+    #[error("broker {0} isn't eligible for the ISR")]
+    IneligibleReplica(BrokerId),
+    /// The change was made, and it also made another replica the leader.
+    #[error("another leader was elected")]
+    NewLeaderElected,
+}
+
+/// Decides on new ISRs. Each partition has its own result, with its state after the decision.
+///
+/// # Errors
+/// The broker isn't registered with this epoch.
+pub fn alter_partition(
+    image: &MetadataImage,
+    request: &AlterPartitionRequest,
+    context: &ControlContext<'_>,
+) -> Result<Decision<AlterPartitionResponse>, BrokerEpochError> {
+    let leader = BrokerId(request.broker_id);
+    check_broker_epoch(image, leader, BrokerEpoch(request.broker_epoch))?;
+    let mut records = Vec::new();
+    let mut partitions = Vec::with_capacity(request.partitions.len());
+    let mut seen = BTreeSet::new();
+    for item in &request.partitions {
+        let twice = AlterPartitionError::Invalid("the partition is named twice");
+        let first = item
+            .partition
+            .as_ref()
+            .is_none_or(|id| seen.insert((id.topic_id.clone(), id.index)));
+        let decided = if first {
+            decide(image, leader, item, context)
+        } else {
+            Decided::from(Err(twice))
+        };
+        partitions.push(result(image, item, leader, &decided));
+        records.extend(decided.record);
+    }
+    Ok(Decision {
+        records,
+        response: AlterPartitionResponse { partitions },
+    })
+}
+
+struct Decided {
+    record: Option<MetadataRecord>,
+    error: Option<AlterPartitionError>,
+}
+
+impl From<Result<Option<MetadataRecord>, AlterPartitionError>> for Decided {
+    fn from(decided: Result<Option<MetadataRecord>, AlterPartitionError>) -> Self {
+        match decided {
+            Ok(record) => Self { record, error: None },
+            Err(error) => Self {
+                record: None,
+                error: Some(error),
+            },
+        }
+    }
+}
+
+fn decide(image: &MetadataImage, leader: BrokerId, item: &AlterPartitionItem, context: &ControlContext<'_>) -> Decided {
+    let decided = change(image, leader, item, context);
+    let Err(error @ AlterPartitionError::IneligibleReplica(_)) = decided else {
+        return decided.into();
+    };
+    let builder =
+        partition_id(item).and_then(|id| PartitionChangeBuilder::new(Liveness::of(image), id, context.defaults));
+    Decided {
+        record: builder.and_then(|builder| builder.refused().build()),
+        error: Some(error),
+    }
+}
+
+fn change(
+    image: &MetadataImage,
+    leader: BrokerId,
+    item: &AlterPartitionItem,
+    context: &ControlContext<'_>,
+) -> Result<Option<MetadataRecord>, AlterPartitionError> {
+    let id = partition_id(item).ok_or(AlterPartitionError::UnknownTopicId)?;
+    image
+        .topic_by_id(id.topic_id)
+        .ok_or(AlterPartitionError::UnknownTopicId)?;
+    let partition = image.partition(id).ok_or(AlterPartitionError::UnknownPartition)?;
+    check_epochs(partition, leader, item)?;
+    let isr: Vec<BrokerId> = item.new_isr.iter().map(|member| BrokerId(member.broker_id)).collect();
+    check_isr(partition, &isr, leader, item.recovering)?;
+    let ineligible = |member: &&IsrMember| {
+        let broker = BrokerId(member.broker_id);
+        !is_eligible(image, leader, member)
+            || image.is_replica_offline(id, broker)
+            || image.is_too_full_to_join(id, broker)
+    };
+    if let Some(member) = item.new_isr.iter().find(ineligible) {
+        return Err(AlterPartitionError::IneligibleReplica(BrokerId(member.broker_id)));
+    }
+    let builder = PartitionChangeBuilder::new(Liveness::of(image), id, context.defaults)
+        .ok_or(AlterPartitionError::UnknownPartition)?
+        .isr(isr);
+    Ok(if item.recovering {
+        builder.build()
+    } else {
+        builder.recovered().build()
+    })
+}
+
+fn check_epochs(
+    partition: &PartitionRegistration,
+    leader: BrokerId,
+    item: &AlterPartitionItem,
+) -> Result<(), AlterPartitionError> {
+    let requested = LeaderEpoch(item.leader_epoch);
+    let version = PartitionEpoch(item.partition_epoch);
+    if requested > partition.leader_epoch || version > partition.partition_epoch {
+        return Err(AlterPartitionError::NotController);
+    }
+    if requested < partition.leader_epoch {
+        return Err(AlterPartitionError::FencedLeaderEpoch {
+            present: partition.leader_epoch,
+            requested,
+        });
+    }
+    if partition.leader != Some(leader) {
+        return Err(AlterPartitionError::Invalid("only the leader proposes the ISR"));
+    }
+    if version < partition.partition_epoch {
+        return Err(AlterPartitionError::InvalidUpdateVersion {
+            present: partition.partition_epoch,
+            requested: version,
+        });
+    }
+    Ok(())
+}
+
+fn check_isr(
+    partition: &PartitionRegistration,
+    isr: &[BrokerId],
+    leader: BrokerId,
+    recovering: bool,
+) -> Result<(), AlterPartitionError> {
+    let distinct: BTreeSet<_> = isr.iter().collect();
+    if distinct.len() != isr.len() || !isr.iter().all(|member| partition.replicas.contains(member)) {
+        return Err(AlterPartitionError::Invalid(
+            "the ISR must be distinct replicas of the partition",
+        ));
+    }
+    if !isr.contains(&leader) {
+        return Err(AlterPartitionError::Invalid("the leader must be a member of the ISR"));
+    }
+    if recovering && isr.len() > 1 {
+        return Err(AlterPartitionError::Invalid(
+            "the ISR of a recovering leader is the leader alone",
+        ));
+    }
+    if recovering && partition.recovery == LeaderRecovery::Recovered {
+        return Err(AlterPartitionError::Invalid(
+            "a recovered leader can't be recovering again",
+        ));
+    }
+    Ok(())
+}
+
+/// A leader in controlled shutdown can still add members. These can then take over from it.
+fn is_eligible(image: &MetadataImage, leader: BrokerId, member: &IsrMember) -> bool {
+    let id = BrokerId(member.broker_id);
+    image.broker(id).is_some_and(|broker| {
+        let is_leader = id == leader;
+        let alive = if is_leader { !broker.fenced } else { broker.is_active() };
+        let unchecked = is_leader && member.broker_epoch == BrokerEpoch::NONE.0;
+        alive && (unchecked || broker.epoch == BrokerEpoch(member.broker_epoch))
+    })
+}
+
+fn partition_id(item: &AlterPartitionItem) -> Option<TopicIdPartition> {
+    item.partition
+        .as_ref()
+        .and_then(|id| TopicIdPartition::try_from(id).ok())
+}
+
+fn result(
+    image: &MetadataImage,
+    item: &AlterPartitionItem,
+    leader: BrokerId,
+    decided: &Decided,
+) -> AlterPartitionResult {
+    let partition = partition_id(item).and_then(|id| image.partition(id));
+    let after = partition.map(|partition| crate::control::after(partition, decided.record.as_ref()));
+    let deposed = decided.error.is_none() && after.as_ref().is_some_and(|after| after.leader != Some(leader));
+    let new_leader = AlterPartitionError::NewLeaderElected;
+    let error = decided.error.as_ref().or(deposed.then_some(&new_leader));
+    AlterPartitionResult {
+        partition: Some(item.partition.clone().unwrap_or_default()),
+        error_code: error.map_or(0, |error| error.code().code().into()),
+        error_message: error.map(ToString::to_string).unwrap_or_default(),
+        leader: after
+            .as_ref()
+            .and_then(|after| after.leader)
+            .map_or(-1, |leader| leader.0),
+        leader_epoch: after.as_ref().map_or(-1, |after| after.leader_epoch.0),
+        partition_epoch: after.as_ref().map_or(-1, |after| after.partition_epoch.0),
+        isr: after.as_ref().map(|after| numbers(&after.isr)).unwrap_or_default(),
+        recovering: after.is_some_and(|after| after.recovery == LeaderRecovery::Recovering),
+    }
+}

@@ -1,0 +1,132 @@
+//! Moves partitions to other replicas, or cancels such a reassignment (KIP-455).
+//!
+//! New replicas are added first. The decision that adds the last of them to the ISR also removes the old replicas. A
+//! cancellation removes the new replicas at once, so it works even if they are on dead brokers.
+
+use std::collections::BTreeSet;
+
+use thiserror::Error;
+use types::{PartitionIndex, TopicIdPartition};
+
+use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder, difference};
+use crate::control::topics::assignment::{AssignmentError, check_replicas};
+use crate::control::{ControlContext, Decision};
+use crate::image::{MetadataImage, PartitionRegistration, broker_ids};
+use crate::proto::{
+    AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, MetadataRecord, ReassignmentItem,
+    ReassignmentResult,
+};
+
+/// Why a partition isn't reassigned.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+pub enum ReassignmentError {
+    /// No such topic or partition.
+    #[error("no such partition")]
+    UnknownPartition,
+    /// There is no reassignment to cancel.
+    #[error("no partition reassignment is in progress")]
+    NotInProgress,
+    /// The new replicas are invalid.
+    #[error(transparent)]
+    Assignment(#[from] AssignmentError),
+    /// None of the replicas that would remain is in sync.
+    #[error("no remaining replica is in sync")]
+    NoneInSync,
+    /// The number of replicas would change, which the request forbids (KIP-860).
+    #[error("the replication factor would change from {from} to {to}")]
+    OtherReplicationFactor {
+        /// The current number of replicas.
+        from: usize,
+        /// The new number of replicas.
+        to: usize,
+    },
+    /// The partition is named twice.
+    #[error("the partition is named twice")]
+    Duplicate,
+}
+
+/// Decides on reassignments. Each partition succeeds or fails by itself.
+pub fn alter_partition_reassignments(
+    image: &MetadataImage,
+    request: &AlterPartitionReassignmentsRequest,
+    context: &ControlContext<'_>,
+) -> Decision<AlterPartitionReassignmentsResponse> {
+    let mut records = Vec::new();
+    let mut partitions = Vec::with_capacity(request.partitions.len());
+    let mut seen = BTreeSet::new();
+    for item in &request.partitions {
+        let decided = if seen.insert((item.name.as_str(), item.partition)) {
+            reassign(image, item, request.keep_replication_factor, context)
+        } else {
+            Err(ReassignmentError::Duplicate)
+        };
+        let error = decided.as_ref().err();
+        partitions.push(ReassignmentResult {
+            name: item.name.clone(),
+            partition: item.partition,
+            error_code: error.map_or(0, |error| error.code().code().into()),
+            error_message: error.map(ToString::to_string).unwrap_or_default(),
+        });
+        records.extend(decided.ok().flatten());
+    }
+    Decision {
+        records,
+        response: AlterPartitionReassignmentsResponse { partitions },
+    }
+}
+
+fn reassign(
+    image: &MetadataImage,
+    item: &ReassignmentItem,
+    keep_replication_factor: bool,
+    context: &ControlContext<'_>,
+) -> Result<Option<MetadataRecord>, ReassignmentError> {
+    let topic = image.topic(&item.name).ok_or(ReassignmentError::UnknownPartition)?;
+    let id = TopicIdPartition {
+        topic_id: topic.id,
+        partition: PartitionIndex(item.partition),
+    };
+    let builder = PartitionChangeBuilder::new(Liveness::of(image), id, context.defaults)
+        .ok_or(ReassignmentError::UnknownPartition)?;
+    let partition = builder.partition();
+    let (replicas, adding, removing) = match &item.replicas {
+        None if !partition.is_reassigning() => return Err(ReassignmentError::NotInProgress),
+        None => {
+            let original = difference(&partition.replicas, &partition.adding);
+            (original, Vec::new(), Vec::new())
+        }
+        Some(target) => {
+            let target = broker_ids(&target.ids);
+            check_replicas(image, &target, None)?;
+            // During a reassignment, the replication factor is that of its target.
+            let from = difference(&partition.replicas, &partition.removing).len();
+            if keep_replication_factor && target.len() != from {
+                return Err(ReassignmentError::OtherReplicationFactor { from, to: target.len() });
+            }
+            // As in Kafka, a replica that an earlier reassignment has added to the ISR stays until this one is
+            // complete, because writes may wait for it. So does a replica in the ELR, because it can be elected
+            // (KIP-966).
+            let not_in_sync = difference(&partition.adding, &partition.isr);
+            let not_there_yet = difference(&not_in_sync, &partition.elr);
+            let present = difference(&partition.replicas, &not_there_yet);
+            let adding = difference(&target, &present);
+            let removing = difference(&present, &target);
+            (
+                target.into_iter().chain(removing.iter().copied()).collect(),
+                adding,
+                removing,
+            )
+        }
+    };
+    if removes_every_electable(partition, &replicas) {
+        return Err(ReassignmentError::NoneInSync);
+    }
+    Ok(builder.replicas(replicas, adding, removing).build())
+}
+
+/// Whether no electable replica would remain. Electable are the ISR, else the ELR, else the last known ELR.
+fn removes_every_electable(partition: &PartitionRegistration, replicas: &[types::BrokerId]) -> bool {
+    let may_lead = [&partition.isr, &partition.elr, &partition.last_known_elr];
+    let may_lead = may_lead.into_iter().find(|members| !members.is_empty());
+    may_lead.is_some_and(|members| !members.iter().any(|member| replicas.contains(member)))
+}

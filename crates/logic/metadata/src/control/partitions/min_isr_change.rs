@@ -1,0 +1,71 @@
+//! The effect of a changed `min.insync.replicas` on the ELR (KIP-966).
+//!
+//! With a lower value, the high watermark can advance with a smaller ISR. Replicas outside the ISR may then lack
+//! records that consumers have seen. So the same decision clears the ELR, in records before the one for the
+//! configuration.
+
+use types::{TopicIdPartition, TopicName};
+
+use crate::control::ControlDefaults;
+use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder};
+use crate::image::{ConfigMap, ConfigResource, MIN_INSYNC_REPLICAS, MetadataImage, TopicImage};
+use crate::proto::MetadataRecord;
+
+/// The partition changes that must come before the change of `resource` to `configs`.
+pub(crate) fn partition_changes(
+    image: &MetadataImage,
+    resource: &ConfigResource,
+    configs: &ConfigMap,
+    defaults: &ControlDefaults,
+) -> Vec<MetadataRecord> {
+    let value = configs.get(MIN_INSYNC_REPLICAS);
+    if value == image.config(resource).get(MIN_INSYNC_REPLICAS) {
+        return Vec::new();
+    }
+    let own = value.and_then(|value| value.trim().parse().ok());
+    match resource {
+        ConfigResource::Topic(name) => {
+            let cluster = || cluster_min_isr(image, defaults);
+            let topic = image.topic(name.as_str()).into_iter();
+            topic
+                .flat_map(|topic| changes_of(image, topic, own.unwrap_or_else(cluster), defaults))
+                .collect()
+        }
+        ConfigResource::DefaultBroker => {
+            let min_isr = own.unwrap_or(defaults.min_insync_replicas);
+            let inherits = |name: &TopicName| !image.topic_config(name).contains_key(MIN_INSYNC_REPLICAS);
+            let topics = image.topics().filter(|topic| inherits(&topic.name));
+            topics
+                .flat_map(|topic| changes_of(image, topic, min_isr, defaults))
+                .collect()
+        }
+        ConfigResource::Broker(_) | ConfigResource::Group(_) | ConfigResource::ClientMetrics(_) => Vec::new(),
+    }
+}
+
+fn cluster_min_isr(image: &MetadataImage, defaults: &ControlDefaults) -> usize {
+    let value = image.broker_config(None).get(MIN_INSYNC_REPLICAS);
+    value
+        .and_then(|value| value.trim().parse().ok())
+        .unwrap_or(defaults.min_insync_replicas)
+}
+
+fn changes_of<'a>(
+    image: &'a MetadataImage,
+    topic: &'a TopicImage,
+    min_isr: usize,
+    defaults: &'a ControlDefaults,
+) -> impl Iterator<Item = MetadataRecord> + 'a {
+    let tracked = topic
+        .partitions()
+        .filter(|(_, partition)| !partition.elr.is_empty() || !partition.last_known_elr.is_empty());
+    tracked.filter_map(move |(partition, _)| {
+        let id = TopicIdPartition {
+            topic_id: topic.id,
+            partition,
+        };
+        PartitionChangeBuilder::new(Liveness::of(image), id, defaults)?
+            .min_isr(min_isr.max(1))
+            .build()
+    })
+}

@@ -1,0 +1,9 @@
+//! Decisions about the leader, the ISR and the replicas of existing partitions.
+
+pub(crate) mod alter_partition;
+pub(crate) mod alter_partition_reassignments;
+pub(crate) mod elect_last_known;
+pub(crate) mod elect_leaders;
+pub(crate) mod min_isr_change;
+pub(crate) mod partition_change;
+pub(crate) mod rebalance_leaders;

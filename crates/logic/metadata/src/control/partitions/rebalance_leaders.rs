@@ -1,0 +1,57 @@
+//! Elects preferred replicas that are in sync again, and retries elections for partitions without a leader.
+//!
+//! The controller calls this regularly, and after a broker has returned. The number of changes is limited, so that a
+//! returning broker doesn't get thousands of leaderships at once.
+
+use types::TopicIdPartition;
+
+use crate::control::partitions::partition_change::{Election, Liveness, PartitionChangeBuilder};
+use crate::control::{ControlContext, Decision, after};
+use crate::image::MetadataImage;
+use crate::proto::{MetadataRecord, RebalanceLeadersRequest, RebalanceLeadersResponse};
+
+/// Decides on at most `max_moves` changes. A smaller number in the response means that none are left.
+pub fn rebalance_leaders(
+    image: &MetadataImage,
+    request: &RebalanceLeadersRequest,
+    context: &ControlContext<'_>,
+) -> Decision<RebalanceLeadersResponse> {
+    let max_moves = usize::try_from(request.max_moves).unwrap_or(usize::MAX);
+    let leaderless = image.leaderless_partitions().filter_map(|id| {
+        // The topic may have allowed unclean elections since the last attempt.
+        let builder = PartitionChangeBuilder::new(Liveness::of(image), id, context.defaults)?;
+        builder.build()
+    });
+    let misplaced = image.brokers().filter(|broker| broker.is_active()).flat_map(|broker| {
+        let preferred = broker.id;
+        image
+            .partitions_of(preferred)
+            .filter_map(move |id| elect_preferred(image, id, preferred, context))
+    });
+    let records: Vec<_> = leaderless.chain(misplaced).take(max_moves).collect();
+    let moved = u32::try_from(records.len()).unwrap_or(u32::MAX);
+    Decision {
+        records,
+        response: RebalanceLeadersResponse { moved },
+    }
+}
+
+fn elect_preferred(
+    image: &MetadataImage,
+    id: TopicIdPartition,
+    preferred: types::BrokerId,
+    context: &ControlContext<'_>,
+) -> Option<MetadataRecord> {
+    let partition = image.partition(id)?;
+    let misplaced = partition.preferred_leader() == Some(preferred)
+        && partition.leader.is_some_and(|leader| leader != preferred)
+        && partition.isr.contains(&preferred)
+        // This replica is full, so another member leads (META-11).
+        && !image.is_replica_full(id, preferred);
+    if !misplaced {
+        return None;
+    }
+    let builder = PartitionChangeBuilder::new(Liveness::of(image), id, context.defaults)?;
+    let record = builder.election(Election::Preferred).build()?;
+    after(partition, Some(&record)).has_preferred_leader().then_some(record)
+}

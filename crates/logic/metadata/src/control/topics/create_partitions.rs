@@ -1,0 +1,152 @@
+//! Adds partitions to topics (KIP-195). Each topic succeeds or fails by itself.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use thiserror::Error;
+use types::{BrokerId, PartitionIndex};
+
+use crate::control::partitions::partition_change::difference;
+use crate::control::topics::assignment::{AssignmentError, check_replicas, partition_records};
+use crate::control::topics::placement::{PlacementError, place};
+use crate::control::topics::topic_rules::{Budget, BudgetError};
+use crate::control::{ControlContext, Decision, QuotaUsedUp};
+use crate::image::{MetadataImage, broker_ids};
+use crate::proto::{
+    CreatePartitionsItem, CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsResult, MetadataRecord,
+};
+
+/// Why a topic gets no new partitions.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+pub enum CreatePartitionsError {
+    /// The topic doesn't exist.
+    #[error("this server does not host this topic-partition")]
+    UnknownTopic,
+    /// The topic is named twice.
+    #[error("Duplicate topic name.")]
+    Duplicate,
+    /// The request has a list of assignments without any.
+    #[error("Attempted to add partitions, but only 0 assignment(s) were specified.")]
+    NoAssignments,
+    /// The requested number isn't higher than the current one.
+    #[error("the topic currently has {present} partition(s); {wanted} would not be an increase")]
+    NoIncrease {
+        /// The current number of partitions.
+        present: i32,
+        /// The requested number of partitions.
+        wanted: i32,
+    },
+    /// The number of assignments isn't that of the new partitions.
+    #[error("attempted to add {added} additional partition(s), but {assignments} assignment(s) were specified")]
+    WrongAssignments {
+        /// The number of new partitions.
+        added: usize,
+        /// The number of assignments.
+        assignments: usize,
+    },
+    /// An invalid assignment.
+    #[error(transparent)]
+    Assignment(#[from] AssignmentError),
+    /// Not enough brokers.
+    #[error(transparent)]
+    Placement(#[from] PlacementError),
+    /// The client's quota is used up.
+    #[error(transparent)]
+    QuotaUsedUp(#[from] QuotaUsedUp),
+    /// Too many partitions.
+    #[error(transparent)]
+    Budget(#[from] BudgetError),
+}
+
+/// Decides on new partitions. With `validate_only` there are no records, but the same response.
+///
+/// The response begins with the topics that are refused without a look at the image. A duplicate name has one result.
+pub fn create_partitions(
+    image: &MetadataImage,
+    request: &CreatePartitionsRequest,
+    context: &mut ControlContext<'_>,
+) -> Decision<CreatePartitionsResponse> {
+    let mut named: BTreeMap<&str, usize> = BTreeMap::new();
+    for item in &request.topics {
+        *named.entry(&item.name).or_default() += 1;
+    }
+    let refusal = |item: &CreatePartitionsItem| match named.get(item.name.as_str()) {
+        Some(1) if item.is_assigned && item.assignments.is_empty() => Some(CreatePartitionsError::NoAssignments),
+        Some(1) => None,
+        _ => Some(CreatePartitionsError::Duplicate),
+    };
+    let mut topics = Vec::with_capacity(request.topics.len());
+    let mut refused = BTreeSet::new();
+    for item in &request.topics {
+        if let Some(error) = refusal(item)
+            && refused.insert(item.name.as_str())
+        {
+            topics.push(result(item, Some(&error)));
+        }
+    }
+    let mut records = Vec::new();
+    let mut budget = Budget::default();
+    for item in &request.topics {
+        if refused.contains(item.name.as_str()) {
+            continue;
+        }
+        let decided = grow(image, item, &mut budget, context);
+        topics.push(result(item, decided.as_ref().err()));
+        records.extend(decided.into_iter().flatten());
+    }
+    if request.validate_only {
+        records.clear();
+    }
+    Decision {
+        records,
+        response: CreatePartitionsResponse { topics },
+    }
+}
+
+fn result(item: &CreatePartitionsItem, error: Option<&CreatePartitionsError>) -> CreatePartitionsResult {
+    CreatePartitionsResult {
+        name: item.name.clone(),
+        error_code: error.map_or(0, |error| error.code().code().into()),
+        error_message: error.map(ToString::to_string).unwrap_or_default(),
+    }
+}
+
+fn grow(
+    image: &MetadataImage,
+    item: &CreatePartitionsItem,
+    budget: &mut Budget,
+    context: &mut ControlContext<'_>,
+) -> Result<Vec<MetadataRecord>, CreatePartitionsError> {
+    let topic = image.topic(&item.name).ok_or(CreatePartitionsError::UnknownTopic)?;
+    let present = topic.partition_count();
+    let no_increase = CreatePartitionsError::NoIncrease {
+        present,
+        wanted: item.count,
+    };
+    let added = item
+        .count
+        .checked_sub(present)
+        .and_then(|added| usize::try_from(added).ok());
+    let added = added.filter(|added| *added > 0).ok_or(no_increase)?;
+    budget.check_partitions(added)?;
+    let first = topic.partition(PartitionIndex(0));
+    let factor = first.map_or(1, |partition| {
+        difference(&partition.replicas, &partition.removing).len()
+    });
+
+    let assignments: Vec<Vec<BrokerId>> = if item.assignments.is_empty() {
+        place(image, added, factor, context.random)?
+    } else {
+        if item.assignments.len() != added {
+            let assignments = item.assignments.len();
+            return Err(CreatePartitionsError::WrongAssignments { added, assignments });
+        }
+        item.assignments.iter().map(|list| broker_ids(&list.ids)).collect()
+    };
+    for replicas in &assignments {
+        check_replicas(image, replicas, Some(factor))?;
+    }
+    let records = partition_records(image, topic.id, present, assignments)?;
+    budget.take(image, added, added.saturating_mul(factor), context.defaults)?;
+    context.charge(image, added)?;
+    Ok(records)
+}

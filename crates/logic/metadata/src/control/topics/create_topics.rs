@@ -1,0 +1,328 @@
+//! Creates topics: for clients, automatically at first use, and internal ones.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use thiserror::Error;
+use types::{BrokerId, TopicName};
+
+use crate::control::topics::assignment::{AssignmentError, check_replicas, partition_records};
+use crate::control::topics::placement::{PlacementError, place};
+use crate::control::topics::topic_rules::{Budget, BudgetError};
+use crate::control::{ControlContext, Decision, QuotaUsedUp};
+use crate::image::{ConfigMap, ConfigResource, MetadataImage, broker_ids, config_record};
+use crate::proto::{
+    CreateTopicItem, CreateTopicResult, CreateTopicsRequest, CreateTopicsResponse, MetadataRecord, Topic,
+};
+use crate::record::uuid_bytes;
+
+/// The name of the metadata log's directory, as in Kafka. A topic with this name would use the same directory.
+const CLUSTER_METADATA_TOPIC: &str = "__cluster_metadata";
+
+/// Why a topic isn't created.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+pub enum CreateTopicError {
+    /// The name breaks Kafka's rules, or collides with the name of another topic.
+    #[error("{0}")]
+    InvalidName(String),
+    /// A topic of that name exists.
+    #[error("topic '{0}' already exists")]
+    Exists(String),
+    /// The topic is named twice.
+    #[error("Duplicate topic name.")]
+    Duplicate,
+    /// The metadata log's name.
+    #[error("Creation of internal topic {CLUSTER_METADATA_TOPIC} is prohibited.")]
+    ClusterMetadata,
+    /// The request contradicts itself.
+    #[error("{0}")]
+    InvalidRequest(&'static str),
+    /// No valid number of partitions, and no assignments.
+    #[error("number of partitions was set to an invalid non-positive value")]
+    InvalidPartitions,
+    /// No valid replication factor, and no assignments.
+    #[error("replication factor was set to an invalid non-positive value")]
+    InvalidReplicationFactor,
+    /// An invalid manual assignment.
+    #[error(transparent)]
+    Assignment(#[from] AssignmentError),
+    /// The indexes of a manual assignment aren't 0, 1, 2 and so on.
+    #[error("partitions should be a consecutive 0-based integer sequence")]
+    NotConsecutive,
+    /// Not enough brokers.
+    #[error(transparent)]
+    Placement(#[from] PlacementError),
+    /// Too few brokers are registered, and the request is to wait for them.
+    #[error("replication factor {wanted} needs {wanted} brokers, registered: {registered}")]
+    WaitForBrokers {
+        /// The replication factor.
+        wanted: usize,
+        /// Registered brokers.
+        registered: usize,
+    },
+    /// No broker is active yet, and the request is to wait for one.
+    #[error("no broker is active yet")]
+    WaitForActiveBroker,
+    /// Too many partitions.
+    #[error(transparent)]
+    Budget(#[from] BudgetError),
+    /// The client's quota is used up.
+    #[error(transparent)]
+    QuotaUsedUp(#[from] QuotaUsedUp),
+    /// An unknown configuration key, or an invalid value.
+    #[error("{0}")]
+    InvalidConfig(String),
+}
+
+/// Decides on new topics. Each succeeds or fails by itself. With `validate_only` there are no records, and the same
+/// response without topic ids.
+///
+/// The response begins with the names that are refused for themselves. A duplicate name has one result.
+pub fn create_topics(
+    image: &MetadataImage,
+    request: &CreateTopicsRequest,
+    context: &mut ControlContext<'_>,
+) -> Decision<CreateTopicsResponse> {
+    let mut named: BTreeMap<&str, usize> = BTreeMap::new();
+    for item in &request.topics {
+        *named.entry(&item.name).or_default() += 1;
+    }
+    let refusal = |item: &CreateTopicItem| match named.get(item.name.as_str()) {
+        Some(1) if item.name == CLUSTER_METADATA_TOPIC => Some(CreateTopicError::ClusterMetadata),
+        Some(1) => None,
+        _ => Some(CreateTopicError::Duplicate),
+    };
+    let mut topics = Vec::with_capacity(request.topics.len());
+    let mut refused = BTreeSet::new();
+    for item in &request.topics {
+        if let Some(error) = refusal(item)
+            && refused.insert(item.name.as_str())
+        {
+            topics.push(failed(item, &error));
+        }
+    }
+    let acceptable = request
+        .topics
+        .iter()
+        .filter(|item| !refused.contains(item.name.as_str()));
+    // As in Kafka, the limit applies to the whole request before any topic is created. Otherwise a client that sends
+    // the topics again in smaller requests would find some that exist already.
+    let requested = acceptable.clone().fold(0, |sum: usize, item| {
+        sum.saturating_add(requested_partitions(item, context))
+    });
+    let too_many = Budget::default().check_partitions(requested).err();
+    let mut records = Vec::new();
+    let mut earlier = EarlierTopics::default();
+    for item in acceptable {
+        let created = match too_many {
+            Some(error) => Err(error.into()),
+            None => create(image, item, &mut earlier, context),
+        };
+        topics.push(match created {
+            Ok(created) => {
+                let mut result = created.result;
+                if request.validate_only {
+                    result.topic_id = bytes::Bytes::new();
+                } else {
+                    records.extend(created.records);
+                }
+                result
+            }
+            Err(error) => failed(item, &error),
+        });
+    }
+    Decision {
+        records,
+        response: CreateTopicsResponse { topics },
+    }
+}
+
+fn failed(item: &CreateTopicItem, error: &CreateTopicError) -> CreateTopicResult {
+    CreateTopicResult {
+        name: item.name.clone(),
+        error_code: error.code().code().into(),
+        error_message: error.to_string(),
+        partitions: -1,
+        replication_factor: -1,
+        ..CreateTopicResult::default()
+    }
+}
+
+/// The number of partitions, or 0 if it is invalid.
+fn requested_partitions(item: &CreateTopicItem, context: &ControlContext<'_>) -> usize {
+    match item.partitions {
+        _ if !item.assignments.is_empty() => item.assignments.len(),
+        -1 => usize::try_from(context.defaults.num_partitions).unwrap_or(0),
+        count => usize::try_from(count).unwrap_or(0),
+    }
+}
+
+/// The partitions and names of the earlier topics in this request.
+#[derive(Debug, Default)]
+struct EarlierTopics {
+    budget: Budget,
+    /// Names with underscores in place of dots, as in metric names.
+    collision_names: BTreeSet<String>,
+}
+
+struct Created {
+    records: Vec<MetadataRecord>,
+    result: CreateTopicResult,
+}
+
+fn create(
+    image: &MetadataImage,
+    item: &CreateTopicItem,
+    earlier: &mut EarlierTopics,
+    context: &mut ControlContext<'_>,
+) -> Result<Created, CreateTopicError> {
+    let name = TopicName::new(&item.name);
+    check_name(image, &name, earlier)?;
+    let configs = topic_configs(&name, item, context)?;
+    let assignments = if item.assignments.is_empty() {
+        automatic(image, item, earlier, context)?
+    } else {
+        manual(image, item, earlier)?
+    };
+    let replication_factor = assignments.first().map_or(0, Vec::len);
+    let replicas = assignments.iter().map(Vec::len).sum();
+    let partitions = i32::try_from(assignments.len()).unwrap_or(i32::MAX);
+    earlier
+        .budget
+        .take(image, assignments.len(), replicas, context.defaults)?;
+    context.charge(image, assignments.len())?;
+
+    let topic_id = context.new_topic_id(image);
+    let mut records = vec![
+        Topic {
+            topic_id: uuid_bytes(topic_id.0),
+            name: item.name.clone(),
+        }
+        .into(),
+    ];
+    // The configurations come before the partitions, so that no broker opens a log with wrong ones.
+    let resource = ConfigResource::Topic(name);
+    records.extend(
+        configs
+            .iter()
+            .map(|(key, value)| config_record(&resource, key, Some(value))),
+    );
+    records.extend(partition_records(image, topic_id, 0, assignments)?);
+    earlier.collision_names.insert(item.name.replace('.', "_"));
+    let result = CreateTopicResult {
+        name: item.name.clone(),
+        topic_id: uuid_bytes(topic_id.0),
+        partitions,
+        replication_factor: i32::try_from(replication_factor).unwrap_or(i32::MAX),
+        ..CreateTopicResult::default()
+    };
+    Ok(Created { records, result })
+}
+
+fn check_name(image: &MetadataImage, name: &TopicName, earlier: &EarlierTopics) -> Result<(), CreateTopicError> {
+    name.validate()
+        .map_err(|error| CreateTopicError::InvalidName(error.to_string()))?;
+    if image.topic(name.as_str()).is_some() {
+        return Err(CreateTopicError::Exists(name.as_str().to_owned()));
+    }
+    let colliding = image.colliding_topic(name).map(|topic| topic.name.as_str().to_owned());
+    let in_request = earlier.collision_names.get(&name.as_str().replace('.', "_")).cloned();
+    match colliding.or(in_request) {
+        Some(other) => Err(CreateTopicError::InvalidName(format!(
+            "topic '{name}' collides with existing topic '{other}'"
+        ))),
+        None => Ok(()),
+    }
+}
+
+fn topic_configs(
+    name: &TopicName,
+    item: &CreateTopicItem,
+    context: &ControlContext<'_>,
+) -> Result<ConfigMap, CreateTopicError> {
+    let mut configs = ConfigMap::new();
+    for entry in &item.configs {
+        let Some(value) = &entry.value else {
+            let key = &entry.key;
+            return Err(CreateTopicError::InvalidConfig(format!(
+                "null value not supported for topic configs: {key}"
+            )));
+        };
+        configs.insert(entry.key.clone(), value.clone());
+    }
+    let resource = ConfigResource::Topic(name.clone());
+    context
+        .config_rules
+        .validate(&resource, &configs)
+        .map_err(|error| CreateTopicError::InvalidConfig(error.to_string()))?;
+    Ok(configs)
+}
+
+fn automatic(
+    image: &MetadataImage,
+    item: &CreateTopicItem,
+    earlier: &EarlierTopics,
+    context: &mut ControlContext<'_>,
+) -> Result<Vec<Vec<BrokerId>>, CreateTopicError> {
+    let partitions = if item.partitions == -1 {
+        context.defaults.num_partitions
+    } else {
+        item.partitions
+    };
+    let factor = if item.replication_factor == -1 {
+        i32::from(context.defaults.default_replication_factor)
+    } else {
+        item.replication_factor
+    };
+    let partitions = usize::try_from(partitions).ok().filter(|count| *count > 0);
+    let partitions = partitions.ok_or(CreateTopicError::InvalidPartitions)?;
+    let factor = usize::try_from(factor)
+        .ok()
+        .filter(|count| *count > 0 && *count <= 32_767);
+    let factor = factor.ok_or(CreateTopicError::InvalidReplicationFactor)?;
+    earlier.budget.check_partitions(partitions)?;
+    if item.wait_for_replication {
+        let registered = image.brokers().count();
+        if registered < factor {
+            return Err(CreateTopicError::WaitForBrokers {
+                wanted: factor,
+                registered,
+            });
+        }
+        if !image.brokers().any(|broker| broker.is_active()) {
+            return Err(CreateTopicError::WaitForActiveBroker);
+        }
+    }
+    Ok(place(image, partitions, factor, context.random)?)
+}
+
+fn manual(
+    image: &MetadataImage,
+    item: &CreateTopicItem,
+    earlier: &EarlierTopics,
+) -> Result<Vec<Vec<BrokerId>>, CreateTopicError> {
+    if item.replication_factor != -1 {
+        return Err(CreateTopicError::InvalidRequest(
+            "a manual partition assignment was specified, but replication factor was not set to -1",
+        ));
+    }
+    if item.partitions != -1 {
+        return Err(CreateTopicError::InvalidRequest(
+            "a manual partition assignment was specified, but numPartitions was not set to -1",
+        ));
+    }
+    earlier.budget.check_partitions(item.assignments.len())?;
+    let mut by_index = BTreeMap::new();
+    let mut expected = None;
+    for assignment in &item.assignments {
+        let replicas = broker_ids(&assignment.replicas);
+        check_replicas(image, &replicas, expected)?;
+        expected = Some(replicas.len());
+        if by_index.insert(assignment.index, replicas).is_some() {
+            return Err(CreateTopicError::NotConsecutive);
+        }
+    }
+    if !(0..).zip(by_index.keys()).all(|(expected, index)| expected == *index) {
+        return Err(CreateTopicError::NotConsecutive);
+    }
+    Ok(by_index.into_values().collect())
+}

@@ -1,0 +1,9 @@
+//! Decisions that create and delete topics and partitions, and the placement of new replicas.
+
+pub(crate) mod assignment;
+pub(crate) mod create_partitions;
+pub(crate) mod create_topics;
+pub(crate) mod delete_topics;
+pub(crate) mod mutation_quota;
+pub(crate) mod placement;
+pub(crate) mod topic_rules;

@@ -1,0 +1,53 @@
+//! The interface for the quota on created and deleted partitions, `controller_mutation_rate` (KIP-599).
+
+use thiserror::Error;
+use types::TimestampMs;
+
+use crate::image::MetadataImage;
+use crate::proto::MutationClient;
+
+/// Measures the clients' use of the quota over many decisions.
+pub trait MutationMeter {
+    /// Charges a client for created or deleted partitions. Returns its throttle time in milliseconds.
+    ///
+    /// # Errors
+    /// A strict client is already throttled. It isn't charged.
+    fn charge(
+        &mut self,
+        image: &MetadataImage,
+        client: &MutationClient,
+        partitions: usize,
+        now: TimestampMs,
+    ) -> Result<i64, QuotaUsedUp>;
+
+    /// Takes back the charge for a change that isn't carried out.
+    fn take_back(&mut self, image: &MetadataImage, client: &MutationClient, partitions: usize);
+}
+
+/// A strict client sent a request while it was throttled.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+#[error("The throttling quota has been exceeded.")]
+pub struct QuotaUsedUp {
+    /// The remaining throttle time, in milliseconds.
+    pub wait_ms: i64,
+}
+
+/// Charges no client, for tests and simulations of other subjects.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Unmetered;
+
+impl MutationMeter for Unmetered {
+    fn charge(&mut self, _: &MetadataImage, _: &MutationClient, _: usize, _: TimestampMs) -> Result<i64, QuotaUsedUp> {
+        Ok(0)
+    }
+
+    fn take_back(&mut self, _: &MetadataImage, _: &MutationClient, _: usize) {}
+}
+
+/// The client of the current request, and its charges so far.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct MutationAccount {
+    pub(crate) client: Option<MutationClient>,
+    pub(crate) partitions: usize,
+    pub(crate) wait_ms: i64,
+}

@@ -1,0 +1,80 @@
+//! The limits on new partitions, for one request and for the cluster.
+
+use thiserror::Error;
+
+use crate::control::ControlDefaults;
+use crate::image::MetadataImage;
+
+/// The most partitions that one request can create, as in Kafka. A larger request would block all others.
+pub(crate) const MAX_PARTITIONS_PER_REQUEST: usize = 10_000;
+
+/// A request exceeds a limit on partitions or replicas.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+pub enum BudgetError {
+    /// More partitions than one request can create.
+    #[error("excessively large number of partitions per request: the limit is {MAX_PARTITIONS_PER_REQUEST}")]
+    PerRequest,
+    /// More replicas than the brokers can have.
+    #[error(
+        "{wanted} new replicas exceed the limit: the cluster has {present} and can have {limit} \
+         ({per_broker} on each of {brokers} broker(s)); add brokers or delete topics"
+    )]
+    Cluster {
+        /// The number of new replicas.
+        wanted: usize,
+        /// The current number of replicas.
+        present: usize,
+        /// The limit for all brokers together.
+        limit: usize,
+        /// The limit for each broker.
+        per_broker: usize,
+        /// The number of registered brokers.
+        brokers: usize,
+    },
+}
+
+/// The partitions and replicas that one request has created so far.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Budget {
+    partitions: usize,
+    replicas: usize,
+}
+
+impl Budget {
+    /// Checks the number of partitions before any memory is allocated for them.
+    pub(crate) fn check_partitions(self, partitions: usize) -> Result<(), BudgetError> {
+        let total = self.partitions.saturating_add(partitions);
+        if total > MAX_PARTITIONS_PER_REQUEST {
+            Err(BudgetError::PerRequest)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Adds new partitions and their replicas, or fails without adding any.
+    pub(crate) fn take(
+        &mut self,
+        image: &MetadataImage,
+        partitions: usize,
+        replicas: usize,
+        defaults: &ControlDefaults,
+    ) -> Result<(), BudgetError> {
+        self.check_partitions(partitions)?;
+        let brokers = image.brokers().count();
+        let per_broker = defaults.max_replicas_per_broker;
+        let limit = per_broker.saturating_mul(brokers);
+        let present = image.replica_count().saturating_add(self.replicas);
+        if present.saturating_add(replicas) > limit {
+            return Err(BudgetError::Cluster {
+                wanted: replicas,
+                present,
+                limit,
+                per_broker,
+                brokers,
+            });
+        }
+        self.partitions += partitions;
+        self.replicas += replicas;
+        Ok(())
+    }
+}

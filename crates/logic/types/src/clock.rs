@@ -1,0 +1,11 @@
+//! The interface of the wall clock, for the shells. Rules get the time as an argument instead.
+
+use std::fmt::Debug;
+
+use crate::TimestampMs;
+
+/// A wall clock, for timestamps. The simulation has its own. Deadlines use the runtime's timer instead.
+pub trait Clock: Debug + Send + Sync + 'static {
+    /// The current time.
+    fn now(&self) -> TimestampMs;
+}
