@@ -40,6 +40,20 @@ impl StopSignal {
         Ok(Self { requested })
     }
 
+    /// Treats the end of standard input as a stop signal.
+    pub fn watch_standard_input(&self) -> std::io::Result<()> {
+        let flag = Arc::clone(&self.requested);
+        let watch = move || {
+            // An input that can't be read has ended, too.
+            let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
+            flag.store(true, Ordering::SeqCst);
+        };
+        std::thread::Builder::new()
+            .name("stdin".to_owned())
+            .spawn(watch)
+            .map(drop)
+    }
+
     /// Whether a signal came.
     pub fn requested(&self) -> bool {
         self.requested.load(Ordering::SeqCst)

@@ -10,6 +10,7 @@
 mod bench;
 mod compaction;
 mod delete_records;
+mod dev;
 mod disk;
 mod groups;
 mod kills;

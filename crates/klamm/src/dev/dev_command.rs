@@ -1,4 +1,4 @@
-//! `klamm dev`: runs a cluster of real processes on this machine, for development and tests.
+//! The options of `klamm dev`, the start of its cluster, and the first lines that it prints.
 
 use std::fs;
 use std::io::{self, Write};
@@ -8,15 +8,24 @@ use std::time::{Duration, Instant};
 
 use admin::explain::explain;
 use admin::stop_signal::StopSignal;
-use anyhow::{Context, bail};
+use anyhow::Context;
 use clap::Args;
 use processes::{Layout, LocalCluster, NodeOptions, PortChoice};
 
+use super::supervisor::Supervisor;
+
 /// The preferred first port.
 const DEFAULT_PORT: u16 = 9092;
+/// The pause between two checks of the nodes. It limits the precision of the reported failover time.
+const CHECK_INTERVAL: Duration = Duration::from_millis(10);
+
+const FAILOVER_HELP: &str = "\
+Try a failover: end a node with `kill -9 PID` while a producer runs. The start prints the process ids. The other nodes take over, \
+and `klamm dev` says how long writes stood still. Then it starts the node again.";
 
 /// The options of `klamm dev`.
 #[derive(Debug, Args)]
+#[command(after_help = FAILOVER_HELP)]
 pub(crate) struct DevArguments {
     /// Directory for the data; it is created if missing.
     #[arg(long, value_name = "DIR", default_value = "klamm-data")]
@@ -39,6 +48,9 @@ pub(crate) struct DevArguments {
     /// Print only the addresses, as `key=value` lines for programs.
     #[arg(long)]
     quiet: bool,
+    /// Stop when standard input closes, so that a killed test suite leaves no nodes running.
+    #[arg(long)]
+    stop_with_stdin: bool,
 }
 
 pub(crate) fn run(arguments: DevArguments) -> ExitCode {
@@ -67,6 +79,10 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
     let layout = Layout::of(&data, arguments.nodes, choice)?;
     // The signal handler must exist before the nodes start. Otherwise an early Ctrl-C could leave nodes running.
     let stop = StopSignal::listen()?;
+    if arguments.stop_with_stdin {
+        stop.watch_standard_input()?;
+    }
+    note_other_port(arguments, &layout, &data);
     let mut cluster = LocalCluster::start(
         &data,
         arguments.ephemeral,
@@ -75,15 +91,11 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
         NodeOptions::default(),
     )?;
     cluster.wait_until_ready(|| stop.requested())?;
-    announce(arguments, cluster.layout(), &data, began.elapsed())?;
+    announce(arguments, &cluster, &data, began.elapsed())?;
+    let mut supervisor = Supervisor::new()?;
     while !stop.requested() {
-        if let Some((id, status)) = cluster.ended()? {
-            bail!(
-                "node {id} exited with {status}. Its log: {}",
-                cluster.log_file(id).display()
-            );
-        }
-        stop.wait(Duration::from_millis(100));
+        supervisor.check(&mut cluster)?;
+        stop.wait(CHECK_INTERVAL);
     }
     if !arguments.quiet {
         let _ = writeln!(io::stderr(), "stopping …");
@@ -91,7 +103,26 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
     cluster.stop()
 }
 
-fn announce(arguments: &DevArguments, layout: &Layout, data: &Path, took: Duration) -> io::Result<()> {
+/// Clients with a fixed address wouldn't find the cluster, or would find another one.
+fn note_other_port(arguments: &DevArguments, layout: &Layout, data: &Path) {
+    let expected = arguments.port.unwrap_or(DEFAULT_PORT);
+    let first = layout.nodes.first().map_or(expected, |node| node.client);
+    if !arguments.free_ports && first != expected {
+        let _ = writeln!(
+            io::stderr(),
+            "note: the first port is {first}, not {expected}. The usual ports were in use, or the cluster in {} was created with others.",
+            data.display()
+        );
+    }
+}
+
+fn announce(arguments: &DevArguments, cluster: &LocalCluster, data: &Path, took: Duration) -> io::Result<()> {
+    let layout = cluster.layout();
+    let pids: Vec<String> = cluster
+        .nodes()
+        .iter()
+        .filter_map(|node| Some(node.pid()?.to_string()))
+        .collect();
     let servers = layout.servers();
     let bootstrap = servers.join(",");
     let metrics = layout.nodes.first().map_or(0, |node| node.http);
@@ -113,11 +144,15 @@ fn announce(arguments: &DevArguments, layout: &Layout, data: &Path, took: Durati
     writeln!(out)?;
     writeln!(out, "  bootstrap servers  {bootstrap}")?;
     writeln!(out, "  metrics            http://127.0.0.1:{metrics}/metrics")?;
+    writeln!(out, "  process ids        {}", pids.join(" "))?;
     writeln!(out)?;
     writeln!(out, "Try:")?;
     writeln!(out, "  klamm topic create orders --partitions 3 -b {first}")?;
     writeln!(out, "  echo hello | klamm produce orders -b {first}")?;
     writeln!(out, "  klamm consume orders --from-beginning -b {first}")?;
+    if let [_, _, .., last] = pids.as_slice() {
+        writeln!(out, "  kill -9 {last}    # a failover; the node is started again")?;
+    }
     writeln!(out)?;
     writeln!(out, "Ctrl-C stops the cluster.")?;
     out.flush()

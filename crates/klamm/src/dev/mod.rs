@@ -1,0 +1,6 @@
+//! `klamm dev`: runs a cluster of real processes on this machine, for development and tests.
+
+mod dev_command;
+mod supervisor;
+
+pub(crate) use dev_command::{DevArguments, run};

@@ -1,0 +1,126 @@
+//! Watches the nodes of `klamm dev`. It measures the failover after a node's exit, and starts the node again.
+//!
+//! The measurement reads metadata only, so that it adds no topic and no record to the user's cluster.
+
+use std::collections::BTreeMap;
+use std::io::{self, Write as _};
+use std::time::{Duration, Instant};
+
+use admin::brokers::Brokers;
+use admin::connection::Connection;
+use anyhow::{Result, ensure};
+use processes::LocalCluster;
+use tokio::runtime::Runtime;
+
+/// A node is started again after this time, even if the others haven't taken over.
+const FAILOVER_WITHIN: Duration = Duration::from_secs(10);
+/// The time limit for one Metadata request.
+const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+
+/// The state of a node that has exited and isn't ready again.
+#[derive(Debug, Clone, Copy)]
+enum Outage {
+    /// The other nodes are taking over its partitions.
+    Failover { since: Instant },
+    /// Its new process is starting.
+    Starting,
+}
+
+/// The outages of a cluster, by node id.
+#[derive(Debug)]
+pub(super) struct Supervisor {
+    outages: BTreeMap<i32, Outage>,
+    runtime: Runtime,
+}
+
+impl Supervisor {
+    pub(super) fn new() -> Result<Self> {
+        Ok(Self {
+            outages: BTreeMap::new(),
+            runtime: admin::program::runtime()?,
+        })
+    }
+
+    /// Takes the next step of each outage. Fails when no node is left that can run.
+    pub(super) fn check(&mut self, cluster: &mut LocalCluster) -> Result<()> {
+        self.note_exits(cluster)?;
+        for (id, outage) in self.outages.clone() {
+            match outage {
+                Outage::Failover { since } => {
+                    if let Some(outcome) = self.failover_outcome(cluster, id, since) {
+                        say(&format!("{outcome}; starting node {id} again"));
+                        cluster.node(id)?.start()?;
+                        self.outages.insert(id, Outage::Starting);
+                    }
+                }
+                Outage::Starting => {
+                    let node = cluster.node(id)?;
+                    if let Some(pid) = node.pid().filter(|_| node.is_ready()) {
+                        say(&format!("node {id} is ready again, with process id {pid}"));
+                        self.outages.remove(&id);
+                    }
+                }
+            }
+        }
+        ensure!(!running_servers(cluster).is_empty(), "no node can start");
+        Ok(())
+    }
+
+    fn note_exits(&mut self, cluster: &mut LocalCluster) -> Result<()> {
+        while let Some((id, status)) = cluster.ended()? {
+            let log = cluster.log_file(id);
+            say(&format!("node {id} exited with {status}. Its log: {}", log.display()));
+            let id = i32::try_from(id)?;
+            if self.outages.remove(&id).is_some() {
+                // Another start would fail in the same way.
+                say(&format!("node {id} stays down, because it exited during its start"));
+            } else {
+                self.outages.insert(id, Outage::Failover { since: Instant::now() });
+            }
+        }
+        Ok(())
+    }
+
+    /// The result of the failover as a sentence, or `None` while it is in progress.
+    fn failover_outcome(&self, cluster: &LocalCluster, id: i32, since: Instant) -> Option<String> {
+        let servers = running_servers(cluster);
+        let is_starting = |outage: &Outage| matches!(outage, Outage::Starting);
+        if servers.len() * 2 <= cluster.nodes().len() || self.outages.values().any(is_starting) {
+            return Some("too few nodes are ready for a failover".to_owned());
+        }
+        if since.elapsed() > FAILOVER_WITHIN {
+            return Some(format!("no failover within {} s", FAILOVER_WITHIN.as_secs()));
+        }
+        let mut leaderless = 0;
+        for server in servers {
+            let connection = Connection::to(server, ANSWER_WITHIN);
+            let (brokers, metadata) = self.runtime.block_on(Brokers::of(&connection)).ok()?;
+            let partitions = metadata.topics.iter().flat_map(|topic| &topic.partitions);
+            let leaders: Vec<i32> = partitions.map(|partition| partition.leader_id.0).collect();
+            if brokers.ids().contains(&id) || leaders.contains(&id) {
+                return None;
+            }
+            leaderless = leaders.iter().filter(|leader| **leader < 0).count();
+        }
+        let seconds = since.elapsed().as_secs_f64();
+        Some(match leaderless {
+            0 => format!("writes stood still for {seconds:.2} s, until the other nodes had taken over"),
+            _ => format!(
+                "the other nodes took over after {seconds:.2} s, but {leaderless} partition(s) have no other in-sync replica"
+            ),
+        })
+    }
+}
+
+/// The client addresses of the nodes that have a process.
+fn running_servers(cluster: &LocalCluster) -> Vec<String> {
+    let servers = cluster.nodes().iter().zip(cluster.layout().servers());
+    servers
+        .filter_map(|(node, server)| node.is_started().then_some(server))
+        .collect()
+}
+
+/// Writes to standard error, because programs parse the standard output.
+fn say(line: &str) {
+    let _ = writeln!(io::stderr(), "{line}");
+}

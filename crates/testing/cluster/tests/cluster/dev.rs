@@ -1,0 +1,67 @@
+//! `klamm dev` as a newcomer and a test suite use it.
+
+use std::fs::{self, File};
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use cluster::{ClusterLock, klamm_binary, wait_until};
+use rustix::process::{Pid, Signal, kill_process, test_kill_process};
+
+/// Waits for the `count`th line with this text, and returns the rest of it.
+fn printed(output: &Path, text: &str, count: usize) -> String {
+    let found = wait_until(text, 90, || {
+        let all = fs::read_to_string(output)?;
+        let lines = all.split_inclusive('\n').filter(|line| line.ends_with('\n'));
+        let rest = lines.filter_map(|line| line.split_once(text)).nth(count - 1);
+        Ok(rest.map(|(_, rest)| rest.trim().to_owned()))
+    });
+    found.unwrap_or_else(|error| panic!("{error}: {}", fs::read_to_string(output).unwrap()))
+}
+
+fn pid(text: &str) -> Pid {
+    Pid::from_raw(text.parse().unwrap()).unwrap()
+}
+
+#[test]
+fn killed_nodes_are_started_again_and_a_closed_input_stops_all() {
+    let _alone = ClusterLock::take();
+    let output = tempfile::NamedTempFile::new().unwrap();
+    let appended = || File::options().append(true).open(&output).unwrap();
+    let printed = |text, count| printed(output.path(), text, count);
+    let mut dev = Command::new(klamm_binary().unwrap())
+        .args(["dev", "--ephemeral", "--free-ports", "--stop-with-stdin"])
+        .stdin(Stdio::piped())
+        .stdout(appended())
+        .stderr(appended())
+        .spawn()
+        .unwrap();
+    let bootstrap = printed("bootstrap servers", 1);
+    let klamm = |arguments: &str| {
+        let mut command = Command::new(klamm_binary().unwrap());
+        let done = command
+            .args(arguments.split(' '))
+            .args(["-b", &bootstrap])
+            .output()
+            .unwrap();
+        assert!(done.status.success(), "{done:?}");
+        String::from_utf8(done.stdout).unwrap()
+    };
+    klamm("topic create orders --partitions 1");
+    klamm("produce orders first");
+
+    let mut pids: Vec<Pid> = printed("process ids", 1).split(' ').map(pid).collect();
+    kill_process(pids[0], Signal::KILL).unwrap();
+    printed("writes stood still for", 1);
+    pids[0] = pid(&printed("node 1 is ready again, with process id", 1));
+    klamm("produce orders second");
+
+    for pid in pids {
+        kill_process(pid, Signal::KILL).unwrap();
+    }
+    let pids = [2, 3, 4].map(|count| pid(&printed("is ready again, with process id", count)));
+    assert_eq!(klamm("consume orders --from-beginning -n 2"), "first\nsecond\n");
+
+    // `wait` closes the input.
+    assert!(dev.wait().unwrap().success());
+    assert!(pids.iter().all(|pid| test_kill_process(*pid).is_err()));
+}
