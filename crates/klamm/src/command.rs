@@ -12,6 +12,8 @@ use commands::{
 };
 use verify::VerifyArgs;
 
+use crate::container::ContainerCommand;
+use crate::node_tools::LinksArgs;
 use crate::quorum_command::QuorumCommand;
 
 /// A command for operators.
@@ -44,6 +46,11 @@ pub(crate) enum Command {
     Bench(Box<BenchCommand>),
     /// Check whether a node is ready; exit code 0 if it is. For containers.
     Healthcheck(HealthcheckArgs),
+    /// Create links to this program with the names of Kafka's tools, with and without .sh.
+    Links(LinksArgs),
+    /// The steps of the container image's start scripts.
+    #[command(subcommand, hide = true)]
+    Container(ContainerCommand),
     /// Print the script for command completion in a shell.
     Completion(CompletionArgs),
 }
@@ -75,6 +82,8 @@ fn execute(command: Command, whole: clap::Command) -> anyhow::Result<()> {
         Command::Verify(args) => args.run(),
         Command::Bench(command) => command.run(),
         Command::Healthcheck(args) => args.run(),
+        Command::Links(args) => args.run(),
+        Command::Container(command) => command.run(),
         Command::Completion(args) => args.run(whole),
     }
 }

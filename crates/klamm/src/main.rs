@@ -2,6 +2,7 @@
 
 mod allocator;
 mod command;
+mod container;
 mod data_threads;
 mod dev;
 mod error_text;
@@ -12,6 +13,7 @@ mod logging;
 mod manual;
 mod metrics_format;
 mod node;
+mod node_tools;
 mod quorum_command;
 mod recover;
 mod server;
@@ -24,7 +26,7 @@ use clap::{CommandFactory as _, Parser, Subcommand};
 
 /// Klamm: an event-streaming cluster that every Kafka client knows how to use.
 #[derive(Debug, Parser)]
-#[command(name = "klamm", version, about, propagate_version = true, after_help = kafka_tools::HELP)]
+#[command(name = "klamm", version, about, propagate_version = true, after_help = format!("{}\n{}", kafka_tools::HELP, node_tools::help()))]
 struct Arguments {
     #[command(subcommand)]
     command: Command,
@@ -43,6 +45,9 @@ enum Command {
 fn main() -> ExitCode {
     allocator::set_up();
     if let Some(called) = kafka_tools::called(std::env::args_os()) {
+        return called.run();
+    }
+    if let Some(called) = node_tools::called(std::env::args_os()) {
         return called.run();
     }
     match Arguments::parse().command {

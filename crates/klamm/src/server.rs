@@ -1,6 +1,6 @@
 //! `klamm server`: reads the configuration, runs a node, and shuts it down cleanly.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use clap::Args;
 use config::GatheredProperties;
 use tokio::time::timeout;
 
+use crate::container::without_image_mark;
 use crate::data_threads;
 use crate::error_text::SettingError;
 use crate::logging::{self, LogFormat};
@@ -48,6 +49,26 @@ pub(crate) struct ServerArguments {
     /// Filter for log messages, in the syntax of RUST_LOG.
     #[arg(long, env = "RUST_LOG", default_value = DEFAULT_LOG)]
     log: String,
+    /// For kafka-server-start: as in Kafka, KAFKA_* variables and CLUSTER_ID set no keys.
+    #[arg(long, hide = true)]
+    ignore_kafka_variables: bool,
+    /// For the image: the broker's listener, derived from the advertised one, also accepts clients on port 9092.
+    #[arg(long, hide = true)]
+    keep_default_port: bool,
+}
+
+impl ServerArguments {
+    /// The settings of a node with these arguments, this working directory and these variables.
+    pub(crate) fn settings(&self, directory: &Path, variables: impl Iterator<Item = (String, String)>) -> Settings {
+        let file = self.properties.as_ref().map(|file| directory.join(file));
+        let source = SettingsSource {
+            file: file.as_deref(),
+            overrides: &self.overrides,
+            strict: self.strict,
+        };
+        let variables = variables.filter(|(name, _)| !self.ignore_kafka_variables || name.starts_with("KLAMM_"));
+        Settings::read(&source, variables.map(without_image_mark))
+    }
 }
 
 pub(crate) fn run(arguments: &ServerArguments) -> ExitCode {
@@ -69,16 +90,17 @@ pub(crate) fn run(arguments: &ServerArguments) -> ExitCode {
 }
 
 fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
-    let source = SettingsSource {
-        file: arguments.properties.as_deref(),
-        overrides: &arguments.overrides,
-        strict: arguments.strict,
-    };
-    let settings = Settings::read(&source, std::env::vars());
+    let settings = arguments.settings(Path::new(""), std::env::vars());
     for warning in &settings.warnings {
         tracing::warn!("{warning}");
     }
-    let config = settings.config?;
+    let mut config = settings.config?;
+    if arguments.keep_default_port
+        && let Some(mut listener) = config.listeners.broker.first().cloned()
+    {
+        listener.endpoint.port = 9092;
+        config.listeners.broker.push(listener);
+    }
     raise_file_limit();
     // Additional threads for writes to a disk that hangs (promise DISK).
     let threads = std::thread::available_parallelism().map_or(1, usize::from) + REACTOR_WRITES;

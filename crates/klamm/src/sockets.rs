@@ -29,6 +29,25 @@ impl Sockets {
     pub(crate) fn new(config: Arc<ServerConfig>, health: Arc<NodeHealth>) -> Self {
         Self { config, health }
     }
+
+    fn log_listeners(&self) {
+        let join = |lists: [&[Listener]; 2]| {
+            lists
+                .concat()
+                .iter()
+                .map(Listener::to_string)
+                .collect::<Vec<_>>()
+                .join(",")
+        };
+        let all = &self.config.listeners;
+        tracing::info!(
+            node_id = %self.config.node_id,
+            listeners = %join([&all.broker, &all.controller]),
+            advertised = %join([&all.advertised, &all.advertised_controller]),
+            http = self.config.http_listener.as_ref().map(tracing::field::display),
+            "listening"
+        );
+    }
 }
 
 impl Ports for Sockets {
@@ -56,6 +75,9 @@ impl Ports for Sockets {
             tokio::spawn(accept(name, listener, server.clone(), Arc::clone(&connections)));
         }
         self.health.set_controller(Arc::clone(controller));
+        if !self.config.roles.broker {
+            self.log_listeners();
+        }
         Ok(())
     }
 
@@ -64,11 +86,32 @@ impl Ports for Sockets {
         let inter_broker = &self.config.listeners.inter_broker;
         let server = BrokerServer::start(Arc::clone(broker), bound, inter_broker, &internal);
         self.health.set_broker(Arc::clone(broker));
+        self.log_listeners();
+        tokio::spawn(log_when_serving(broker));
         server
     }
 
     async fn stop(&self, serving: Self::Serving) {
         serving.stop().await;
+    }
+}
+
+/// Logs one line when the broker is unfenced and has applied the metadata that says so. The line has the three phrases of
+/// Kafka's log that Testcontainers' modules and start scripts wait for.
+fn log_when_serving(broker: &BrokerContext) -> impl Future<Output = ()> + use<> {
+    let (mut session, mut applied) = (broker.session.clone(), broker.publisher.subscribe());
+    let id = broker.host.local;
+    async move {
+        let unfenced = session.wait_for(|session| session.unfenced);
+        let Ok(offset) = unfenced.await.map(|session| session.metadata_offset) else {
+            return;
+        };
+        if applied.wait_for(|applied| *applied >= offset).await.is_ok() {
+            tracing::info!(
+                "serving clients (in Kafka's words: Transitioning from RECOVERY to RUNNING, Kafka Server started, \
+                 [KafkaServer id={id}] started)"
+            );
+        }
     }
 }
 

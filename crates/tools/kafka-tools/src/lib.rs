@@ -33,4 +33,4 @@ mod tool;
 mod topic_filter;
 mod topics;
 
-pub use tool::{HELP, called};
+pub use tool::{HELP, called, names};

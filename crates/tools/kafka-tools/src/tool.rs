@@ -167,6 +167,11 @@ pub fn called(arguments: impl IntoIterator<Item = OsString>) -> Option<Called> {
     })
 }
 
+/// The names of all tools, without `.sh`.
+pub fn names() -> impl Iterator<Item = &'static str> {
+    TOOLS.into_iter().map(Tool::name)
+}
+
 fn tool_of(name: &str) -> Option<Tool> {
     let name = name.strip_suffix(".sh").unwrap_or(name);
     TOOLS.into_iter().find(|tool| tool.name() == name)
@@ -227,18 +232,6 @@ mod tests {
         assert_eq!(tool(&["klamm", "topic", "list"]), None);
         assert_eq!(tool(&["klamm"]), None);
         assert_eq!(tool(&["kafka-acls"]), None);
-    }
-
-    #[test]
-    fn every_tool_has_a_link_in_the_image() {
-        let image = include_str!("../../../../deploy/docker/Dockerfile");
-        let links = image.split("for tool in").nth(1).unwrap().split("; do").next().unwrap();
-        let links: Vec<&str> = links.split([' ', '\\', '\n']).filter(|word| !word.is_empty()).collect();
-        let tools: Vec<&str> = TOOLS
-            .iter()
-            .map(|tool| tool.name().strip_prefix("kafka-").unwrap())
-            .collect();
-        assert_eq!(links, tools);
     }
 
     #[test]

@@ -1,0 +1,277 @@
+//! `kafka-storage`: `random-uuid`, `format` and `info`.
+//!
+//! A node needs no formatted directories. `format` only writes `meta.properties`, so that the cluster gets the given id.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use admin::output::{note, write_line};
+use anyhow::{Context as _, Result, bail, ensure};
+use clap::{Args, Parser};
+use config::ServerConfig;
+use storage::{MetaProperties, RealFileSystem, create_dir_durably, write_file_atomically};
+use types::{DirectoryId, random_uuid};
+
+use crate::settings::{Settings, SettingsSource};
+
+/// Prepares and shows the directories of a node.
+#[derive(Debug, Parser)]
+enum Arguments {
+    /// Print a random UUID.
+    RandomUuid,
+    /// Store the cluster id in the node's directories.
+    Format(Format),
+    /// Show the node's directories and their ids.
+    Info {
+        /// Kafka's server.properties
+        #[arg(long, short)]
+        config: PathBuf,
+    },
+}
+
+#[derive(Debug, Args)]
+struct Format {
+    /// Kafka's server.properties
+    #[arg(long, short)]
+    config: PathBuf,
+    /// The id of the cluster
+    #[arg(long, short = 't', allow_hyphen_values = true)]
+    cluster_id: String,
+    /// Skip formatted directories instead of failing
+    #[arg(long, short = 'g')]
+    ignore_formatted: bool,
+    /// Refused: SASL isn't supported yet
+    #[arg(long, short = 'S')]
+    add_scram: Vec<String>,
+    /// No effect: a new cluster has the newest feature levels
+    #[arg(long, short)]
+    release_version: Option<String>,
+    /// No effect: a new cluster has the newest feature levels
+    #[arg(long, short)]
+    feature: Vec<String>,
+    /// No effect: the configuration lists the first voters
+    #[arg(long, short, group = "voters")]
+    standalone: bool,
+    /// No effect: the configuration lists the first voters
+    #[arg(long, short = 'N', group = "voters")]
+    no_initial_controllers: bool,
+    /// No effect: the configuration lists the first voters
+    #[arg(long, short = 'I', group = "voters")]
+    initial_controllers: Option<String>,
+}
+
+pub(super) fn run(words: &[OsString]) -> Result<ExitCode> {
+    match Arguments::try_parse_from(words)? {
+        Arguments::RandomUuid => write_line(&new_id())?,
+        Arguments::Format(format) => format.run()?,
+        Arguments::Info { config } => return info(&read_config(&config)?),
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// A random UUID in Kafka's base64 form.
+fn new_id() -> String {
+    DirectoryId(random_uuid(rand::random)).to_string()
+}
+
+fn read_config(file: &Path) -> Result<ServerConfig> {
+    Settings::read(
+        &SettingsSource {
+            file: Some(file),
+            ..SettingsSource::default()
+        },
+        [],
+    )
+    .config
+}
+
+fn directories(config: &ServerConfig) -> BTreeSet<&PathBuf> {
+    config.log_dirs.iter().chain([&config.metadata_log_dir]).collect()
+}
+
+impl Format {
+    fn run(&self) -> Result<()> {
+        let config = read_config(&self.config)?;
+        self.check_options(&config)?;
+        let blank = self.blank_directories(&config)?;
+        if blank.is_empty() {
+            return write_line("All of the log directories are already formatted.");
+        }
+        let (cluster, node) = (&self.cluster_id, config.node_id);
+        for directory in blank {
+            // The comment tells this file from one that a node wrote (`MetaProperties::is_foreign`). Only then does the
+            // id bind a new cluster.
+            let text = format!(
+                "# kafka-storage format\ncluster.id={cluster}\ndirectory.id={}\nnode.id={node}\nversion=1\n",
+                new_id()
+            );
+            let path = directory.join("meta.properties");
+            create_dir_durably(&RealFileSystem, directory)
+                .and_then(|()| write_file_atomically(&RealFileSystem, &path, text.as_bytes()))
+                .with_context(|| format!("can't write {}", path.display()))?;
+            write_line(&format!(
+                "Formatting {}: Klamm needs no format step, and only stores the cluster id {cluster}.",
+                directory.display()
+            ))?;
+        }
+        Ok(())
+    }
+
+    fn check_options(&self, config: &ServerConfig) -> Result<()> {
+        let id = &self.cluster_id;
+        ensure!(self.add_scram.is_empty(), "--add-scram: SASL isn't supported yet");
+        ensure!(
+            !id.is_empty() && id.chars().all(|letter| letter.is_ascii_graphic() && letter != '\\'),
+            "{id:?} isn't a valid cluster id: `kafka-storage random-uuid` prints one"
+        );
+        if let Some(configured) = config.cluster_id.as_ref().filter(|configured| configured.0 != *id) {
+            bail!("{} sets cluster.id to {configured}, not to {id}", self.config.display());
+        }
+        if self.release_version.is_some() || !self.feature.is_empty() {
+            note("--release-version and --feature have no effect: a new cluster has the newest feature levels.");
+        }
+        if self.standalone || self.no_initial_controllers || self.initial_controllers.is_some() {
+            note(
+                "The first voters are all controllers in controller.quorum.voters or controller.quorum.bootstrap.servers.",
+            );
+        }
+        Ok(())
+    }
+
+    /// The directories without `meta.properties`. The others must belong to this node.
+    fn blank_directories<'a>(&self, config: &'a ServerConfig) -> Result<Vec<&'a PathBuf>> {
+        let (mut blank, mut other_cluster) = (Vec::new(), None);
+        for directory in directories(config) {
+            let Some(found) = MetaProperties::read(&RealFileSystem, directory)? else {
+                blank.push(directory);
+                continue;
+            };
+            let name = directory.display();
+            if let Some(node) = found.node_id.filter(|node| *node != config.node_id) {
+                bail!("{name} belongs to node {node}, but node.id is {}", config.node_id);
+            }
+            ensure!(
+                self.ignore_formatted,
+                "Log directory {name} is already formatted. Use --ignore-formatted to ignore this directory and format the others."
+            );
+            if let Some(cluster) = found.cluster_id.filter(|cluster| cluster.0 != self.cluster_id) {
+                other_cluster = Some(format!("{name} keeps its cluster id {cluster}"));
+            }
+        }
+        // Many start scripts draw a new id at every start. That is harmless unless a directory would get the new id.
+        if let Some(text) = other_cluster {
+            ensure!(blank.is_empty(), "{text}: format the other directories with this id");
+            note(&text);
+        }
+        Ok(blank)
+    }
+}
+
+fn info(config: &ServerConfig) -> Result<ExitCode> {
+    let (mut found, mut problems) = (Vec::new(), Vec::new());
+    let mut first: Option<MetaProperties> = None;
+    for directory in directories(config) {
+        let name = directory.display();
+        if !directory.is_dir() {
+            let problem = if directory.exists() {
+                "is not a directory"
+            } else {
+                "does not exist"
+            };
+            problems.push(format!("{name} {problem}"));
+            continue;
+        }
+        found.push(name.to_string());
+        match MetaProperties::read(&RealFileSystem, directory) {
+            Err(error) => problems.push(format!("Error loading {name}/meta.properties: {error}")),
+            Ok(None) => problems.push(format!("{name} is not formatted.")),
+            Ok(Some(ids)) => {
+                let first = first.get_or_insert_with(|| ids.clone());
+                if first.cluster_id != ids.cluster_id {
+                    problems.push("Mismatched cluster IDs between storage directories.".to_owned());
+                } else if first.node_id != ids.node_id {
+                    problems.push("Mismatched node IDs between storage directories.".to_owned());
+                }
+            }
+        }
+    }
+    write_list("log directory", "log directories", &found)?;
+    if let Some(ids) = first {
+        let fields = [
+            ids.cluster_id.map(|id| format!("cluster.id={id}, ")),
+            ids.directory_id.map(|id| format!("directory.id={id}, ")),
+            ids.node_id.map(|id| format!("node.id={id}, ")),
+        ];
+        let fields: String = fields.into_iter().flatten().collect();
+        write_line(&format!("Found metadata: {{{fields}version=1}}\n"))?;
+    }
+    write_list("problem", "problems", &problems)?;
+    Ok(ExitCode::from(u8::from(!problems.is_empty())))
+}
+
+fn write_list(one: &str, many: &str, lines: &[String]) -> Result<()> {
+    match lines {
+        [] => Ok(()),
+        [line] => write_line(&format!("Found {one}:\n  {line}\n")),
+        _ => write_line(&format!("Found {many}:\n  {}\n", lines.join("\n  "))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Runs the tool for a broker with the directories `a` and `b`.
+    fn tool(folder: &Path, line: &str) -> Result<ExitCode> {
+        let file = folder.join("server.properties");
+        let text = format!(
+            "process.roles=broker\nnode.id=1\ncontroller.quorum.voters=2@c:1\ncontroller.listener.names=C\nlog.dirs={0}/a,{0}/b\n",
+            folder.display()
+        );
+        std::fs::write(&file, text).unwrap();
+        let line = format!("kafka-storage {line} -c");
+        run(&line
+            .split(' ')
+            .map(OsString::from)
+            .chain([file.into()])
+            .collect::<Vec<_>>())
+    }
+
+    #[test]
+    fn the_first_cluster_id_is_stored_and_never_replaced() {
+        let folder = tempfile::tempdir().unwrap();
+        let (folder, b) = (folder.path(), folder.path().join("b"));
+        assert_eq!(tool(folder, "info").unwrap(), ExitCode::FAILURE);
+        tool(folder, "format -t first").unwrap();
+        assert_eq!(tool(folder, "info").unwrap(), ExitCode::SUCCESS);
+        assert!(
+            tool(folder, "format -t first")
+                .unwrap_err()
+                .to_string()
+                .contains("already formatted")
+        );
+        tool(folder, "format -g -t second").unwrap();
+        let found = MetaProperties::read(&RealFileSystem, &b).unwrap().unwrap();
+        assert_eq!(found.cluster_id.unwrap().0, "first");
+        assert!(MetaProperties::is_foreign(&RealFileSystem, &b));
+
+        std::fs::remove_dir_all(&b).unwrap();
+        assert!(tool(folder, "format -g -t second").is_err());
+        assert!(!b.exists());
+    }
+
+    #[test]
+    fn credentials_and_invalid_ids_are_refused_before_anything_is_written() {
+        let folder = tempfile::tempdir().unwrap();
+        for line in [
+            "format -t id -S SCRAM-SHA-256=[name=a]",
+            "format --cluster-id=",
+            "format -t a\nnode.id=2",
+        ] {
+            assert!(tool(folder.path(), line).is_err(), "{line}");
+            assert!(!folder.path().join("a").exists());
+        }
+    }
+}
