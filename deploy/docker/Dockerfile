@@ -16,20 +16,31 @@ COPY dist/klamm /out/klamm
 FROM ${BIN_FROM} AS bin
 
 FROM debian:bookworm-slim AS runtime
-# Started under the name of one of Kafka's tools, the binary behaves like that tool.
-RUN groupadd -g 10001 klamm && useradd -u 10001 -g 10001 -M -s /usr/sbin/nologin klamm \
-    && install -d -o klamm -g klamm /var/lib/kafka/data \
-    && for tool in broker-api-versions cluster configs console-consumer console-producer consumer-groups delete-records \
-         features get-offsets groups leader-election log-dirs metadata-quorum reassign-partitions topics; do \
-         ln -s klamm "/usr/local/bin/kafka-$tool" && ln -s klamm "/usr/local/bin/kafka-$tool.sh" || exit; \
-       done
+# Health checks for Kafka's images call nc and ps.
+RUN command -v nc && command -v ps \
+    || { apt-get update && apt-get install -y --no-install-recommends netcat-openbsd procps && rm -rf /var/lib/apt/lists/*; }
+COPY --chmod=755 deploy/docker/root /
 COPY --from=bin --chmod=755 /out/klamm /usr/local/bin/klamm
+# Existing volumes belong to user 10001. Compose files for Kafka name appuser or other users, so every user may write the data
+# directories. Testcontainers edits the scripts in /etc/confluent/docker.
+RUN groupadd -g 10001 klamm && useradd -u 10001 -g 10001 -M -s /usr/sbin/nologin klamm && useradd -u 1000 -m appuser \
+    && install -d -o klamm -g klamm -m 777 /var/lib/kafka /var/lib/kafka/data /bitnami/kafka /bitnami/kafka/data /etc/kafka /opt/kafka/logs \
+    && install -d -o klamm -g klamm /etc/kafka/secrets /mnt/shared/config /opt/bitnami/kafka/config /opt/kafka/config/kraft \
+    && klamm container properties >/opt/kafka/config/server.properties \
+    && cp /opt/kafka/config/server.properties /opt/kafka/config/kraft/ \
+    && chown -R klamm:klamm /etc/confluent/docker /opt/kafka/config \
+    && for bin in /usr/local/bin /usr/bin /opt/kafka/bin /opt/bitnami/kafka/bin; do klamm links "$bin" || exit; done \
+    && mkdir -p /opt/bitnami/scripts/kafka \
+    && for link in /run.sh /opt/bitnami/scripts/kafka/run.sh; do ln -s /etc/kafka/docker/run "$link" || exit; done \
+    && for link in /entrypoint.sh /opt/bitnami/scripts/kafka/entrypoint.sh /__cacert_entrypoint.sh; do \
+         ln -s /etc/kafka/docker/entrypoint "$link" || exit; \
+       done
 USER klamm
-# `docker run -e` can set any KAFKA_* variable of Kafka's own images.
+# The last dot of KAFKA_LOG_DIRS marks the value as the image's default: see crates/klamm/src/container/variables.rs.
 # The HTTP listener serves /metrics, /healthz and /readyz. `klamm healthcheck` requests /readyz.
-ENV KAFKA_LOG_DIRS=/var/lib/kafka/data KLAMM_HTTP_LISTENER=0.0.0.0:9644
+ENV KAFKA_LOG_DIRS=/var/lib/kafka/data/. KLAMM_HTTP_LISTENER=0.0.0.0:9644 LOG_DIR=/opt/kafka/logs
 VOLUME /var/lib/kafka/data
 EXPOSE 9092 9644
 HEALTHCHECK --interval=2s --timeout=4s --start-period=5s --retries=10 CMD ["klamm", "healthcheck"]
-ENTRYPOINT ["klamm"]
-CMD ["server"]
+ENTRYPOINT ["/etc/kafka/docker/entrypoint"]
+CMD ["/etc/kafka/docker/run"]
