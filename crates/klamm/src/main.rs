@@ -19,6 +19,8 @@ mod recover;
 mod server;
 mod settings;
 mod sockets;
+mod static_resolver;
+mod systemd;
 
 use std::process::ExitCode;
 
@@ -44,6 +46,7 @@ enum Command {
 
 fn main() -> ExitCode {
     allocator::set_up();
+    static_resolver::set_up();
     if let Some(called) = kafka_tools::called(std::env::args_os()) {
         return called.run();
     }

@@ -19,6 +19,7 @@ use crate::error_text::SettingError;
 use crate::logging::{self, LogFormat};
 use crate::node;
 use crate::settings::{Settings, SettingsSource};
+use crate::systemd::report_start;
 
 /// The Raft library warns of each lost heartbeat, and reports an orderly stop as an error. The quorum itself logs silent voters and
 /// the reason why the process ends. The network libraries warn of each stream that a silent peer left open. No operator can act on
@@ -116,7 +117,7 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
     let outcome = runtime.block_on(async {
         let mut stop = StopSignals::new()?;
         let node = tokio::select! {
-            node = node::start(config) => node.map_err(|error| located(error, &settings.gathered))?,
+            node = report_start(node::start(config)) => node.map_err(|error| located(error, &settings.gathered))?,
             () = stop.received() => return Ok(()),
         };
         tokio::select! {

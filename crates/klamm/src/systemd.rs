@@ -1,0 +1,84 @@
+//! Reports the start of a node to systemd, for units with `Type=notify`. sd_notify(3) describes the protocol.
+
+use std::ffi::OsStr;
+use std::io;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
+use std::pin::pin;
+use std::time::Duration;
+
+use tokio::time::timeout;
+
+/// After this time, a node that is still starting counts as started. The first node of a cluster waits for the others
+/// to start. `systemctl start` must return meanwhile, and systemd must not kill the node.
+const START_WAIT: Duration = Duration::from_secs(5);
+
+const SERVING: &str = "READY=1\nSTATUS=Started";
+const WAITING: &str = "READY=1\nSTATUS=Waiting for the quorum or recovering logs; the log has details";
+
+/// Runs the start of a node and reports its progress. An early error isn't reported as ready, so `systemctl start` fails.
+pub(crate) async fn report_start<T>(start: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    let socket = std::env::var_os("NOTIFY_SOCKET");
+    let notify = |state| {
+        if let Some(Err(error)) = socket.as_deref().map(|socket| send(socket, state)) {
+            tracing::warn!(%error, "can't notify systemd");
+        }
+    };
+    report(start, START_WAIT, notify).await
+}
+
+async fn report<T>(
+    start: impl Future<Output = anyhow::Result<T>>,
+    wait: Duration,
+    mut notify: impl FnMut(&'static str),
+) -> anyhow::Result<T> {
+    let mut start = pin!(start);
+    let node = match timeout(wait, &mut start).await {
+        Ok(node) => node?,
+        Err(_) => {
+            notify(WAITING);
+            start.await?
+        }
+    };
+    notify(SERVING);
+    Ok(node)
+}
+
+fn send(socket: &OsStr, state: &str) -> io::Result<()> {
+    let address = match socket.as_encoded_bytes() {
+        #[cfg(target_os = "linux")]
+        [b'@', name @ ..] => <SocketAddr as std::os::linux::net::SocketAddrExt>::from_abstract_name(name)?,
+        _ => SocketAddr::from_pathname(socket)?,
+    };
+    let sender = UnixDatagram::unbound()?;
+    sender.set_write_timeout(Some(START_WAIT))?;
+    sender.send_to_addr(state.as_bytes(), &address).map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::sync::Notify;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_failed_start_isnt_reported_as_ready() {
+        let start = async { anyhow::bail!("the port is in use") };
+        let outcome = report::<()>(start, START_WAIT, |state| panic!("reported {state}")).await;
+        assert!(outcome.is_err());
+    }
+
+    #[tokio::test]
+    async fn a_node_that_waits_for_its_quorum_is_reported_twice() {
+        let (quorum, mut states) = (Notify::new(), Vec::new());
+        let start = async {
+            quorum.notified().await;
+            Ok(())
+        };
+        let notify = |state| {
+            states.push(state);
+            quorum.notify_one();
+        };
+        report(start, Duration::ZERO, notify).await.unwrap();
+        assert_eq!(states, [WAITING, SERVING]);
+    }
+}
