@@ -1,0 +1,64 @@
+{{/* The prefix of all names. 41 characters leave room for the longest suffix. */}}
+{{- define "klamm.name" -}}
+{{- $name := .Values.nameOverride | default .Chart.Name -}}
+{{- $joined := contains $name .Release.Name | ternary .Release.Name (printf "%s-%s" .Release.Name $name) -}}
+{{- .Values.fullnameOverride | default $joined | trunc 41 | trimSuffix "-" -}}
+{{- end -}}
+
+{{- define "klamm.selector" -}}
+app.kubernetes.io/name: {{ .Values.nameOverride | default .Chart.Name | quote }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end -}}
+
+{{/* Takes root, and optionally suffix or name, namespace, labels and annotations. */}}
+{{- define "klamm.metadata" -}}
+{{- $selector := include "klamm.selector" .root | fromYaml -}}
+metadata:
+  name: {{ .name | default (print (include "klamm.name" .root) (.suffix | default "")) }}
+  namespace: {{ .namespace | default .root.Release.Namespace | quote }}
+  labels: {{ merge $selector (.labels | default dict) .root.Values.commonLabels | toJson }}
+  annotations: {{ merge (dict) (.annotations | default dict) .root.Values.commonAnnotations | toJson }}
+{{- end -}}
+
+{{/* The DNS domain of the pods in a group. Takes a list of the root and the group's name. */}}
+{{- define "klamm.domain" -}}
+{{- $root := first . -}}
+{{ include "klamm.name" $root }}-{{ last . }}-headless.{{ $root.Release.Namespace }}.svc.{{ $root.Values.clusterDomain }}
+{{- end -}}
+
+{{- define "klamm.bootstrap" -}}
+{{ include "klamm.name" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:{{ .Values.service.ports.client }}
+{{- end -}}
+
+{{- define "klamm.brokerCount" -}}
+{{ add .Values.broker.replicaCount (ternary 0 .Values.controller.replicaCount .Values.controller.controllerOnly) }}
+{{- end -}}
+
+{{- define "klamm.image" -}}
+{{- $image := .Values.image -}}
+{{- $name := list (.Values.global.imageRegistry | default $image.registry) $image.repository | compact | join "/" -}}
+image: {{ $name }}{{ with $image.digest }}@{{ . }}{{ else }}:{{ $image.tag }}{{ end }}
+imagePullPolicy: {{ $image.pullPolicy }}
+{{- end -}}
+
+{{/* The fields of all pods. Service links are off because a service named kafka would add variables such as KAFKA_PORT. */}}
+{{- define "klamm.pod" -}}
+enableServiceLinks: false
+automountServiceAccountToken: false
+serviceAccountName: {{ .Values.serviceAccount.name | default (ternary (include "klamm.name" .) "default" .Values.serviceAccount.create) }}
+{{- with concat .Values.global.imagePullSecrets .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - {{ kindIs "map" . | ternary . (dict "name" .) | toJson }}
+  {{- end }}
+{{- end }}
+{{- end -}}
+
+{{- define "klamm.securityContext" -}}
+securityContext: {{ ternary (omit . "enabled") (dict) .enabled | toJson }}
+{{- end -}}
+
+{{/* The value of a setting. Without toJson, Helm would print 604800000 as 6.048e+08. */}}
+{{- define "klamm.value" -}}
+{{- if kindIs "string" . }}{{ . }}{{ else if kindIs "slice" . }}{{ join "," . }}{{ else }}{{ toJson . }}{{ end -}}
+{{- end -}}

@@ -1,0 +1,32 @@
+{{- $monitor := .Values.metrics.serviceMonitor }}
+{{- $labels := set (include "klamm.selector" . | fromYaml) "app.kubernetes.io/component" "metrics" }}
+{{- if or .Values.metrics.jmx.enabled .Values.metrics.kafka.enabled $monitor.enabled }}
+{{- $annotations := dict "prometheus.io/scrape" "true" "prometheus.io/port" "9644" }}
+apiVersion: v1
+kind: Service
+{{ include "klamm.metadata" (dict "root" . "suffix" "-metrics" "labels" $labels "annotations" $annotations) }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {{- include "klamm.selector" . | nindent 4 }}
+  ports:
+    - {name: http-metrics, port: 9644, targetPort: http}
+{{- end }}
+{{- if $monitor.enabled }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+{{ include "klamm.metadata" (dict "root" . "namespace" $monitor.namespace "labels" $monitor.labels) }}
+spec:
+  namespaceSelector:
+    matchNames: [{{ quote .Release.Namespace }}]
+  selector:
+    matchLabels: {{ toJson $labels }}
+  endpoints:
+    - port: http-metrics
+      {{- range $key := list "interval" "scrapeTimeout" "relabelings" "metricRelabelings" }}
+      {{- with index $monitor $key }}
+      {{ $key }}: {{ toJson . }}
+      {{- end }}
+      {{- end }}
+{{- end }}

@@ -1,0 +1,135 @@
+{{- include "klamm.checks" . }}
+{{- range $group := list "controller" "broker" }}
+{{- $nodes := index $.Values $group }}
+{{- if int $nodes.replicaCount }}
+{{- $name := printf "%s-%s" (include "klamm.name" $) $group }}
+{{- $metadata := include "klamm.metadata" (dict "root" $ "name" $name) }}
+{{- $selector := set (include "klamm.selector" $ | fromYaml) "app.kubernetes.io/component" $group }}
+{{- $properties := include "klamm.properties" (list $ $group) }}
+{{- $start := include "klamm.start" (list $ $group) }}
+{{- $volume := $nodes.persistence }}
+---
+apiVersion: v1
+kind: ConfigMap
+{{ $metadata }}
+data:
+  server.properties: | {{- $properties | nindent 4 }}
+  start.sh: | {{- $start | nindent 4 }}
+---
+apiVersion: v1
+kind: Service
+{{ include "klamm.metadata" (dict "root" $ "name" (print $name "-headless")) }}
+spec:
+  clusterIP: None
+  # The nodes must find each other before they are ready.
+  publishNotReadyAddresses: true
+  selector: {{ toJson $selector }}
+  ports:
+    {{- range list "client" "interbroker" "controller" }}
+    - {name: tcp-{{ . }}, port: {{ (index $.Values.listeners .).containerPort }}}
+    {{- end }}
+{{- if $nodes.pdb.create }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+{{ $metadata }}
+spec:
+  {{- if $nodes.pdb.minAvailable }}
+  minAvailable: {{ $nodes.pdb.minAvailable }}
+  {{- else }}
+  maxUnavailable: {{ toString $nodes.pdb.maxUnavailable | default 1 }}
+  {{- end }}
+  selector:
+    matchLabels: {{ toJson $selector }}
+{{- end }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+{{ $metadata }}
+spec:
+  replicas: {{ $nodes.replicaCount }}
+  serviceName: {{ $name }}-headless
+  # No node gets ready without a quorum, so all must start together.
+  podManagementPolicy: Parallel
+  updateStrategy: {{ toJson $nodes.updateStrategy }}
+  selector:
+    matchLabels: {{ toJson $selector }}
+  template:
+    metadata:
+      labels: {{ merge (dict "klamm/broker" (toString (not $nodes.controllerOnly))) $selector $nodes.podLabels $.Values.commonLabels | toJson }}
+      annotations: {{ merge (dict "checksum/configuration" (print $properties $start | sha256sum)) $nodes.podAnnotations | toJson }}
+    spec:
+      {{- include "klamm.pod" $ | nindent 6 }}
+      {{- include "klamm.securityContext" $nodes.podSecurityContext | nindent 6 }}
+      terminationGracePeriodSeconds: {{ $nodes.terminationGracePeriodSeconds | default 60 }}
+      {{- range $key := list "affinity" "nodeSelector" "tolerations" "topologySpreadConstraints" "priorityClassName" "initContainers" }}
+      {{- with index $nodes $key }}
+      {{ $key }}: {{ toJson . }}
+      {{- end }}
+      {{- end }}
+      {{- if and $nodes.podAntiAffinityPreset (not $nodes.affinity) }}
+      {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" $selector) | toJson }}
+      affinity:
+        podAntiAffinity:
+          {{- if eq $nodes.podAntiAffinityPreset "hard" }}
+          requiredDuringSchedulingIgnoredDuringExecution: [{{ $term }}]
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {{ $term }}}]
+          {{- end }}
+      {{- end }}
+      containers:
+        - name: kafka
+          {{- include "klamm.image" $ | nindent 10 }}
+          {{- include "klamm.securityContext" $nodes.containerSecurityContext | nindent 10 }}
+          command: [bash, /etc/klamm/start.sh]
+          env:
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
+            {{- range concat $.Values.extraEnvVars $nodes.extraEnvVars }}
+            - {{ toJson . }}
+            {{- end }}
+          ports:
+            - {name: http, containerPort: 9644}
+            {{- range list "client" "interbroker" "controller" "external" }}
+            - {name: {{ . }}, containerPort: {{ (index $.Values.listeners .).containerPort }}}
+            {{- end }}
+          # A node without a quorum is alive. A node is ready when its replicas are in sync, so a rolling update waits for them.
+          {{- range $probe, $path := dict "startupProbe" "/healthz" "livenessProbe" "/healthz" "readinessProbe" "/readyz?in-sync" }}
+          {{- if (index $nodes $probe).enabled }}
+          {{ $probe }}: {{ set (omit (index $nodes $probe) "enabled") "httpGet" (dict "path" $path "port" "http") | toJson }}
+          {{- end }}
+          {{- end }}
+          resources: {{ toJson $nodes.resources }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/kafka/data}
+            - {name: configuration, mountPath: /etc/klamm}
+            {{- range $nodes.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
+        {{- range $nodes.sidecars }}
+        - {{ toJson . }}
+        {{- end }}
+      volumes:
+        - {name: configuration, configMap: {name: {{ $name }}}}
+        {{- range $nodes.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
+  {{- if not $volume.enabled }}
+        - {name: data, emptyDir: {}}
+  {{- else if $volume.existingClaim }}
+        - {name: data, persistentVolumeClaim: {claimName: {{ quote $volume.existingClaim }}}}
+  {{- else }}
+  volumeClaimTemplates:
+    - metadata: {{ set (pick $volume "labels" "annotations") "name" "data" | toJson }}
+      spec:
+        accessModes: {{ toJson $volume.accessModes }}
+        resources: {requests: {storage: {{ quote $volume.size }}}}
+        {{- with coalesce $.Values.global.storageClass $volume.storageClass $.Values.global.defaultStorageClass }}
+        storageClassName: {{ eq . "-" | ternary "" . | quote }}
+        {{- end }}
+        {{- with $volume.selector }}
+        selector: {{ toJson . }}
+        {{- end }}
+  {{- end }}
+{{- end }}
+{{- end }}
