@@ -6,6 +6,7 @@
 //! * `chaos` runs `klamm verify` with every kind of fault that the machine supports.
 //! * `bench` compares the speed of Klamm and Apache Kafka, and writes docs/performance.md.
 //! * `docs` writes docs/configuration.md and docs/metrics.md from the tables in the code.
+//! * `package` builds the files that docs/install.md describes.
 //! * `compat` runs `tests/compat/run.sh`, which needs Python, Java and kcat.
 
 mod bench;
@@ -19,6 +20,7 @@ mod invariant_ids;
 mod klamm_binary;
 mod layers;
 mod metadata;
+mod package;
 mod purity;
 mod sim;
 mod sources;
@@ -98,6 +100,15 @@ enum Command {
     },
     /// Write docs/configuration.md and docs/metrics.md from the code
     Docs,
+    /// Build packages with a static binary, or with the binary in KLAMM_BIN
+    Package {
+        /// Packages to build [default: all]
+        #[arg(value_enum, value_name = "KIND")]
+        kinds: Vec<package::Kind>,
+        /// Directory for the packages [default: dist]
+        #[arg(long, value_name = "DIR")]
+        out: Option<PathBuf>,
+    },
     /// Test clients of other languages with a real cluster; needs the release binary
     Compat {
         /// Parts to run (kcat, python, java, tools, dump) [default: all]
@@ -161,6 +172,7 @@ fn run(command: Command) -> anyhow::Result<()> {
             )
         }
         Command::Docs => docs::docs(&root),
+        Command::Package { kinds, out } => package::package(&root, &kinds, out),
         Command::Compat { parts } => compat::compat(&root, &parts),
     }
 }

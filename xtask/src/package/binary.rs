@@ -1,0 +1,91 @@
+//! The binary of all packages: statically linked, with its debug info in a separate file.
+
+use std::env::consts::{ARCH, OS};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use anyhow::{Context as _, Result, bail, ensure};
+use serde_json::Value;
+
+use super::stage::{Stage, VERSION};
+
+/// The stripped binary, and the facts that package managers need about it.
+#[derive(Debug)]
+pub(super) struct Binary {
+    pub(super) program: PathBuf,
+    pub(super) symbols: PathBuf,
+    /// The minor version of the oldest glibc 2 that runs the binary. A static binary needs none.
+    pub(super) glibc: Option<u32>,
+    pub(super) debian_architecture: &'static str,
+    pub(super) node_architecture: &'static str,
+    _files: Stage,
+}
+
+impl Binary {
+    /// Splits the binary in `KLAMM_BIN`, or builds a static one first.
+    pub(super) fn prepare(root: &Path, out: &Path) -> Result<Self> {
+        let (debian_architecture, node_architecture) = match (OS, ARCH) {
+            ("linux", "x86_64") => ("amd64", "x64"),
+            ("linux", "aarch64") => ("arm64", "arm64"),
+            _ => bail!("packages are built on Linux for x86_64 and aarch64, not on {OS} for {ARCH}"),
+        };
+        let source = match std::env::var_os("KLAMM_BIN") {
+            Some(given) => std::path::absolute(given)?,
+            None => build_static(root)?,
+        };
+        let source = source.to_str().context("the binary's path isn't UTF-8")?;
+        let (stage, symbols) = (Stage::new(root, out)?, format!("klamm-{VERSION}-linux-{ARCH}.debug"));
+        stage.run("objcopy", &["--only-keep-debug", source, &symbols])?;
+        let link = format!("--add-gnu-debuglink={symbols}");
+        stage.run("objcopy", &["--strip-all", &link, source, "klamm"])?;
+        let glibc = needed_glibc(&stage.run("readelf", &["--version-info", "klamm"])?);
+        if let Some(minor) = glibc {
+            eprintln!("note: {source} isn't static, so the packages need glibc 2.{minor} or later");
+        }
+        Ok(Self {
+            program: stage.path("klamm"),
+            symbols: stage.path(&symbols),
+            glibc,
+            debian_architecture,
+            node_architecture,
+            _files: stage,
+        })
+    }
+}
+
+/// The flag applies only to the last crate, so the libraries of `cargo build --release` don't compile again.
+fn build_static(root: &Path) -> Result<PathBuf> {
+    let output = Command::new(env!("CARGO"))
+        .args(["rustc", "--release", "--locked", "--package=klamm", "--bin=klamm"])
+        .arg("--message-format=json-render-diagnostics")
+        .args(["--", "-C", "target-feature=+crt-static"])
+        .current_dir(root)
+        .stderr(Stdio::inherit())
+        .output()
+        .context("can't start cargo")?;
+    ensure!(output.status.success(), "klamm doesn't compile");
+    String::from_utf8_lossy(&output.stdout)
+        .lines()
+        .filter_map(|line| serde_json::from_str::<Value>(line).ok())
+        .find_map(|message| message["executable"].as_str().map(PathBuf::from))
+        .context("cargo reported no binary")
+}
+
+fn needed_glibc(version_info: &str) -> Option<u32> {
+    let minor = |word: &str| word.strip_prefix("GLIBC_2.")?.split('.').next()?.parse().ok();
+    version_info.split_whitespace().filter_map(minor).max()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_newest_symbol_version_decides_which_glibc_is_needed() {
+        assert_eq!(
+            needed_glibc("Name: GLIBC_2.2.5 Name: GLIBC_2.34 Name: GLIBC_2.9 Name: GCC_4.2.0"),
+            Some(34)
+        );
+        assert_eq!(needed_glibc("No version information found in this file."), None);
+    }
+}

@@ -1,0 +1,91 @@
+//! The temporary directory in which one package is assembled.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use anyhow::{Context as _, Result, ensure};
+use tempfile::TempDir;
+
+/// The version of all packages.
+pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+/// Relative source paths start at the repository's root, all other paths at the temporary directory.
+#[derive(Debug)]
+pub(super) struct Stage {
+    root: PathBuf,
+    directory: TempDir,
+}
+
+impl Stage {
+    pub(super) fn new(root: &Path, parent: &Path) -> Result<Self> {
+        Ok(Self {
+            root: root.to_owned(),
+            directory: TempDir::new_in(parent)?,
+        })
+    }
+
+    pub(super) fn path(&self, name: &str) -> PathBuf {
+        self.directory.path().join(name)
+    }
+
+    /// Copies a file or a directory.
+    pub(super) fn copy(&self, source: impl AsRef<Path>, name: &str) -> Result<()> {
+        let source = self.root.join(source);
+        copy_tree(&source, &self.path(name)).with_context(|| format!("can't copy {}", source.display()))
+    }
+
+    /// Replaces the version 0.0.0 and the given placeholders in a copied manifest.
+    pub(super) fn fill(&self, name: &str, values: &[(&str, &str)]) -> Result<()> {
+        let mut text = fs::read_to_string(self.path(name))?.replace("0.0.0", VERSION);
+        for (placeholder, value) in values {
+            ensure!(text.contains(placeholder), "{name} has no {placeholder}");
+            text = text.replace(placeholder, value);
+        }
+        Ok(fs::write(self.path(name), text)?)
+    }
+
+    /// Runs a program in the directory and returns its output.
+    pub(super) fn run(&self, program: impl AsRef<Path>, arguments: &[&str]) -> Result<String> {
+        let program = program.as_ref();
+        let output = Command::new(program)
+            .args(arguments)
+            .current_dir(&self.directory)
+            .env("LC_ALL", "C.UTF-8")
+            .stderr(Stdio::inherit())
+            .output()
+            .with_context(|| format!("can't start {}, which this package needs", program.display()))?;
+        let text = String::from_utf8_lossy(&output.stdout).into_owned();
+        ensure!(
+            output.status.success(),
+            "{} failed with {}\n{text}",
+            program.display(),
+            output.status
+        );
+        Ok(text)
+    }
+
+    /// Packs a folder into a compressed tar file.
+    pub(super) fn tar(&self, folder: &str, file: &str) -> Result<PathBuf> {
+        self.run("tar", &["--owner=0", "--group=0", "--sort=name", "-czf", file, folder])?;
+        Ok(self.path(file))
+    }
+}
+
+fn copy_tree(source: &Path, target: &Path) -> Result<()> {
+    let metadata = fs::metadata(source)?;
+    if metadata.is_dir() {
+        for entry in fs::read_dir(source)? {
+            let name = entry?.file_name();
+            copy_tree(&source.join(&name), &target.join(&name))?;
+        }
+        return Ok(());
+    }
+    fs::create_dir_all(target.parent().context("the target has no folder")?)?;
+    fs::copy(source, target)?;
+    // The modes in a clone depend on the umask of its owner.
+    let is_program = metadata.permissions().mode() & 0o100 != 0;
+    let mode = if is_program { 0o755 } else { 0o644 };
+    Ok(fs::set_permissions(target, Permissions::from_mode(mode))?)
+}
