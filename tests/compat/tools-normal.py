@@ -6,6 +6,8 @@ Reads standard input. The arguments are names to replace, for example the tool's
 --no-trace  removes the stack trace at the end, which only Java prints
 --quorum    replaces offsets and times of the metadata quorum, which change all the time
 --features  replaces levels of metadata.version that the older tool can't name
+--measured  replaces times and rates, but keeps their number of decimal places
+--only=RE   keeps only the lines that match
 """
 import json
 import re
@@ -37,6 +39,13 @@ def moving(line):
     return re.sub(r" +\t", "\t", line)
 
 
+def measured(line: str) -> str:
+    if line.startswith("{"):
+        return re.sub(r'("timestamp"|"avg_throughput"):[^,}]+', r"\1:0", line)
+    line = re.sub(r"\t[\d.]+$", "\tN", line)
+    return re.sub(r"\d+(?:\.(\d+))?", lambda number: "N" + "d" * len(number.group(1) or ""), line)
+
+
 def canonical(value):
     if isinstance(value, dict):
         return {key: canonical(one) for key, one in value.items()}
@@ -46,6 +55,9 @@ def canonical(value):
 
 
 lines = [normal(line) for line in sys.stdin.read().split("\n")]
+for option in sys.argv:
+    if option.startswith("--only="):
+        lines = [line for line in lines if re.search(option.removeprefix("--only="), line)]
 if "--no-trace" in sys.argv:
     trace = [at for at, line in enumerate(lines) if re.match(r"(java|org)\.[\w.$]+(Exception|Error)", line)]
     lines = [line for line in lines[: trace[0] if trace else None] if line]
@@ -53,6 +65,8 @@ if "--quorum" in sys.argv:
     lines = [moving(line) for line in lines]
 if "--features" in sys.argv:
     lines = [re.sub(r"(UNKNOWN \d+|4\.[4-9]-IV\d+) *", "NEWER ", line) for line in lines]
+if "--measured" in sys.argv:
+    lines = [measured(line) for line in lines]
 if "--json" in sys.argv:
     lines = [
         json.dumps(canonical(json.loads(line)), sort_keys=True) if line.startswith("{") else line for line in lines

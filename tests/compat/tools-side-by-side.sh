@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs Kafka's tools and Klamm's with the same arguments against the same cluster. Standard output and exit codes must be equal,
-# except for ids and times. Needs BOOTSTRAP, KLAMM_BIN and WORK.
+# except for ids and times. Needs BOOTSTRAP, KLAMM_BIN and WORK, and LOG_DIRS for kafka-dump-log.
 #
 # TWIN in the arguments stands for a different name for each tool. So a tool that changes a topic or group has its own one.
 set -uo pipefail
@@ -13,14 +13,15 @@ of_java=sbs-j-$$ of_klamm=sbs-k-$$
 one=$of_klamm
 at=(--bootstrap-server "$BOOTSTRAP")
 
-# same [--sorted] [--json] [--no-trace] [--quorum] [--features] [--input FILE] CLASS NAME ARGUMENT..: runs and compares both
-# tools. `between` runs after Kafka's tool. It can wait for an operation that must be complete before Klamm's tool runs.
+# same [--sorted] [--json] [--no-trace] [--quorum] [--features] [--measured] [--only=RE] [--input FILE] CLASS NAME ARGUMENT..:
+# runs and compares both tools.
+# `between` runs after Kafka's tool. It can wait for an operation that must be complete before Klamm's tool runs.
 between=true
 same() {
   local normal=() input=/dev/null class name java klamm twins=()
   while true; do
     case $1 in
-      --sorted | --json | --no-trace | --quorum | --features) normal+=("$1") && shift ;;
+      --sorted | --json | --no-trace | --quorum | --features | --measured | --only=*) normal+=("$1") && shift ;;
       --input) input=$2 && shift 2 ;;
       *) break ;;
     esac
@@ -66,4 +67,7 @@ read_in_group() { "$KLAMM_BIN" consume "$1" -b "$BOOTSTRAP" --group "$1" --from-
 . "$here/tools-side-by-side/partitions.sh"
 . "$here/tools-side-by-side/cluster.sh"
 . "$here/tools-side-by-side/console.sh"
+. "$here/tools-side-by-side/workloads.sh"
+. "$here/tools-side-by-side/client-metrics.sh"
+[ -z "${LOG_DIRS:-}" ] || . "$here/tools-side-by-side/dump-log.sh"
 finish_part

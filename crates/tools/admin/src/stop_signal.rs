@@ -1,21 +1,26 @@
 //! SIGINT, SIGTERM and SIGHUP for commands that run until they are stopped.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
+const SIGHUP: u8 = 1;
+const SIGINT: u8 = 2;
+const SIGTERM: u8 = 15;
+
 /// Notes whether this process got a stop signal.
 #[derive(Debug, Clone)]
 pub struct StopSignal {
-    requested: Arc<AtomicBool>,
+    /// The number of the signal, or 0.
+    requested: Arc<AtomicU8>,
 }
 
 impl StopSignal {
     /// Starts to handle the signals.
     pub fn listen() -> anyhow::Result<Self> {
-        let requested = Arc::new(AtomicBool::new(false));
+        let requested = Arc::new(AtomicU8::new(0));
         let flag = Arc::clone(&requested);
         std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
             let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else {
@@ -29,12 +34,12 @@ impl StopSignal {
                 ) else {
                     return;
                 };
-                tokio::select! {
-                    _ = terminate.recv() => {}
-                    _ = interrupt.recv() => {}
-                    () = hangup.received() => {}
-                }
-                flag.store(true, Ordering::SeqCst);
+                let number = tokio::select! {
+                    _ = terminate.recv() => SIGTERM,
+                    _ = interrupt.recv() => SIGINT,
+                    () = hangup.received() => SIGHUP,
+                };
+                flag.store(number, Ordering::SeqCst);
             });
         })?;
         Ok(Self { requested })
@@ -46,7 +51,7 @@ impl StopSignal {
         let watch = move || {
             // An input that can't be read has ended, too.
             let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
-            flag.store(true, Ordering::SeqCst);
+            flag.store(SIGHUP, Ordering::SeqCst);
         };
         std::thread::Builder::new()
             .name("stdin".to_owned())
@@ -56,7 +61,13 @@ impl StopSignal {
 
     /// Whether a signal came.
     pub fn requested(&self) -> bool {
-        self.requested.load(Ordering::SeqCst)
+        self.exit_code().is_some()
+    }
+
+    /// The exit code of a JVM after the signal, if one came: 128 plus its number.
+    pub fn exit_code(&self) -> Option<u8> {
+        let number = self.requested.load(Ordering::SeqCst);
+        (number != 0).then_some(128 + number)
     }
 
     /// Waits without a runtime, until this time has passed or a signal comes.

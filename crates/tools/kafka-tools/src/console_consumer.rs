@@ -150,11 +150,7 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode> {
 }
 
 fn check(options: &Options) -> Result<()> {
-    if options.given(&["topic", "include"]).collect::<BTreeSet<_>>().len() != 1 {
-        return Err(UsageError::of(
-            "Exactly one of the following arguments is required: [topic], [include]",
-        ));
-    }
+    options.one_of(&["topic", "include"])?;
     if options.has("partition") {
         if !options.has("topic") {
             return Err(UsageError::of("The topic is required when partition is specified."));
@@ -320,7 +316,11 @@ async fn assign(
 }
 
 /// The topic's partitions. A missing topic is requested, which may create it, and waited for. `None`: the time is over.
-async fn partitions_of(topic: &str, patience: Duration, connection: &Connection) -> Result<Option<Vec<i32>>> {
+pub(super) async fn partitions_of(
+    topic: &str,
+    patience: Duration,
+    connection: &Connection,
+) -> Result<Option<Vec<i32>>> {
     /// Pause between two requests.
     const PAUSE: Duration = Duration::from_millis(300);
     let began = Instant::now();
@@ -346,7 +346,7 @@ async fn partitions_of(topic: &str, patience: Duration, connection: &Connection)
     }
 }
 
-fn is_unknown_topic(error: &Error) -> bool {
+pub(super) fn is_unknown_topic(error: &Error) -> bool {
     let refusal = error.downcast_ref::<Refusal>();
     refusal.is_some_and(|refusal| refusal.code() == ErrorCode::UnknownTopicOrPartition.code())
 }
@@ -424,7 +424,7 @@ async fn read(
 }
 
 /// Whether the topic doesn't exist, which passes when the topic is created.
-fn is_missing(error: &KafkaError) -> bool {
+pub(super) fn is_missing(error: &KafkaError) -> bool {
     matches!(
         error.rdkafka_error_code(),
         Some(RDKafkaErrorCode::UnknownTopicOrPartition | RDKafkaErrorCode::UnknownTopic)

@@ -10,6 +10,7 @@
 
 mod api_names;
 mod broker_api_versions;
+mod client_metrics;
 mod client_properties;
 mod cluster;
 mod columns;
@@ -19,9 +20,11 @@ mod console_consumer;
 mod console_producer;
 mod consumer_groups;
 mod delete_records;
+mod dump_log;
 mod features;
 mod get_offsets;
 mod groups;
+mod json_text;
 mod kafka_words;
 mod leader_election;
 mod log_dirs;
@@ -30,7 +33,9 @@ mod options;
 mod reassign_partitions;
 mod record_lines;
 mod tool;
+mod tool_table;
 mod topic_filter;
 mod topics;
+mod workloads;
 
 pub use tool::{HELP, called, names};

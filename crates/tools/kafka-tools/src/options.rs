@@ -15,6 +15,8 @@ pub(super) enum Takes {
     Value(&'static str),
     /// An optional value.
     Optional(&'static str),
+    /// One or more values, up to the next option.
+    Several(&'static str),
 }
 
 /// An option of a tool.
@@ -57,6 +59,14 @@ pub(super) const fn optional(name: &'static str, described: &'static str, help: 
     }
 }
 
+/// An option with one or more values.
+pub(super) const fn several(name: &'static str, described: &'static str, help: &'static str) -> OptionSpec {
+    OptionSpec {
+        takes: Takes::Several(described),
+        ..flag(name, help)
+    }
+}
+
 impl OptionSpec {
     /// The same with a second name.
     pub(super) const fn or(self, alias: &'static str) -> Self {
@@ -69,7 +79,7 @@ impl OptionSpec {
 
 /// Options of every tool.
 const COMMON: [OptionSpec; 2] = [
-    flag("help", "Print usage information."),
+    flag("help", "Print usage information.").or("h"),
     flag("version", "Display Kafka version."),
 ];
 
@@ -129,13 +139,18 @@ impl Options {
                     return Err(UsageError::of(format!("Option {name} doesn't take an argument")));
                 }
                 Takes::Nothing => None,
-                Takes::Value(_) => {
+                Takes::Value(_) | Takes::Several(_) => {
                     let value = inline.or_else(|| rest.next());
                     Some(value.ok_or_else(|| UsageError::of(format!("Option {name} requires an argument")))?)
                 }
                 Takes::Optional(_) => inline.or_else(|| rest.next_if(|next| option_body(next).is_none())),
             };
             options.found.push((spec.name, value));
+            while matches!(spec.takes, Takes::Several(_))
+                && let Some(next) = rest.next_if(|next| option_body(next).is_none())
+            {
+                options.found.push((spec.name, Some(next)));
+            }
         }
         Ok(options)
     }
@@ -198,6 +213,18 @@ impl Options {
         })
     }
 
+    /// The given one of these options. None and several are errors.
+    pub(super) fn one_of<'a>(&self, names: &[&'a str]) -> Result<&'a str> {
+        let mut given = names.iter().filter(|name| self.has(name));
+        match (given.next(), given.next()) {
+            (Some(name), None) => Ok(name),
+            _ => Err(UsageError::of(format!(
+                "Exactly one of the following arguments is required: [{}]",
+                names.join("], [")
+            ))),
+        }
+    }
+
     /// Refuses `used` together with one of the others.
     pub(super) fn forbid(&self, used: &str, others: &[&str]) -> Result<()> {
         let other = others.iter().find(|other| self.has(used) && self.has(other));
@@ -250,6 +277,7 @@ pub(super) fn usage(specs: &[OptionSpec]) -> String {
     let shown = |spec: &OptionSpec| match spec.takes {
         Takes::Nothing => format!("--{}", spec.name),
         Takes::Value(described) => format!("--{} <{described}>", spec.name),
+        Takes::Several(described) => format!("--{} <{described}>...", spec.name),
         Takes::Optional(described) => format!("--{} [{described}]", spec.name),
     };
     let mut known: Vec<&OptionSpec> = specs.iter().chain(COMMON.iter()).collect();

@@ -1,4 +1,4 @@
-//! The list of tools. Finds a tool by its name, runs it and returns its exit code.
+//! Finds a tool by its name or main class, runs it and returns its exit code.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -6,149 +6,33 @@ use std::process::ExitCode;
 
 use admin::output::{note, write_line};
 use admin::program::{is_broken_pipe, runtime};
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 
 use super::kafka_words::message_of;
-use super::options::{OptionSpec, Options, UsageError, usage};
-use super::{
-    broker_api_versions, cluster, configs, console_consumer, console_producer, consumer_groups, delete_records,
-    features, get_offsets, groups, leader_election, log_dirs, metadata_quorum, reassign_partitions, topics,
-};
+use super::options::{Options, UsageError, usage};
+use super::tool_table::{LIKE_ARGPARSE, TOOLS, Tool, UNSERVED};
 
 /// The text for `klamm --help`, because clap doesn't know these tools.
 pub const HELP: &str = "Kafka's own tools are included, with Kafka's options and output: `klamm kafka-topics …`, or a link of that \
-name to this program.\nThey are kafka-broker-api-versions, -cluster, -configs, -console-consumer, -console-producer, -consumer-groups, \
--delete-records, -features, -get-offsets, -groups, -leader-election, -log-dirs, -metadata-quorum, -reassign-partitions and -topics.";
+name to this program.\nThey are kafka-broker-api-versions, -client-metrics, -cluster, -configs, -console-consumer, -console-producer, \
+-consumer-groups, -consumer-perf-test, -delete-records, -dump-log, -e2e-latency, -features, -get-offsets, -groups, -leader-election, \
+-log-dirs, -metadata-quorum, -producer-perf-test, -reassign-partitions, -run-class, -topics, -verifiable-consumer and \
+-verifiable-producer.";
 
 /// The release of Kafka whose tools these imitate.
 const KAFKA_VERSION: &str = "4.3.1";
+const RUN_CLASS: &str = "kafka-run-class";
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Tool {
-    BrokerApiVersions,
-    Cluster,
-    Configs,
-    ConsoleConsumer,
-    ConsoleProducer,
-    ConsumerGroups,
-    DeleteRecords,
-    Features,
-    GetOffsets,
-    Groups,
-    LeaderElection,
-    LogDirs,
-    MetadataQuorum,
-    ReassignPartitions,
-    Topics,
-}
-
-const TOOLS: [Tool; 15] = [
-    Tool::BrokerApiVersions,
-    Tool::Cluster,
-    Tool::Configs,
-    Tool::ConsoleConsumer,
-    Tool::ConsoleProducer,
-    Tool::ConsumerGroups,
-    Tool::DeleteRecords,
-    Tool::Features,
-    Tool::GetOffsets,
-    Tool::Groups,
-    Tool::LeaderElection,
-    Tool::LogDirs,
-    Tool::MetadataQuorum,
-    Tool::ReassignPartitions,
-    Tool::Topics,
-];
-
-impl Tool {
-    fn name(self) -> &'static str {
-        match self {
-            Self::BrokerApiVersions => "kafka-broker-api-versions",
-            Self::Cluster => "kafka-cluster",
-            Self::Configs => "kafka-configs",
-            Self::ConsoleConsumer => "kafka-console-consumer",
-            Self::ConsoleProducer => "kafka-console-producer",
-            Self::ConsumerGroups => "kafka-consumer-groups",
-            Self::DeleteRecords => "kafka-delete-records",
-            Self::Features => "kafka-features",
-            Self::GetOffsets => "kafka-get-offsets",
-            Self::Groups => "kafka-groups",
-            Self::LeaderElection => "kafka-leader-election",
-            Self::LogDirs => "kafka-log-dirs",
-            Self::MetadataQuorum => "kafka-metadata-quorum",
-            Self::ReassignPartitions => "kafka-reassign-partitions",
-            Self::Topics => "kafka-topics",
-        }
-    }
-
-    fn about(self) -> &'static str {
-        match self {
-            Self::BrokerApiVersions => "Shows the API versions that each broker supports.",
-            Self::Cluster => "Shows the cluster's id and its brokers' addresses, and unregisters brokers.",
-            Self::Configs => {
-                "Shows and changes the configurations of topics, brokers, groups, client metrics and quotas."
-            }
-            Self::ConsoleConsumer => "Reads records and writes them to standard output.",
-            Self::ConsoleProducer => "Writes the lines of standard input as records.",
-            Self::ConsumerGroups => "Lists, describes, resets and deletes consumer groups.",
-            Self::DeleteRecords => "Deletes the records of partitions up to an offset.",
-            Self::Features => "Shows and changes the feature levels of the cluster.",
-            Self::GetOffsets => "Shows the offsets of partitions: the end, the beginning, or at a time.",
-            Self::Groups => "Lists groups of all types.",
-            Self::LeaderElection => "Elects the leaders of partitions.",
-            Self::LogDirs => "Shows the replicas in each log directory.",
-            Self::MetadataQuorum => "Shows the metadata quorum.",
-            Self::ReassignPartitions => "Moves replicas between brokers.",
-            Self::Topics => "Creates, deletes, describes and alters topics.",
-        }
-    }
-
-    fn options(self) -> &'static [OptionSpec] {
-        match self {
-            Self::BrokerApiVersions => broker_api_versions::OPTIONS,
-            Self::Cluster => cluster::OPTIONS,
-            Self::Configs => configs::OPTIONS,
-            Self::ConsoleConsumer => console_consumer::OPTIONS,
-            Self::ConsoleProducer => console_producer::OPTIONS,
-            Self::ConsumerGroups => consumer_groups::OPTIONS,
-            Self::DeleteRecords => delete_records::OPTIONS,
-            Self::Features => features::OPTIONS,
-            Self::GetOffsets => get_offsets::OPTIONS,
-            Self::Groups => groups::OPTIONS,
-            Self::LeaderElection => leader_election::OPTIONS,
-            Self::LogDirs => log_dirs::OPTIONS,
-            Self::MetadataQuorum => metadata_quorum::OPTIONS,
-            Self::ReassignPartitions => reassign_partitions::OPTIONS,
-            Self::Topics => topics::OPTIONS,
-        }
-    }
-
-    fn run(self, options: &Options) -> Result<ExitCode> {
-        let runtime = runtime()?;
-        match self {
-            Self::BrokerApiVersions => runtime.block_on(broker_api_versions::run(options)),
-            Self::Cluster => runtime.block_on(cluster::run(options)),
-            Self::Configs => runtime.block_on(configs::run(options)),
-            Self::ConsoleConsumer => runtime.block_on(console_consumer::run(options)),
-            Self::ConsoleProducer => console_producer::run(options, &runtime),
-            Self::ConsumerGroups => runtime.block_on(consumer_groups::run(options)),
-            Self::DeleteRecords => runtime.block_on(delete_records::run(options)),
-            Self::Features => runtime.block_on(features::run(options)),
-            Self::GetOffsets => runtime.block_on(get_offsets::run(options)),
-            Self::Groups => runtime.block_on(groups::run(options)),
-            Self::LeaderElection => runtime.block_on(leader_election::run(options)),
-            Self::LogDirs => runtime.block_on(log_dirs::run(options)),
-            Self::MetadataQuorum => runtime.block_on(metadata_quorum::run(options)),
-            Self::ReassignPartitions => runtime.block_on(reassign_partitions::run(options)),
-            Self::Topics => runtime.block_on(topics::run(options)),
-        }
-    }
+/// The names of all tools, also of those that only say why they aren't served.
+pub fn names() -> impl Iterator<Item = &'static str> {
+    let served = TOOLS.iter().map(|tool| tool.name).chain([RUN_CLASS]);
+    served.chain(UNSERVED.iter().map(|(name, _)| *name))
 }
 
 /// A tool with its arguments.
 #[derive(Debug)]
 pub struct Called {
-    tool: Tool,
+    name: &'static str,
     arguments: Vec<OsString>,
 }
 
@@ -156,94 +40,165 @@ pub struct Called {
 pub fn called(arguments: impl IntoIterator<Item = OsString>) -> Option<Called> {
     let mut arguments = arguments.into_iter();
     let program = arguments.next()?;
-    let by_program = Path::new(&program).file_name().and_then(|name| tool_of(name.to_str()?));
-    let tool = match by_program {
-        Some(tool) => tool,
-        None => tool_of(arguments.next()?.to_str()?)?,
+    let by_program = Path::new(&program).file_name().and_then(|name| known(name.to_str()?));
+    let name = match by_program {
+        Some(name) => name,
+        None => known(arguments.next()?.to_str()?)?,
     };
     Some(Called {
-        tool,
+        name,
         arguments: arguments.collect(),
     })
 }
 
-/// The names of all tools, without `.sh`.
-pub fn names() -> impl Iterator<Item = &'static str> {
-    TOOLS.into_iter().map(Tool::name)
-}
-
-fn tool_of(name: &str) -> Option<Tool> {
+fn known(name: &str) -> Option<&'static str> {
     let name = name.strip_suffix(".sh").unwrap_or(name);
-    TOOLS.into_iter().find(|tool| tool.name() == name)
+    names().find(|known| *known == name)
 }
 
 impl Called {
     /// Runs the tool and returns the exit code of Kafka's tool.
     #[must_use]
     pub fn run(self) -> ExitCode {
-        let tool = self.tool;
-        match self.execute() {
+        let (tool, arguments) = match self.resolve() {
+            Ok(resolved) => resolved,
+            Err(error) => {
+                note(&message_of(&error));
+                return ExitCode::FAILURE;
+            }
+        };
+        match execute(tool, arguments) {
             Ok(code) => code,
             // `kafka-topics --list … | head` closes the pipe early, which is no error.
             Err(error) if is_broken_pipe(&error) => ExitCode::SUCCESS,
             Err(error) => {
                 note(&message_of(&error));
                 if error.is::<UsageError>() {
-                    note(&usage(tool.options()));
+                    note(&usage(tool.options));
                 }
                 ExitCode::FAILURE
             }
         }
     }
 
-    fn execute(self) -> Result<ExitCode> {
-        let tool = self.tool;
+    fn resolve(self) -> Result<(&'static Tool, Vec<String>)> {
+        if let Some((name, reason)) = UNSERVED.iter().find(|(name, _)| *name == self.name) {
+            bail!("{name} is not supported by klamm: {reason}.");
+        }
         let arguments: Result<Vec<String>, OsString> = self.arguments.into_iter().map(OsString::into_string).collect();
         let arguments = arguments.ok().context("an argument isn't UTF-8")?;
-        if arguments.is_empty() {
-            return Err(UsageError::of(tool.about()));
+        match TOOLS.iter().find(|tool| tool.name == self.name) {
+            Some(tool) => Ok((tool, arguments)),
+            None => by_class(arguments),
         }
-        let options = Options::parse(tool.options(), arguments)?;
-        if options.has("help") {
-            return Err(UsageError::of(tool.about()));
-        }
-        if options.has("version") {
-            write_line(KAFKA_VERSION)?;
-            return Ok(ExitCode::SUCCESS);
-        }
-        tool.run(&options)
     }
+}
+
+/// The tool and its arguments in the arguments of `kafka-run-class`.
+fn by_class(arguments: Vec<String>) -> Result<(&'static Tool, Vec<String>)> {
+    const USAGE: &str = "USAGE: kafka-run-class [-name servicename] [-loggc] classname [opts]";
+    let mut arguments = arguments.into_iter();
+    let class = loop {
+        let argument = arguments.next().context(USAGE)?;
+        match argument.as_str() {
+            "-daemon" => bail!("-daemon is not supported by klamm's {RUN_CLASS}"),
+            "-h" | "--help" => bail!(USAGE),
+            "-name" => drop(arguments.next()),
+            option if option.starts_with('-') => {}
+            _ => break argument,
+        }
+        note(&format!(
+            "warning: {argument} has no effect without a JVM and is ignored"
+        ));
+    };
+    let packages = ["org.apache.kafka.tools.", "kafka.tools.", "kafka.admin."];
+    let is_kafkas = packages.iter().any(|package| class.starts_with(package));
+    let tool = TOOLS
+        .iter()
+        .find(|tool| is_kafkas && class.rsplit('.').next() == Some(tool.class));
+    let tool = tool.with_context(|| {
+        format!(
+            "{class} is not supported by klamm: {RUN_CLASS} runs only the clients and tools that `klamm --help` lists."
+        )
+    })?;
+    Ok((tool, arguments.collect()))
+}
+
+fn execute(tool: &Tool, arguments: Vec<String>) -> Result<ExitCode> {
+    let is_like_argparse = LIKE_ARGPARSE.contains(&tool.name);
+    let is_empty = arguments.is_empty();
+    let options = Options::parse(tool.options, arguments)?;
+    if is_empty || options.has("help") {
+        if !is_like_argparse {
+            return Err(UsageError::of(tool.about));
+        }
+        write_line(&format!("{}\n{}", tool.about, usage(tool.options)))?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    if options.has("version") {
+        write_line(KAFKA_VERSION)?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    if is_like_argparse && let Some(word) = options.words().first() {
+        return Err(UsageError::of(format!("unrecognized arguments: '{word}'")));
+    }
+    (tool.run)(&options, &runtime()?)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn tool(arguments: &[&str]) -> Option<(Tool, usize)> {
-        let called = called(arguments.iter().map(OsString::from))?;
-        Some((called.tool, called.arguments.len()))
+    /// The tool and its arguments, or the error.
+    fn tool(line: &str) -> Option<String> {
+        Some(match called(line.split(' ').map(OsString::from))?.resolve() {
+            Ok((tool, arguments)) => format!("{}({})", tool.name, arguments.join(" ")),
+            Err(error) => error.to_string(),
+        })
     }
 
     #[test]
     fn a_tool_is_called_by_the_programs_name_or_by_the_first_argument() {
-        assert_eq!(tool(&["/usr/bin/kafka-topics", "--list"]), Some((Tool::Topics, 1)));
-        assert_eq!(tool(&["kafka-configs.sh"]), Some((Tool::Configs, 0)));
-        assert_eq!(tool(&["klamm", "kafka-groups.sh", "--list"]), Some((Tool::Groups, 1)));
-        assert_eq!(tool(&["klamm", "topic", "list"]), None);
-        assert_eq!(tool(&["klamm"]), None);
-        assert_eq!(tool(&["kafka-acls"]), None);
+        assert_eq!(tool("/usr/bin/kafka-topics --list").unwrap(), "kafka-topics(--list)");
+        assert_eq!(tool("kafka-configs.sh").unwrap(), "kafka-configs()");
+        assert_eq!(tool("klamm kafka-groups.sh --list").unwrap(), "kafka-groups(--list)");
+        assert_eq!(tool("klamm topic list"), None);
+        assert_eq!(tool("klamm"), None);
+        assert!(tool("kafka-acls.sh --list").unwrap().contains("no ACLs"));
+    }
+
+    #[test]
+    fn a_main_class_is_found_in_kafkas_old_and_new_packages() {
+        for start in ["kafka.tools", "-name a -Xmx1g org.apache.kafka.tools"] {
+            let found = tool(&format!("kafka-run-class.sh {start}.DumpLogSegments --files a"));
+            assert_eq!(found.unwrap(), "kafka-dump-log(--files a)");
+        }
+        assert!(
+            tool("kafka-run-class com.example.TopicCommand")
+                .unwrap()
+                .contains("not supported")
+        );
+        assert!(tool("kafka-run-class -name").unwrap().starts_with("USAGE"));
+    }
+
+    #[test]
+    fn every_name_is_in_the_docs() {
+        let page = include_str!("../../../../docs/tools.md");
+        for name in names() {
+            assert!(page.contains(&format!("`{name}`")), "{name}");
+        }
     }
 
     #[test]
     fn every_tool_is_in_the_help_and_its_options_are_named_once() {
         for tool in TOOLS {
-            let short = tool.name().strip_prefix("kafka").unwrap();
-            assert!(HELP.contains(short), "{}", tool.name());
-            let mut names: Vec<&str> = tool.options().iter().map(|option| option.name).collect();
+            let short = tool.name.strip_prefix("kafka").unwrap();
+            assert!(HELP.contains(short), "{}", tool.name);
+            let mut names: Vec<&str> = tool.options.iter().map(|option| option.name).collect();
             names.sort_unstable();
             let count = names.len();
             names.dedup();
-            assert_eq!(names.len(), count, "{}", tool.name());
+            assert_eq!(names.len(), count, "{}", tool.name);
         }
     }
 }

@@ -1,0 +1,75 @@
+//! Turns the key and value of a record into text.
+
+use anyhow::{Context as _, Result, bail};
+use records::Record;
+
+use super::group_records;
+use crate::options::Options;
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Decoder {
+    Classes { key: Class, value: Class },
+    Offsets,
+}
+
+/// The decoders in `org.apache.kafka.tools.api`.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Class {
+    String,
+    Integer,
+    Long,
+}
+
+impl Decoder {
+    /// `None`: keys and values aren't printed.
+    pub(super) fn of(options: &Options) -> Result<Option<Self>> {
+        if options.has("offsets-decoder") {
+            return Ok(Some(Self::Offsets));
+        }
+        let key = Class::of(options.value("key-decoder-class")?)?;
+        let value = Class::of(options.value("value-decoder-class")?)?;
+        let mut given = options.given(&["print-data-log", "key-decoder-class", "value-decoder-class"]);
+        Ok(given.next().map(|_| Self::Classes { key, value }))
+    }
+
+    /// The key and the value.
+    pub(super) fn decode(self, record: &Record) -> Result<(Option<String>, Option<String>)> {
+        let offset = record.offset.0;
+        match self {
+            Self::Classes { key, value } => Ok((
+                key.decode(record.key.as_deref())?,
+                value.decode(record.value.as_deref())?,
+            )),
+            Self::Offsets => {
+                let key = record
+                    .key
+                    .as_deref()
+                    .with_context(|| format!("the record at offset {offset} has no key"))?;
+                let (key, value) = group_records::decode(offset, key, record.value.as_deref())
+                    .unwrap_or_else(|error| (format!("Error at offset {offset}, skipping. {error}"), None));
+                Ok((Some(key), value))
+            }
+        }
+    }
+}
+
+impl Class {
+    fn of(name: Option<&str>) -> Result<Self> {
+        match name {
+            None | Some("org.apache.kafka.tools.api.StringDecoder") => Ok(Self::String),
+            Some("org.apache.kafka.tools.api.IntegerDecoder") => Ok(Self::Integer),
+            Some("org.apache.kafka.tools.api.LongDecoder") => Ok(Self::Long),
+            Some(name) => bail!("the decoder {name} is not supported by klamm"),
+        }
+    }
+
+    fn decode(self, bytes: Option<&[u8]>) -> Result<Option<String>> {
+        const SHORT: &str = "the record is too short for a number";
+        let Some(bytes) = bytes else { return Ok(None) };
+        Ok(Some(match self {
+            Self::String => String::from_utf8_lossy(bytes).into_owned(),
+            Self::Integer => i32::from_be_bytes(*bytes.first_chunk().context(SHORT)?).to_string(),
+            Self::Long => i64::from_be_bytes(*bytes.first_chunk().context(SHORT)?).to_string(),
+        }))
+    }
+}

@@ -1,0 +1,11 @@
+//! `kafka-dump-log` (`DumpLogSegments`). It only reads, so it is safe on the files of a running broker.
+
+mod batches;
+mod command;
+mod decoder;
+mod group_records;
+mod indexes;
+mod producers;
+mod segment;
+
+pub(super) use command::{OPTIONS, run};

@@ -1,0 +1,162 @@
+//! librdkafka's configuration from the properties of a Java client, with Java's defaults.
+
+use std::time::Duration;
+
+use admin::connection::Connection;
+use admin::output::write_line;
+use anyhow::{Context as _, Result, ensure};
+use rdkafka::config::ClientConfig;
+use tokio::runtime::Runtime;
+
+use crate::client_properties;
+use crate::options::{OptionSpec, Options, value};
+
+/// The default `max.block.ms` of Kafka's producer.
+pub(super) const PATIENCE: Duration = Duration::from_secs(60);
+
+pub(super) const CLIENT_CONFIG: OptionSpec = value("command-config", "config file", "A file of client properties.");
+
+/// Refuses an option together with its old name, and prints Kafka's warning for the old name.
+pub(super) fn deprecated(options: &Options, old: &str, new: &str) -> Result<()> {
+    options.forbid(old, &[new])?;
+    if options.has(old) {
+        write_line(&format!(
+            "Option --{old} has been deprecated and will be removed in a future version. Use --{new} instead."
+        ))?;
+    }
+    Ok(())
+}
+
+/// Properties under Java's names. A later one overrides an earlier one.
+#[derive(Debug, Default)]
+pub(super) struct JavaProperties(Vec<(String, String)>);
+
+impl JavaProperties {
+    pub(super) fn producer() -> Self {
+        Self::default()
+            .with("partitioner", "murmur2_random")
+            .with("batch.size", "16384")
+            .with("buffer.memory", "33554432")
+            .with("max.request.size", "1048576")
+            .with("delivery.timeout.ms", "120000")
+    }
+
+    pub(super) fn consumer() -> Self {
+        Self::default()
+            .with("isolation.level", "read_uncommitted")
+            .with("allow.auto.create.topics", "true")
+            // By default librdkafka pauses for a second whenever its queue is full.
+            .with("fetch.queue.backoff.ms", "10")
+    }
+
+    /// Sets a property, unless the value is `None`.
+    pub(super) fn with<'a>(mut self, key: &str, value: impl Into<Option<&'a str>>) -> Self {
+        self.0
+            .extend(value.into().map(|value| (key.to_owned(), value.to_owned())));
+        self
+    }
+
+    /// Adds the user's properties: the file, then the command line, then `--bootstrap-server`.
+    pub(super) fn with_given(mut self, options: &Options) -> Result<Self> {
+        let file = options.given(&["producer.config", "consumer.config"]).next();
+        let property = options.given(&["producer-props"]).next();
+        self.0.extend(client_properties::read(
+            options,
+            file.unwrap_or("command-config"),
+            property.unwrap_or("command-property"),
+        )?);
+        Ok(self.with("bootstrap.servers", options.value("bootstrap-server")?))
+    }
+
+    fn get(&self, key: &str) -> Option<&str> {
+        self.0
+            .iter()
+            .rfind(|(name, _)| name == key)
+            .map(|(_, value)| value.as_str())
+    }
+
+    /// Like Java, enables idempotence unless another property conflicts with it.
+    pub(super) fn with_default_idempotence(self) -> Self {
+        if self.get("enable.idempotence").is_some() {
+            return self;
+        }
+        let is_possible = matches!(self.get("acks"), None | Some("all" | "-1")) && self.get("retries") != Some("0");
+        self.with("enable.idempotence", is_possible.then_some("true"))
+    }
+
+    /// The configuration, if a broker is reachable. librdkafka itself would retry without end.
+    pub(super) fn reach(&self, runtime: &Runtime) -> Result<ClientConfig> {
+        let mut config = self.config()?;
+        let bootstrap = self
+            .get("bootstrap.servers")
+            .filter(|servers| !servers.trim().is_empty());
+        let bootstrap = bootstrap.context("give --bootstrap-server or the property bootstrap.servers")?;
+        drop(runtime.block_on(Connection::to(bootstrap.to_owned(), PATIENCE).connect())?);
+        config.set("bootstrap.servers", bootstrap);
+        Ok(config)
+    }
+
+    fn config(&self) -> Result<ClientConfig> {
+        ensure!(
+            self.get("transactional.id").is_none(),
+            "transactional.id is not supported by klamm"
+        );
+        let properties: Result<Vec<_>> = self.0.iter().map(|(key, value)| translate(key, value)).collect();
+        let mut config = ClientConfig::new();
+        config.set("socket.nagle.disable", "true");
+        client_properties::apply(&mut config, &properties?)?;
+        Ok(config)
+    }
+}
+
+fn translate(key: &str, value: &str) -> Result<(String, String)> {
+    let number = || {
+        value
+            .parse::<i64>()
+            .with_context(|| format!("{key}={value} isn't a number"))
+    };
+    let (key, value) = match key {
+        "buffer.memory" => ("queue.buffering.max.kbytes", (number()? / 1024).to_string()),
+        "max.request.size" => ("message.max.bytes", value.to_owned()),
+        "fetch.max.wait.ms" => ("fetch.wait.max.ms", value.to_owned()),
+        // The system's default is -1 in Java, and 0 in librdkafka.
+        "send.buffer.bytes" => ("socket.send.buffer.bytes", number()?.max(0).to_string()),
+        "receive.buffer.bytes" => ("socket.receive.buffer.bytes", number()?.max(0).to_string()),
+        "batch.size" if value == "0" => (key, "1".to_owned()),
+        "auto.offset.reset" if value == "none" => (key, "error".to_owned()),
+        "partition.assignment.strategy" => (key, value.split(',').map(assignor).collect::<Vec<_>>().join(",")),
+        _ => (key, value.to_owned()),
+    };
+    Ok((key.to_owned(), value))
+}
+
+fn assignor(class: &str) -> &str {
+    match class.trim().strip_prefix("org.apache.kafka.clients.consumer.") {
+        Some("RangeAssignor") => "range",
+        Some("RoundRobinAssignor") => "roundrobin",
+        Some("CooperativeStickyAssignor") => "cooperative-sticky",
+        _ => class,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_producers_properties_have_javas_meaning() {
+        let config = |key, value: &str| {
+            JavaProperties::producer()
+                .with(key, value)
+                .with_default_idempotence()
+                .config()
+        };
+        let small = config("buffer.memory", "2048").unwrap();
+        assert_eq!(small.get("queue.buffering.max.kbytes"), Some("2"));
+        assert_eq!(small.get("enable.idempotence"), Some("true"));
+        assert_eq!(config("acks", "1").unwrap().get("enable.idempotence"), None);
+        assert_eq!(config("retries", "0").unwrap().get("enable.idempotence"), None);
+        config("buffer.memory", "much").unwrap_err();
+        config("transactional.id", "a").unwrap_err();
+    }
+}

@@ -1,0 +1,18 @@
+//! The lines of JSON that the verifiable producer and consumer print.
+
+use std::time::SystemTime;
+
+use admin::output::write_line;
+use anyhow::Result;
+use chrono::{DateTime, Utc};
+
+use crate::json_text::{Object, object};
+
+/// An event at the current time.
+pub(super) fn event(name: &str) -> Object {
+    object("timestamp", DateTime::<Utc>::from(SystemTime::now()).timestamp_millis()).with("name", name)
+}
+
+pub(super) fn print(event: Object) -> Result<()> {
+    write_line(&event.to_string())
+}

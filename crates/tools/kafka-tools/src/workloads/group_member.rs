@@ -1,0 +1,67 @@
+//! A consumer in a group that reports its rebalances to a function.
+
+use std::time::Duration;
+
+use admin::clients::{UnreachableNote, is_passing};
+use anyhow::{Context as _, Result};
+use rdkafka::client::ClientContext;
+use rdkafka::config::ClientConfig;
+use rdkafka::consumer::{BaseConsumer, Consumer as _, ConsumerContext, Rebalance};
+use rdkafka::error::{KafkaError, RDKafkaErrorCode};
+use rdkafka::message::BorrowedMessage;
+
+use crate::console_consumer::is_missing;
+
+/// The longest wait for a record between two checks of deadlines and signals.
+pub(super) const POLL: Duration = Duration::from_millis(100);
+
+/// Called before a rebalance changes the assignment.
+type OnRebalance = dyn Fn(&BaseConsumer<Listener>, &Rebalance<'_>) + Send + Sync;
+
+pub(super) struct Listener {
+    on_rebalance: Box<OnRebalance>,
+    unreachable: UnreachableNote,
+}
+
+impl ClientContext for Listener {
+    fn error(&self, error: KafkaError, reason: &str) {
+        self.unreachable.on_error(&error, reason);
+    }
+}
+
+impl ConsumerContext for Listener {
+    fn pre_rebalance(&self, consumer: &BaseConsumer<Self>, rebalance: &Rebalance<'_>) {
+        (self.on_rebalance)(consumer, rebalance);
+    }
+}
+
+/// Subscribes to a topic, or to a pattern that starts with `^`. The consumer leaves its group when it is dropped.
+pub(super) fn subscribe(
+    config: &ClientConfig,
+    topic: &str,
+    on_rebalance: impl Fn(&BaseConsumer<Listener>, &Rebalance<'_>) + Send + Sync + 'static,
+) -> Result<BaseConsumer<Listener>> {
+    let listener = Listener {
+        on_rebalance: Box::new(on_rebalance),
+        unreachable: UnreachableNote::default(),
+    };
+    let consumer: BaseConsumer<Listener> = config
+        .create_with_context(listener)
+        .context("librdkafka refuses this configuration")?;
+    consumer.subscribe(&[topic]).context("subscribing failed")?;
+    Ok(consumer)
+}
+
+/// The next record. `None` after the timeout, a rebalance or a temporary error.
+pub(super) fn poll<C: ConsumerContext>(
+    consumer: &BaseConsumer<C>,
+    timeout: Duration,
+) -> Result<Option<BorrowedMessage<'_>>> {
+    match consumer.poll(timeout).transpose() {
+        Err(error) if is_passing(&error) || is_missing(&error) => Ok(None),
+        Err(KafkaError::PartitionEOF(_)) => Ok(None),
+        // The member joins again.
+        Err(KafkaError::MessageConsumption(RDKafkaErrorCode::PollExceeded)) => Ok(None),
+        polled => polled.context("reading failed"),
+    }
+}

@@ -1,0 +1,81 @@
+//! The values that `kafka-producer-perf-test` sends.
+
+use admin::output::write_line;
+use admin::text_files::read_text;
+use anyhow::{Context as _, Result, ensure};
+use rand::Rng as _;
+use regex::Regex;
+
+use crate::options::Options;
+
+/// librdkafka's largest `message.max.bytes`.
+pub(super) const MAX_RECORD_BYTES: usize = 1_000_000_000;
+
+#[derive(Debug)]
+pub(super) enum Payloads {
+    /// Random capital letters, new for each record, so that batches compress like those of Kafka's tool.
+    Letters(Vec<u8>),
+    /// A random one of these, which are at least one.
+    OneOf(Vec<String>),
+    /// The number of the record.
+    Monotonic(String),
+}
+
+impl Payloads {
+    pub(super) fn of(options: &Options) -> Result<Self> {
+        options.one_of(&["record-size", "payload-file", "payload-monotonic"])?;
+        if let Some(size) = options.number("record-size")? {
+            ensure!(
+                (1..=MAX_RECORD_BYTES).contains(&size),
+                "--record-size should be from 1 to {MAX_RECORD_BYTES}."
+            );
+            return Ok(Self::Letters(vec![0; size]));
+        }
+        let Some(file) = options.value("payload-file")? else {
+            return Ok(Self::Monotonic(String::new()));
+        };
+        let path = std::path::absolute(file)?;
+        write_line(&format!("Reading payloads from: {}", path.display()))?;
+        let payloads = split(&read_text(&path)?, options.value("payload-delimiter")?.unwrap_or("\n"))?;
+        write_line(&format!("Number of records read: {}", payloads.len()))?;
+        Ok(Self::OneOf(payloads))
+    }
+
+    pub(super) fn make(&mut self, number: u64) -> &[u8] {
+        match self {
+            Self::Letters(bytes) => {
+                rand::rng().fill(&mut bytes[..]);
+                bytes.iter_mut().for_each(|byte| *byte = b'A' + *byte % 26);
+                bytes
+            }
+            Self::OneOf(payloads) => payloads[rand::random_range(0..payloads.len())].as_bytes(),
+            Self::Monotonic(text) => {
+                *text = number.to_string();
+                text.as_bytes()
+            }
+        }
+    }
+}
+
+/// Splits like Java's `Scanner`: a delimiter at the start or the end makes no empty payload.
+fn split(text: &str, delimiter: &str) -> Result<Vec<String>> {
+    let delimiter = Regex::new(delimiter).context("--payload-delimiter is a regular expression")?;
+    let mut parts = delimiter.split(text).map(str::to_owned).peekable();
+    parts.next_if(String::is_empty);
+    let mut payloads: Vec<String> = parts.collect();
+    payloads.pop_if(|last| last.is_empty());
+    ensure!(!payloads.is_empty(), "the file has no payloads");
+    Ok(payloads)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_inner_payloads_can_be_empty() {
+        assert_eq!(split("\na\n\nb\n", "\\n").unwrap(), ["a", "", "b"]);
+        split("\n", "\n").unwrap_err();
+        split("a", "(").unwrap_err();
+    }
+}

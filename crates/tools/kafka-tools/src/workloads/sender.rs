@@ -1,0 +1,102 @@
+//! A producer that reports the result of each record to a function, and the pace of its records.
+
+use std::thread::park_timeout;
+use std::time::{Duration, Instant};
+
+use admin::clients::UnreachableNote;
+use anyhow::{Context as _, Result};
+use rdkafka::client::ClientContext;
+use rdkafka::error::{KafkaError, RDKafkaErrorCode};
+use rdkafka::message::{DeliveryResult, Message as _};
+use rdkafka::producer::{BaseRecord, Producer as _, ProducerContext, ThreadedProducer};
+use tokio::runtime::Runtime;
+
+use super::client_config::{JavaProperties, PATIENCE};
+
+/// The pause while waiting for room in the queue, for the last results, or for the time of the next record.
+const PAUSE: Duration = Duration::from_millis(1);
+
+/// The partition and offset of an acknowledged record, or the error.
+pub(super) type Outcome = Result<(i32, i64), KafkaError>;
+
+struct Reports<T> {
+    report: Box<dyn Fn(T, Outcome) + Send + Sync>,
+    unreachable: UnreachableNote,
+}
+
+impl<T> ClientContext for Reports<T> {
+    fn error(&self, error: KafkaError, reason: &str) {
+        self.unreachable.on_error(&error, reason);
+    }
+}
+
+impl<T: Send + Sync> ProducerContext for Reports<T> {
+    type DeliveryOpaque = Box<T>;
+
+    fn delivery(&self, result: &DeliveryResult<'_>, tag: Box<T>) {
+        let outcome = match result {
+            // With acks=0 there is no offset, which is -1 in Java.
+            Ok(record) => Ok((record.partition(), record.offset().max(-1))),
+            Err((error, _)) => Err(error.clone()),
+        };
+        (self.report)(*tag, outcome);
+    }
+}
+
+/// Each record has a tag of type `T`, which is reported exactly once.
+pub(super) struct Sender<T: Send + Sync + 'static>(ThreadedProducer<Reports<T>>);
+
+impl<T: Send + Sync> Sender<T> {
+    /// Connects, and requests the topic's metadata so that the first record doesn't wait for it.
+    pub(super) fn new(
+        properties: JavaProperties,
+        topic: &str,
+        runtime: &Runtime,
+        report: impl Fn(T, Outcome) + Send + Sync + 'static,
+    ) -> Result<Self> {
+        let config = properties.with_default_idempotence().reach(runtime)?;
+        let reports = Reports {
+            report: Box::new(report),
+            unreachable: UnreachableNote::default(),
+        };
+        let sender = Self(
+            config
+                .create_with_context(reports)
+                .context("librdkafka refuses this configuration")?,
+        );
+        // librdkafka closes its bootstrap connection after the first response. A second response makes it request its
+        // producer id at once. Otherwise the first records wait up to 500 ms for a timer.
+        for _ in 0..2 {
+            sender.0.client().fetch_metadata(Some(topic), PATIENCE)?;
+        }
+        Ok(sender)
+    }
+
+    /// Queues a record. Waits while the queue is full, unless the record doesn't even fit into an empty queue.
+    pub(super) fn send(&self, mut record: BaseRecord<'_, [u8], [u8], Box<T>>) {
+        let mut was_empty = false;
+        while let Err((error, back)) = self.0.send(record) {
+            if was_empty || error.rdkafka_error_code() != Some(RDKafkaErrorCode::QueueFull) {
+                return (self.0.context().report)(*back.delivery_opaque, Err(error));
+            }
+            record = back;
+            park_timeout(PAUSE);
+            was_empty = self.0.in_flight_count() == 0;
+        }
+    }
+
+    /// Waits for all results, which takes `delivery.timeout.ms` at most.
+    pub(super) fn flush(&self) {
+        // A longer flush would report results on a second thread, out of order.
+        while self.0.flush(Duration::ZERO).is_err() {
+            park_timeout(PAUSE);
+        }
+    }
+}
+
+/// Waits while more records were sent than the rate allows. A negative rate is no limit.
+pub(super) fn throttle(began: Instant, sent: u64, per_second: f64, is_stopped: impl Fn() -> bool) {
+    while per_second >= 0.0 && sent as f64 > began.elapsed().as_secs_f64() * per_second && !is_stopped() {
+        park_timeout(PAUSE);
+    }
+}
