@@ -1,0 +1,115 @@
+# Tests one kind of package in the current directory. run.sh starts it with its own processes and mounts.
+set -Eeuo pipefail
+[ $$ -eq 1 ] || { echo "start this script with run.sh" >&2; exit 1; }
+trap 'echo "line $LINENO failed: $BASH_COMMAND"' ERR
+here=$(dirname "$0")
+export TMPDIR=$PWD/tmp PYTHONDONTWRITEBYTECODE=1
+umask 022
+mkdir tmp
+
+# eventually COMMAND..: repeats the command until it succeeds, for at most a minute.
+eventually() {
+  local deadline=$((SECONDS + 60))
+  until "$@"; do
+    [ "$SECONDS" -lt "$deadline" ] || { echo "timed out: $*"; return 1; }
+    sleep 0.1
+  done
+}
+
+nothing_is_left() { ! grep -qsx klamm /proc/[0-9]*/comm && ! compgen -G 'tmp/klamm-dev-*' >/dev/null; }
+
+# killed COMMAND..: the command must end with SIGKILL.
+killed() {
+  local status=0
+  "$@" || status=$?
+  [ "$status" -eq 137 ]
+}
+
+# From here on, changes to the system's directories are visible only in this namespace.
+own_system() {
+  mount -t tmpfs tmpfs /run
+  for folder in /etc /usr /var; do
+    mkdir -p "/run/upper$folder" "/run/work$folder"
+    mount -t overlay overlay -o "lowerdir=$folder,upperdir=/run/upper$folder,workdir=/run/work$folder" "$folder"
+  done
+  ip link set lo up
+  echo '127.0.0.1 localhost broker.test' >/etc/hosts
+}
+
+unpack() { tar -xf "$PACKAGES"/klamm-*.tar.gz --strip-components=1; }
+
+test_archive() {
+  own_system
+  unpack
+  bin/klamm dev --ephemeral --quiet >addresses &
+  eventually grep -qs ^metrics= addresses
+  bin/kafka-topics.sh --bootstrap-server broker.test:9092 --create --topic orders
+  echo hello | bin/klamm produce orders --timeout 50s -b broker.test:9092
+  [ "$(bin/klamm consume orders --timeout 50s --from-beginning -n 1 -b broker.test:9092)" = hello ]
+  kill $!
+  wait $!
+}
+
+# The binary has no debug info, and debuggers find the symbols file beside it. Needs the archive.
+test_symbols() {
+  unpack
+  [[ $(readelf --sections --wide bin/klamm) != *@(.debug_info|.symtab)* ]]
+  cp "$PACKAGES"/*.debug bin
+  [[ $(readelf --string-dump=.gnu_debuglink bin/klamm) == *"$(basename bin/*.debug)"* ]]
+  nm --no-sort bin/*.debug >symbols
+  grep -q ' main$' symbols
+}
+
+test_deb() {
+  own_system
+  dpkg --no-triggers --install "$PACKAGES"/*.deb >/dev/null
+  systemd-analyze verify /usr/lib/systemd/system/klamm.service
+  python3 "$here/service.py"
+  echo '# changed' >>/etc/klamm/server.properties
+  dpkg --no-triggers --install "$PACKAGES"/*.deb >/dev/null
+  grep -qx '# changed' /etc/klamm/server.properties
+  dpkg --no-triggers --purge klamm >/dev/null
+  [[ ! -e /usr/bin/klamm && ! -e /etc/klamm && -d /var/lib/klamm/orders-0 ]]
+}
+
+# The binary of the archive stands for the image.
+test_helm() {
+  own_system
+  unpack
+  install bin/klamm /usr/local/bin
+  tar -xf "$PACKAGES"/klamm-chart-*.tgz
+  helm lint --quiet --strict klamm --values "$here/values.yaml"
+  /usr/bin/python3 "$here/chart.py"
+}
+
+test_wheel() {
+  ip link set lo up
+  python3 -m venv --without-pip venv
+  python3 -m pip --python venv install -qq --no-index "$PACKAGES"/*.whl
+  venv/bin/klamm --version
+  venv/bin/python -W error "$here/python_cluster.py"
+  killed venv/bin/python -c 'import klamm, os; cluster = klamm.Cluster().start(); os.kill(os.getpid(), 9)'
+}
+
+test_npm() {
+  echo '{}' >package.json
+  npm install --loglevel=error --no-audit --no-fund "$PACKAGES"/klamm-npm-*.tgz typescript@5.6.3 @types/node@20.17.6
+  node_modules/.bin/klamm --version
+  cp "$here/node-cluster.mts" .
+  node_modules/.bin/tsc --strict --skipLibCheck --module nodenext --target es2022 --lib es2022 node-cluster.mts
+  node node-cluster.mjs
+  node -e 'require("klamm").Cluster.start()'
+  killed node -e 'require("klamm").Cluster.start().then(() => process.kill(process.pid, 9))'
+}
+
+test_jar() {
+  local jar version
+  jar=$(echo "$PACKAGES"/*.jar)
+  version=$(basename "${jar##*/klamm-junit-}" .jar)
+  mvn -B -q org.apache.maven.plugins:maven-install-plugin:3.1.3:install-file "-Dfile=$jar"
+  cp "$here"/junit/* .
+  mvn -B -q test "-Dklamm.version=$version" -DfailIfNoTests -DargLine=-XX:TieredStopAtLevel=1
+}
+
+"test_$1"
+eventually nothing_is_left

@@ -1,0 +1,58 @@
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import klamm.junit.KlammCluster;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.serialization.StringDeserializer;
+import org.apache.kafka.common.serialization.StringSerializer;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.Nested;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
+
+class ClusterTest {
+    @RegisterExtension
+    static final KlammCluster CLUSTER = new KlammCluster().withConfig("group.initial.rebalance.delay.ms", 0).withConfig("num.partitions", 2);
+
+    @Test
+    void aRecordIsWrittenAndRead() throws Exception {
+        Map<String, Object> config =
+            Map.of("bootstrap.servers", CLUSTER.getBootstrapServers(), "group.id", "test", "auto.offset.reset", "earliest");
+        try (var producer = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer());
+             var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
+            producer.send(new ProducerRecord<>("orders", "hello")).get();
+            assertEquals(2, producer.partitionsFor("orders").size());
+            consumer.subscribe(List.of("orders"));
+            assertEquals("hello", consumer.poll(Duration.ofSeconds(60)).iterator().next().value());
+        }
+    }
+
+    @Test
+    void theErrorNamesAWrongOption() {
+        var error = assertThrows(IllegalStateException.class, new KlammCluster().withNodes(0)::start);
+        assertTrue(error.getMessage().contains("--nodes"), error.getMessage());
+    }
+
+    @Nested
+    class WithAnInstanceField {
+        @RegisterExtension
+        final KlammCluster own = new KlammCluster().withNodes(1);
+
+        @Test
+        void theTestHasItsOwnCluster() {
+            assertEquals(1, own.getBootstrapServers().split(",").length);
+        }
+    }
+
+    @AfterAll
+    static void onlyTheClusterOfTheClassStillRuns() {
+        assertEquals(3, CLUSTER.getBootstrapServers().split(",").length);
+        assertEquals(1, ProcessHandle.current().children().count());
+    }
+}

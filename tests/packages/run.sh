@@ -1,0 +1,41 @@
+#!/usr/bin/env bash
+# Builds each package, installs it in a clean directory, starts nodes, writes a record, reads it, and stops the nodes.
+#
+#   KLAMM_BIN=target/release/klamm bash tests/packages/run.sh [KIND..]
+#
+# Without KLAMM_BIN it builds the static binary. With PACKAGES=DIR it tests the files in that directory.
+# The kinds `symbols` and `helm` also need `archive`.
+# It needs root for namespaces, and the programs that the section `packages` of .ci/run installs.
+set -euo pipefail
+here=$(cd "$(dirname "$0")" && pwd)
+source "$here/../compat/check.sh"
+[ $# -gt 0 ] || set -- archive symbols deb helm wheel npm jar
+work=$(mktemp -d /tmp/klamm-packages.XXXXXX)
+trap 'rm -rf "$work"' EXIT
+# The jar under test must not end up in the user's own Maven repository.
+export MAVEN_OPTS="${MAVEN_OPTS:-} -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dmaven.repo.local=${COMPAT_HOME:-$HOME/.cache/klamm-compat}/maven"
+
+[ -n "${PACKAGES:-}" ] || cargo xtask package --out "$work/packages" "$@"
+PACKAGES=$(realpath "${PACKAGES:-$work/packages}")
+export PACKAGES
+kinds=" $* "
+
+# test_kinds "KIND.." OPTION..: tests those of the kinds that were asked for, with further options for unshare.
+test_kinds() {
+  for kind in $1; do
+    [[ $kinds == *" $kind "* ]] || continue
+    mkdir "$work/$kind"
+    check "$kind" timeout --signal=KILL 300 \
+      unshare --pid --kill-child --mount-proc "${@:2}" --wd="$work/$kind" bash "$here/install.sh" "$kind"
+  done
+}
+
+# The kinds that download nothing get their own network, where fixed ports are free.
+{
+  test_kinds "archive symbols deb helm wheel" --net &
+  test_kinds "npm jar"
+  wait
+} | tee "$work/results"
+passed=$(grep -c '^ok [a-z]*$' "$work/results" || true)
+echo "$passed passed, $(($# - passed)) failed"
+[ "$passed" -eq $# ]

@@ -1,0 +1,42 @@
+"""Starts the installed Debian package as systemd does: with the unit's user and command, and a socket for notifications."""
+
+import configparser
+import os
+import shlex
+import socket
+import subprocess
+
+unit = configparser.ConfigParser()
+unit.read("/usr/lib/systemd/system/klamm.service")
+service = unit["Service"]
+assert service["Type"] == "notify"
+
+
+def shell(command: str) -> str:
+    return subprocess.check_output(command, shell=True, text=True, timeout=60, env={"PATH": "/usr/bin:/usr/lib/klamm/bin"})
+
+
+def start(address: str) -> subprocess.Popen[bytes]:
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notifications:
+        notifications.bind(address.replace("@", "\0"))
+        notifications.settimeout(60)
+        environment = {"NOTIFY_SOCKET": address, "PATH": "/usr/bin", "RUST_LOG": "error"}
+        node = subprocess.Popen(shlex.split(service["ExecStart"]), user=service["User"], cwd="/", env=environment)
+        while notifications.recv(1024) != b"READY=1\nSTATUS=Started":
+            pass
+    return node
+
+
+def stop(node: subprocess.Popen[bytes]) -> None:
+    node.terminate()
+    assert node.wait(int(service["TimeoutStopSec"])) == 0
+
+
+# The node's user must be able to write to the socket.
+os.umask(0)
+first = start("/run/notify")
+shell("kafka-topics.sh --bootstrap-server localhost:9092 --create --topic orders && echo hello | klamm produce orders --timeout 50s")
+stop(first)
+second = start("@notify")
+assert shell("klamm consume orders --timeout 50s --from-beginning -n 1") == "hello\n"
+stop(second)
