@@ -28,6 +28,8 @@ pub struct SegmentInfo {
 #[derive(Debug)]
 pub(crate) struct Segments {
     closed: Vec<ClosedSegment>,
+    /// The sum of their sizes. The log's size is read after every append.
+    closed_bytes: u64,
     active: ActiveSegment,
 }
 
@@ -35,6 +37,7 @@ impl Segments {
     pub(crate) fn new(active: ActiveSegment) -> Self {
         Self {
             closed: Vec::new(),
+            closed_bytes: 0,
             active,
         }
     }
@@ -75,7 +78,14 @@ impl Segments {
     }
 
     pub(crate) fn size_bytes(&self) -> u64 {
-        self.closed.iter().map(|segment| segment.size_bytes).sum::<u64>() + self.active.size_bytes
+        self.closed_bytes + self.active.size_bytes
+    }
+
+    /// Adds or removes closed segments.
+    fn change_closed<T>(&mut self, change: impl FnOnce(&mut Vec<ClosedSegment>) -> T) -> T {
+        let result = change(&mut self.closed);
+        self.closed_bytes = self.closed.iter().map(|segment| segment.size_bytes).sum();
+        result
     }
 
     pub(crate) fn infos(&self) -> impl Iterator<Item = SegmentInfo> + '_ {
@@ -94,6 +104,7 @@ impl Segments {
     /// Closes the active segment, whose indexes must have been written. `next` takes its place.
     pub(crate) fn roll(&mut self, next: ActiveSegment) {
         let closed = std::mem::replace(&mut self.active, next).into_closed();
+        self.closed_bytes += closed.size_bytes;
         self.closed.push(closed);
     }
 
@@ -103,7 +114,7 @@ impl Segments {
 
     /// Replaces all closed segments.
     pub(crate) fn set_closed(&mut self, closed: Vec<ClosedSegment>) {
-        self.closed = closed;
+        self.change_closed(|all| *all = closed);
     }
 
     /// Removes the segments that begin above `offset` and returns their base offsets, newest first. When the active segment is among
@@ -122,23 +133,24 @@ impl Segments {
     }
 
     fn remove_from(&mut self, at: usize) -> Vec<Offset> {
-        let closed = self.closed.drain(at..).rev().map(|segment| segment.base_offset);
+        let removed = self.change_closed(|all| all.split_off(at));
+        let closed = removed.iter().rev().map(|segment| segment.base_offset);
         std::iter::once(self.active.base_offset).chain(closed).collect()
     }
 
     /// Removes the newest closed segment: it is about to be active again.
     pub(crate) fn pop_closed(&mut self) -> Option<ClosedSegment> {
-        self.closed.pop()
+        self.change_closed(Vec::pop)
     }
 
     /// Removes the oldest closed segments.
     pub(crate) fn remove_oldest(&mut self, count: usize) -> Vec<ClosedSegment> {
-        self.closed.drain(..count.min(self.closed.len())).collect()
+        self.change_closed(|all| all.drain(..count.min(all.len())).collect())
     }
 
     /// Replaces `count` closed segments, from this index on, by one.
     pub(crate) fn replace_closed(&mut self, first: usize, count: usize, segment: ClosedSegment) {
-        self.closed.splice(first..first + count, std::iter::once(segment));
+        self.change_closed(|all| drop(all.splice(first..first + count, std::iter::once(segment))));
     }
 
     /// Closed segments that aren't synced yet, with the handles that wrote them.
