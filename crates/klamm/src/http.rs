@@ -8,7 +8,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::extract::State;
 use axum::http::header::{ACCEPT, CONTENT_TYPE};
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::IntoResponse;
 use axum::routing::get;
 use broker::BrokerContext;
@@ -16,16 +16,13 @@ use config::ServerConfig;
 use controller::Controller;
 use controller::raft::MetadataQuorum;
 use metadata::{MetadataImage, StopPartition, StopRisks, StopVoter, risks_of_stopping};
-use parking_lot::Mutex;
-use prometheus_client::encoding::text::encode;
-use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::Registry;
 use rpc::proto::QuorumStatusReply;
 use tokio::net::TcpListener;
+use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 use types::BrokerId;
 
-use crate::metrics_format::MetricsFormat;
+use crate::metrics::{MetricsFormat, NodeMetrics, ScrapeOptions};
 
 /// Maximum wait until new metadata is applied. A broker that is behind only for a moment is ready.
 const CATCH_UP: Duration = Duration::from_millis(500);
@@ -40,130 +37,32 @@ pub(crate) struct NodeHealth {
     config: Arc<ServerConfig>,
     broker: OnceLock<Arc<BrokerContext>>,
     controller: OnceLock<Arc<Controller>>,
-    registry: Mutex<Registry>,
-    open_files: Gauge,
-    quorum: QuorumGauges,
-}
-
-#[derive(Debug, Default)]
-struct QuorumGauges {
-    term: Gauge,
-    leader: Gauge,
-    commit: Gauge,
-    applied: Gauge,
-    lag: Gauge,
-    active: Gauge,
-    voters: Gauge,
-    snapshot: Gauge,
-    log_start: Gauge,
-}
-
-fn register_open_files(registry: &mut Registry) -> Gauge {
-    let open_files = Gauge::default();
-    registry.register("process_open_fds", "Open file descriptors", open_files.clone());
-    open_files
-}
-
-/// Every metric of a node with both roles, for `docs/metrics.md`.
-#[cfg(test)]
-pub(crate) fn all_metrics() -> Registry {
-    let mut registry = Registry::default();
-    register_open_files(&mut registry);
-    broker::BrokerMetrics::default().register(&mut registry);
-    QuorumGauges::default().register(&mut registry);
-    registry
-}
-
-impl QuorumGauges {
-    fn register(&self, registry: &mut Registry) {
-        for (name, text, gauge) in [
-            ("klamm_raft_current_epoch", "Term of the metadata quorum", &self.term),
-            (
-                "klamm_raft_current_leader",
-                "Node id of the quorum's leader",
-                &self.leader,
-            ),
-            (
-                "klamm_raft_commit_index",
-                "Last committed entry known here",
-                &self.commit,
-            ),
-            ("klamm_raft_applied_index", "Last entry applied here", &self.applied),
-            (
-                "klamm_raft_max_lag",
-                "Entries that the slowest voter lacks, on the leader",
-                &self.lag,
-            ),
-            ("klamm_raft_voters", "Voters of the metadata quorum", &self.voters),
-            (
-                "klamm_raft_snapshot_index",
-                "Last entry in the newest snapshot here",
-                &self.snapshot,
-            ),
-            (
-                "klamm_raft_purged_index",
-                "Entries up to this one are gone from the log",
-                &self.log_start,
-            ),
-            ("klamm_controller_active", "1 on the active controller", &self.active),
-        ] {
-            registry.register(name, text, gauge.clone());
-        }
-    }
+    /// Held during a scrape, so that many scrapes occupy only one core.
+    metrics: Arc<Mutex<NodeMetrics>>,
 }
 
 impl NodeHealth {
     pub(crate) fn new(config: Arc<ServerConfig>) -> Arc<Self> {
-        let mut registry = Registry::default();
-        let open_files = register_open_files(&mut registry);
         Arc::new(Self {
             config,
             broker: OnceLock::new(),
             controller: OnceLock::new(),
-            registry: Mutex::new(registry),
-            open_files,
-            quorum: QuorumGauges::default(),
+            metrics: Arc::new(Mutex::new(NodeMetrics::new())),
         })
     }
 
     /// Sets the broker, once it has opened its logs.
     pub(crate) fn set_broker(&self, broker: Arc<BrokerContext>) {
-        {
-            let mut registry = self.registry.lock();
-            broker.host.metrics.register(&mut registry);
-            registry.register_collector(Box::new(Arc::clone(&broker.telemetry)));
-        }
         let _ = self.broker.set(broker);
     }
 
     /// Sets the controller, once it has started.
     pub(crate) fn set_controller(&self, controller: Arc<Controller>) {
-        self.quorum.register(&mut self.registry.lock());
         let _ = self.controller.set(controller);
     }
 
     fn quorum(&self) -> Option<&MetadataQuorum> {
         self.controller.get().map(|controller| controller.quorum())
-    }
-
-    fn measure(&self) {
-        let files = std::fs::read_dir("/proc/self/fd").map_or(0, Iterator::count);
-        self.open_files.set(i64::try_from(files).unwrap_or(i64::MAX));
-        let Some(quorum) = self.quorum() else { return };
-        let (status, gauges) = (quorum.status(), &self.quorum);
-        let number = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
-        gauges.term.set(number(status.term));
-        gauges
-            .leader
-            .set(status.leader.map_or(-1, |leader| i64::from(leader.0)));
-        gauges.commit.set(number(status.commit_index));
-        gauges.applied.set(number(status.applied_index));
-        gauges.snapshot.set(number(status.snapshot_index));
-        gauges.log_start.set(number(status.purged_index));
-        let lag = status.voters.iter().filter_map(|voter| voter.lag).max().unwrap_or(0);
-        gauges.lag.set(number(lag));
-        gauges.voters.set(number(status.voters.len() as u64));
-        gauges.active.set(i64::from(quorum.leadership().borrow().active));
     }
 
     /// The reasons why the node isn't ready. Empty if it is.
@@ -264,6 +163,23 @@ impl NodeHealth {
     }
 }
 
+/// Names the broker's replicas that aren't in their ISR. A replica that a reassignment is still adding doesn't count:
+/// otherwise one reassignment could make all brokers unready.
+fn out_of_sync(image: &MetadataImage, local: BrokerId) -> Option<String> {
+    let mut lagging = image.partitions_of(local).filter_map(|id| {
+        let topic = image.topic_by_id(id.topic_id)?;
+        let partition = topic.partition(id.partition)?;
+        (!partition.isr.contains(&local) && !partition.adding.contains(&local)).then_some((&topic.name, id.partition))
+    });
+    let named: Vec<String> = lagging
+        .by_ref()
+        .take(NAMED)
+        .map(|(topic, index)| format!("{topic}-{index}"))
+        .collect();
+    let count = named.len() + lagging.count();
+    (count > 0).then(|| format!("replicas outside their ISR ({count}): {}", named.join(", ")))
+}
+
 fn controller_not_ready(quorum: &MetadataQuorum, reasons: &mut Vec<String>) {
     let leadership = quorum.leadership().borrow().clone();
     let own = quorum.node_id();
@@ -312,17 +228,18 @@ pub(crate) fn serve(listener: TcpListener, health: Arc<NodeHealth>) {
     });
 }
 
-async fn metrics(State(health): State<Arc<NodeHealth>>, headers: HeaderMap) -> impl IntoResponse {
+async fn metrics(State(health): State<Arc<NodeHealth>>, uri: Uri, headers: HeaderMap) -> impl IntoResponse {
     let accepted = headers.get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok());
     let format = MetricsFormat::preferred(&accepted.collect::<Vec<_>>().join(","));
-    health.measure();
-    // The text may have megabytes, because of many replicas and of metrics that clients push.
+    let options = match ScrapeOptions::parse(uri.query().unwrap_or_default()) {
+        Ok(options) => options,
+        Err(error) => return (StatusCode::BAD_REQUEST, error).into_response(),
+    };
+    let mut metrics = Arc::clone(&health.metrics).lock_owned().await;
+    // The text may have megabytes, so no data thread builds it.
     let encoded = tokio::task::spawn_blocking(move || {
-        if let Some(broker) = health.broker.get() {
-            broker.replicas.count();
-        }
-        let mut text = String::new();
-        encode(&mut text, &health.registry.lock()).map(|()| format.convert(text))
+        let text = metrics.scrape(&health.config, health.broker.get(), health.controller.get(), options);
+        text.map(|text| format.convert(text))
     });
     match encoded.await {
         Ok(Ok(text)) => (StatusCode::OK, [(CONTENT_TYPE, format.content_type())], text).into_response(),
@@ -330,8 +247,14 @@ async fn metrics(State(health): State<Arc<NodeHealth>>, headers: HeaderMap) -> i
     }
 }
 
-async fn ready(State(health): State<Arc<NodeHealth>>) -> impl IntoResponse {
-    let reasons = health.not_ready().await;
+async fn ready(State(health): State<Arc<NodeHealth>>, uri: Uri) -> impl IntoResponse {
+    let mut reasons = health.not_ready().await;
+    let mut parameters = uri.query().unwrap_or_default().split('&');
+    // Some clients rewrite a parameter without a value as `in-sync=`.
+    let in_sync = parameters.any(|parameter| parameter.split('=').next() == Some("in-sync"));
+    if in_sync && let Some(broker) = health.broker.get() {
+        reasons.extend(out_of_sync(&broker.host.image.load(), broker.host.local));
+    }
     if reasons.is_empty() {
         (StatusCode::OK, "ready\n".to_owned())
     } else {

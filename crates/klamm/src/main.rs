@@ -11,7 +11,7 @@ mod listening;
 mod logging;
 #[cfg(test)]
 mod manual;
-mod metrics_format;
+mod metrics;
 mod node;
 mod node_tools;
 mod quorum_command;

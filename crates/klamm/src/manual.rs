@@ -9,10 +9,8 @@ use config::broker_keys::BROKER_TABLES;
 use config::group_keys::GROUP_KEYS;
 use config::topic_keys::{TOPIC_KEYS, broker_synonyms};
 use config::{ConfigKey, ConfigType, DefaultValue, Support, UpdateMode, without_effect};
-use prometheus_client::encoding::text::encode;
 
-use crate::http::all_metrics;
-use crate::metrics_format::MetricsFormat;
+use crate::metrics::{MetricEntry, Origin, catalog};
 
 /// The tables of broker keys in the order of `BROKER_TABLES`.
 const SUBJECTS: &[&str] = &[
@@ -43,10 +41,18 @@ const METRICS: &str = "\
 # Metrics
 
 Set `klamm.http.listener=127.0.0.1:9644`, and let Prometheus read `/metrics` at this address. [Operations](operations.md#what-to-watch)
-says which metrics need an alert.
+has the alerts, and [Dashboards](dashboards.md) says what Kafka's dashboards show. Metrics that clients push (KIP-714) appear as
+`kafka_client_…`.
 
-A broker has the metrics of `klamm_server`, `klamm_network`, `klamm_log_…` and `klamm_group_…`, a controller those of `klamm_raft` and
-`klamm_controller_active`. Metrics that clients push (KIP-714) appear as `kafka_client_…`.
+Scrape every node. The column *from* names the nodes that report a series. The *first broker* is the unfenced broker with the lowest id.
+Standby controllers report 0 for the metrics of the *active controller*. So sums count nothing twice, except for
+`klamm_controller_offline_partitions`, which every broker reports. *Recent* means since an earlier scrape, at least 30 s ago.
+
+| parameter of `/metrics` | effect |
+| --- | --- |
+| `without=jmx` | leaves out the JMX exporter's names |
+| `without=kafka-exporter` | leaves out kafka_exporter's names; use it while a kafka_exporter watches the same cluster |
+| `meters=persec_total`, `meters=persec` | the JMX exporter's counters end like `bytesinpersec_total` or `bytesinpersec`, not `bytesin_total` |
 
 This page is generated. `cargo xtask docs` writes it.
 ";
@@ -174,21 +180,27 @@ fn sentence(text: &str) -> String {
 }
 
 fn metrics() -> String {
-    let mut text = String::new();
-    encode(&mut text, &all_metrics()).unwrap();
-    let text = MetricsFormat::Prometheus.convert(text);
-    let mut page = format!("{METRICS}\n| metric | type | meaning |\n| --- | --- | --- |\n");
-    let mut help = "";
-    let mut rows = Vec::new();
-    for line in text.lines() {
-        if let Some((_, described)) = line.strip_prefix("# HELP ").and_then(|line| line.split_once(' ')) {
-            help = described.trim_end_matches('.');
-        } else if let Some((name, kind)) = line.strip_prefix("# TYPE ").and_then(|line| line.split_once(' ')) {
-            rows.push(format!("| `{name}` | {kind} | {} |\n", cell(help)));
+    let mut page = METRICS.to_owned();
+    for (origin, title) in [
+        (Origin::Klamm, "Klamm's names"),
+        (Origin::Jmx, "The JMX exporter's names"),
+        (Origin::KafkaExporter, "kafka_exporter's names"),
+    ] {
+        let _ = writeln!(
+            page,
+            "\n## {title}\n\n| metric | type | from | meaning |\n| --- | --- | --- | --- |"
+        );
+        for entry in catalog().iter().filter(|entry| entry.origin == origin) {
+            let MetricEntry {
+                series,
+                kind,
+                reporter,
+                help,
+                ..
+            } = entry;
+            let _ = writeln!(page, "| `{series}` | {kind} | {reporter} | {} |", cell(help));
         }
     }
-    rows.sort();
-    page.push_str(&rows.concat());
     page
 }
 

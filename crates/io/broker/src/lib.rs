@@ -32,11 +32,15 @@ pub use metadata::{
     BrokerIdentity, BrokerSession, ControllerClient, ControllerError, ImageListener, MetadataPublisher, Peers,
     PublishError, SessionLease, SessionState, whenever_closed,
 };
-pub use metrics::{ApiLabels, BrokerMetrics};
+pub use metrics::{
+    ApiLabels, BrokerMetrics, BrokerScraper, BrokerSnapshot, GroupLag, PartitionLag, ReplicaSnapshot, RequestTimes,
+    TimeCounts, TopicTraffic, VolumeSnapshot,
+};
 pub use network::{ClientStreams, connection_limits};
 pub use partition::{
     AppendError, Appended, DeleteRecordsError, ListOffsetsTarget, Partition, PartitionSettings, PartitionStatus,
-    PushError, PushOutcome, REACTOR_WRITES, ReadError, ReadRequest, ReadResult, ReadWaiter, ReplicaDisk, RoleChange,
+    PushError, PushOutcome, REACTOR_WRITES, ReadError, ReadRequest, ReadResult, ReadWaiter, ReplicaDisk, ReplicaGauges,
+    RoleChange,
 };
 pub use replicas::ReplicaManager;
 pub use replication::{ReplicaFetchers, ReplicationServer};

@@ -15,8 +15,10 @@ mod session;
 mod sessions;
 mod transport;
 mod voters;
+mod write_totals;
 mod writer;
 
 pub use active::ControllerConfig;
 pub use service::Controller;
 pub use transport::RpcRaftTransport;
+pub use write_totals::WriteTotals;

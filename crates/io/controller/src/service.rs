@@ -6,6 +6,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use metadata::control::{Sender, sender};
 use metadata::proto::{ControlRequest, ControlResponse};
+use parking_lot::Mutex;
 use rpc::proto::control_reply::Outcome;
 use rpc::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker, NotActive,
@@ -20,6 +21,7 @@ use crate::log_ends::LogEnds;
 use crate::raft::MetadataQuorum;
 use crate::reachability::RefusedAddresses;
 use crate::sessions::Sessions;
+use crate::write_totals::WriteTotals;
 use crate::writer::{WriteFailure, Writer, WriterHandle};
 
 /// How long a client's response waits until every unfenced broker has applied the change (promise META).
@@ -33,6 +35,7 @@ pub struct Controller {
     pub(crate) network: Arc<dyn Network>,
     pub(crate) config: Arc<ControllerConfig>,
     writer: WriterHandle,
+    write_totals: Arc<Mutex<WriteTotals>>,
     pub(crate) sessions: Sessions,
     pub(crate) log_ends: LogEnds,
     pub(crate) refused_addresses: RefusedAddresses,
@@ -49,13 +52,16 @@ impl Controller {
     ) -> Arc<Self> {
         let config = Arc::new(config);
         let (writer, requests) = WriterHandle::channel();
-        tokio::spawn(Writer::new(quorum.clone(), Arc::clone(&config)).run(requests));
+        let task = Writer::new(quorum.clone(), Arc::clone(&config));
+        let write_totals = Arc::clone(&task.totals);
+        tokio::spawn(task.run(requests));
         let controller = Arc::new(Self {
             quorum,
             identity,
             network,
             config,
             writer,
+            write_totals,
             sessions: Sessions::new(),
             log_ends: LogEnds::default(),
             refused_addresses: RefusedAddresses::default(),
@@ -68,6 +74,12 @@ impl Controller {
     #[must_use]
     pub fn quorum(&self) -> &MetadataQuorum {
         &self.quorum
+    }
+
+    /// The sums of this controller's commits.
+    #[must_use]
+    pub fn write_totals(&self) -> WriteTotals {
+        *self.write_totals.lock()
     }
 
     pub(crate) fn config(&self) -> &ControllerConfig {

@@ -20,11 +20,13 @@ use quota::Windows;
 use rand::rngs::StdRng;
 use rand::{RngCore, SeedableRng};
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::Instant;
 use types::MetadataOffset;
 
 use crate::active::ControllerConfig;
 use crate::mutation_quotas::MutationQuotas;
 use crate::raft::{MetadataQuorum, ReadError, WriteError, WriteOutcome, run_blocking};
+use crate::write_totals::WriteTotals;
 
 /// Maximum number of requests in one entry. Their records stay far below the size limit of an entry.
 const BATCH_REQUESTS: usize = 256;
@@ -109,6 +111,7 @@ pub(crate) struct Writer {
     config: Arc<ControllerConfig>,
     random: Mutex<StdRng>,
     mutations: Mutex<MutationQuotas>,
+    pub(crate) totals: Arc<Mutex<WriteTotals>>,
 }
 
 impl Writer {
@@ -121,6 +124,7 @@ impl Writer {
             config,
             random,
             mutations,
+            totals: Arc::default(),
         }
     }
 
@@ -191,6 +195,7 @@ impl Writer {
     ) -> Result<(), WriteFailure> {
         let mut offset = decided_on;
         for entry in decision.entries() {
+            let began = Instant::now();
             offset = self.quorum.write(term, offset, entry).await.map_err(|error| {
                 let failure = failure(&error);
                 // Earlier entries of the batch are committed.
@@ -200,6 +205,7 @@ impl Writer {
                     failure
                 }
             })?;
+            self.totals.lock().add(entry, began.elapsed());
         }
         Ok(())
     }

@@ -133,7 +133,7 @@ impl LoneBroker {
     }
 
     /// Sends a request, and decodes the response.
-    pub(super) async fn ask<T: Request + Encodable>(&self, version: i16, request: &T) -> T::Response
+    pub(crate) async fn ask<T: Request + Encodable>(&self, version: i16, request: &T) -> T::Response
     where
         T::Response: Decodable + Message,
     {

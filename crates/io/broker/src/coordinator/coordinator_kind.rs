@@ -28,6 +28,11 @@ pub(super) trait CoordinatorKind: Debug + Send + Sync + 'static {
 
     /// The metrics that shards count in.
     fn metrics(&self) -> LoadMetrics;
+
+    /// Whether the request only reads the shard for metrics, and is answered at once.
+    fn is_scrape(_request: &Request<Self>) -> bool {
+        false
+    }
 }
 
 pub(super) type Request<Kind> = <<Kind as CoordinatorKind>::Shard as CoordinatorShard>::Request;

@@ -168,18 +168,26 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
             .min();
         let log = Arc::clone(&self.log);
         let state = Arc::clone(&self.state);
-        tokio::select! {
-            () = log.woken() => {}
-            () = state.wake.notified() => self.remove_deleted_topics(),
-            () = sleep_until(wake_at.unwrap_or_else(Instant::now)), if wake_at.is_some() => {}
-            operation = self.operations.recv() => {
-                let Some(operation) = operation else { return false };
-                self.decide(operation);
-                for _ in 1..OPERATIONS_PER_STEP {
-                    let Ok(operation) = self.operations.try_recv() else { break };
+        loop {
+            tokio::select! {
+                () = log.woken() => {}
+                () = state.wake.notified() => self.remove_deleted_topics(),
+                () = sleep_until(wake_at.unwrap_or_else(Instant::now)), if wake_at.is_some() => {}
+                operation = self.operations.recv() => {
+                    let Some(operation) = operation else { return false };
+                    let is_scrape = Kind::is_scrape(&operation.request);
                     self.decide(operation);
+                    if is_scrape {
+                        // Nothing has changed, and the next step would take the partition's lock (SCRAPE-1).
+                        continue;
+                    }
+                    for _ in 1..OPERATIONS_PER_STEP {
+                        let Ok(operation) = self.operations.try_recv() else { break };
+                        self.decide(operation);
+                    }
                 }
             }
+            break;
         }
         self.on_time();
         self.metrics.set_entries(self.shard.entry_count());

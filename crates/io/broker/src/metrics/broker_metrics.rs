@@ -10,6 +10,9 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 
+use super::request_times::RequestTimes;
+use super::topic_traffic::TrafficByTopic;
+
 /// Labels of per-API metrics.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub struct ApiLabels {
@@ -23,7 +26,10 @@ pub struct BrokerMetrics {
     /// Requests by API.
     pub requests: Family<ApiLabels, Counter>,
     /// Seconds from a request's arrival to its answer.
-    pub request_seconds: Family<ApiLabels, Histogram, fn() -> Histogram>,
+    pub request_seconds: Family<ApiLabels, RequestTimes>,
+    /// The counters of each topic.
+    pub(crate) topics: TrafficByTopic,
+    listener_connections: Family<String, Gauge>,
     /// Open client connections.
     pub connections: Gauge,
     /// Bytes of record batches appended by producers.
@@ -90,7 +96,9 @@ impl BrokerMetrics {
     pub fn new() -> Self {
         Self {
             requests: Family::default(),
-            request_seconds: Family::new_with_constructor(seconds as fn() -> Histogram),
+            request_seconds: Family::default(),
+            topics: TrafficByTopic::default(),
+            listener_connections: Family::default(),
             connections: Gauge::default(),
             produced_bytes: Counter::default(),
             produced_records: Counter::default(),
@@ -116,6 +124,11 @@ impl BrokerMetrics {
             offline_log_directories: Gauge::default(),
             full_log_directories: Gauge::default(),
         }
+    }
+
+    /// Open client connections of one listener.
+    pub(crate) fn connections_of(&self, listener: &str) -> Gauge {
+        self.listener_connections.get_or_create_owned(&listener.to_owned())
     }
 
     /// Shows them in `registry`.

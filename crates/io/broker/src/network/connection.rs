@@ -249,7 +249,7 @@ impl Connection {
         self.metrics
             .request_seconds
             .get_or_create(&ApiLabels { api })
-            .observe(started.elapsed().as_secs_f64());
+            .observe(started.elapsed());
         match done.handled {
             Ok(None) => Ok(()),
             Ok(Some(frame)) => match timeout(self.settings.max_idle, write_frame(sink, frame)).await {

@@ -256,7 +256,7 @@ impl KafkaServer {
             return;
         }
         let client = ClientConnection::new(listener, peer, self.next_id.fetch_add(1, Ordering::Relaxed));
-        let _counted = Counted::new(&self.metrics);
+        let _counted = [self.metrics.connections.clone(), self.metrics.connections_of(listener)].map(Counted::new);
         Connection::new(
             Arc::clone(&self.dispatcher),
             self.settings.clone(),
@@ -330,9 +330,9 @@ struct Accepted {
 struct Counted(Gauge);
 
 impl Counted {
-    fn new(metrics: &BrokerMetrics) -> Self {
-        metrics.connections.inc();
-        Self(metrics.connections.clone())
+    fn new(connections: Gauge) -> Self {
+        connections.inc();
+        Self(connections)
     }
 }
 

@@ -12,6 +12,9 @@ mod cleaning;
 mod deletion;
 mod flush;
 mod follower_side;
+mod gauges;
+#[cfg(test)]
+mod gauges_tests;
 mod leader_side;
 mod list_offsets;
 #[expect(clippy::module_inception, reason = "the folder's main type")]
@@ -31,6 +34,7 @@ pub use append::{AppendError, Appended};
 pub use deletion::DeleteRecordsError;
 pub(crate) use follower_side::FollowTurn;
 pub use follower_side::{PushError, PushOutcome};
+pub use gauges::ReplicaGauges;
 pub(crate) use leader_side::{ColdRead, FollowReply, NextPush};
 pub use list_offsets::ListOffsetsTarget;
 pub(crate) use list_offsets::ListedOffset;

@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use partition::producer_state::ProducerEntry;
 use partition::{EpochLookup, FollowerState, IsrProposal, LeaderEffects, LeaderState, OffsetWaiters, Redirects};
 use storage::{DirectoryHealth, Log};
@@ -16,11 +16,12 @@ use tokio::sync::Notify;
 use types::{BrokerId, EpochEnd, LeaderEpoch, Offset, PartitionEpoch, TimestampMs, TopicIdPartition, TopicName};
 
 use super::ack_queue::AckQueue;
+use super::gauges::{ReplicaGauges, SharedGauges, StateGuard};
 use super::leader_side::FollowSlot;
 use super::partition_settings::PartitionSettings;
 use super::wakes::{Waiter, Wakes};
 use crate::broker_shared::BrokerShared;
-use crate::metrics::BrokerMetrics;
+use crate::metrics::{BrokerMetrics, TopicTraffic};
 
 /// The replica's current role.
 #[derive(Debug)]
@@ -28,9 +29,6 @@ pub(super) enum Role {
     Leader(LeaderState),
     Follower(FollowerState),
 }
-
-/// The longest wait for the lock when only the status is read.
-const STATUS_WAIT: Duration = Duration::from_millis(20);
 
 /// A replica's log and its data directory.
 #[derive(Debug)]
@@ -75,7 +73,9 @@ pub struct Partition {
     pub(super) cleaning_wants_room: AtomicBool,
     /// Notified on the leader when a follower's log start offset or the set of replicas changes.
     pub(super) log_starts: Notify,
-    pub(super) state: Mutex<State>,
+    traffic: Arc<TopicTraffic>,
+    gauges: SharedGauges,
+    state: Mutex<State>,
 }
 
 pub(super) struct State {
@@ -130,7 +130,7 @@ impl EpochLookup for LogEpochs<'_> {
     }
 }
 
-/// A replica's offsets and role, for metrics and checks.
+/// A replica's offsets and role at one moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PartitionStatus {
     /// Whether this replica is the leader.
@@ -209,6 +209,7 @@ impl Partition {
         Arc::new(Self {
             id,
             topic,
+            traffic: host.metrics.topics.get_or_create(id.topic_id),
             host,
             directory: AtomicUsize::new(directory),
             health: ArcSwap::new(health),
@@ -221,6 +222,7 @@ impl Partition {
             uncleanable: AtomicBool::new(false),
             cleaning_wants_room: AtomicBool::new(false),
             log_starts: Notify::new(),
+            gauges: SharedGauges::of(&state),
             state: Mutex::new(state),
         })
     }
@@ -242,8 +244,12 @@ impl Partition {
         Arc::clone(&self.host.metrics)
     }
 
-    pub(super) fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock()
+    pub(super) fn lock(&self) -> StateGuard<'_> {
+        StateGuard::new(self.state.lock(), &self.gauges)
+    }
+
+    pub(super) fn try_lock_for(&self, wait: Duration) -> Option<StateGuard<'_>> {
+        Some(StateGuard::new(self.state.try_lock_for(wait)?, &self.gauges))
     }
 
     /// Offsets and role.
@@ -252,9 +258,14 @@ impl Partition {
         status_of(&self.lock())
     }
 
-    /// As [`Partition::status`], or `None` if the lock isn't free within 20 ms. A hanging disk may hold it.
-    pub(crate) fn status_soon(&self) -> Option<PartitionStatus> {
-        self.state.try_lock_for(STATUS_WAIT).map(|state| status_of(&state))
+    /// Offsets and role, without the lock. A hanging disk may hold it.
+    pub(crate) fn gauges(&self) -> ReplicaGauges {
+        self.gauges.load()
+    }
+
+    /// The counters of the topic.
+    pub(crate) fn traffic(&self) -> &Arc<TopicTraffic> {
+        &self.traffic
     }
 
     /// The epoch of the last record ([`LeaderEpoch::NONE`] in an empty log) and the log end offset.

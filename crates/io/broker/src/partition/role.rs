@@ -151,7 +151,7 @@ impl Partition {
     pub fn give_up(&self) {
         self.given_up.store(true, Ordering::Release);
         self.log_starts.notify_waiters();
-        let wakes = self.state.try_lock_for(GIVE_UP_WAIT).map(|mut state| state.retire());
+        let wakes = self.try_lock_for(GIVE_UP_WAIT).map(|mut state| state.retire());
         if let Some(wakes) = wakes {
             self.run(wakes);
         }

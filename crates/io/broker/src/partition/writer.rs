@@ -19,6 +19,7 @@ use storage::{BegunAppend, DirectoryHealth, LogError, PendingAppend};
 use tokio::runtime::{Handle, RuntimeFlavor};
 use types::TimestampMs;
 
+use super::gauges::StateGuard;
 use super::partition::{Partition, State};
 
 /// How often a wait for the writer lock checks whether the directory is offline.
@@ -103,9 +104,9 @@ impl Partition {
         &self,
         batches: &[Bytes],
         now: TimestampMs,
-        mut state: MutexGuard<'a, State>,
+        mut state: StateGuard<'a>,
         has_role: impl FnOnce(&State) -> bool,
-    ) -> Result<Written<MutexGuard<'a, State>>, NotWritten> {
+    ) -> Result<Written<StateGuard<'a>>, NotWritten> {
         // A full directory keeps its last bytes for checkpoints.
         if state.health.is_full() {
             return Err(NotWritten::Full);
@@ -115,7 +116,7 @@ impl Partition {
             Ok(BegunAppend::Pending(pending)) => pending,
             Err(error) => return Err(self.not_written(error)),
         };
-        let written = MutexGuard::unlocked(&mut state, || write(&pending, &self.host.writing, &self.health.load()));
+        let written = state.unlocked(|| write(&pending, &self.host.writing, &self.health.load()));
         if !has_role(&state) {
             let abandoned = state.log.abandon_append(pending);
             return abandoned.map(|()| Written::Deposed).map_err(NotWritten::Failed);

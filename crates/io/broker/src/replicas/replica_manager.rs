@@ -272,20 +272,19 @@ impl ReplicaManager {
         hosted.keys().filter_map(of_them).collect()
     }
 
-    /// Updates the gauges that are computed from all replicas. While a hanging disk holds a replica's lock, they keep their old
-    /// values.
-    pub fn count(&self) {
+    /// Updates the gauges that are computed from all replicas. It takes no partition's lock.
+    pub(crate) fn count(&self) {
         let (mut leaders, mut under_replicated, mut under_min_isr, mut waiting) = (0, 0, 0, 0);
         let mut uncleanable = 0;
         let partitions = self.partitions();
         let image = self.host.image.load();
         for partition in &partitions {
-            let Some(status) = partition.status_soon() else { return };
+            let status = partition.gauges();
             leaders += i64::from(status.is_leader);
             let registration = image.partition(partition.id()).filter(|_| status.is_leader);
             under_replicated += i64::from(registration.is_some_and(|registration| registration.is_under_replicated()));
             under_min_isr += i64::from(status.under_min_isr);
-            waiting += status.waiting;
+            waiting += i64::from(status.waiting);
             uncleanable += i64::from(partition.is_uncleanable());
         }
         let metrics = &self.host.metrics;
@@ -296,8 +295,6 @@ impl ReplicaManager {
         metrics.under_replicated_partitions.set(under_replicated);
         metrics.under_min_isr_partitions.set(under_min_isr);
         metrics.uncleanable_partitions.set(uncleanable);
-        metrics
-            .purgatory_produce
-            .set(i64::try_from(waiting).unwrap_or(i64::MAX));
+        metrics.purgatory_produce.set(waiting);
     }
 }

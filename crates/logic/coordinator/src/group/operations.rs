@@ -99,6 +99,10 @@ operations! {
     ListGroups(request: ListGroupsRequest) -> ListGroupsResponse {
         shard.list_groups(token, &request)
     }
+    /// The members and offsets of all groups of one shard, for metrics.
+    GroupProgress(_request: ()) -> GroupProgressResponse {
+        shard.group_progress(token)
+    }
     /// DeleteGroups of one shard: the groups' ids.
     DeleteGroups(groups: Vec<String>) -> DeleteGroupsResponse {
         shard.delete_groups(token, groups)

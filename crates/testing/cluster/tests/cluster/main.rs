@@ -14,6 +14,7 @@ mod dev;
 mod disk;
 mod groups;
 mod kills;
+mod metrics;
 mod min_isr;
 mod produce_consume;
 mod quorum;

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{Operation, Resource};
+use metadata::MetadataImage;
 use tokio::time::{Instant, timeout_at};
 use types::{ErrorCode, Offset, PartitionIndex, TopicId, TopicIdPartition, TopicName};
 use wire::messages::FetchRequest;
@@ -102,6 +103,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             return Ok(Some(response.encode(version, header.correlation_id)?));
         }
     }
+    count_by_topic(&broker, &image, &answers);
     let mut new_id = || session_id(&broker);
     let session_id = broker
         .apis
@@ -112,6 +114,17 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let mut response = fetch_response::response(&image, &request.client.listener, version, session_id, answers);
     response.throttle_time_ms = throttle_time_ms;
     Ok(Some(response.encode(version, header.correlation_id)?))
+}
+
+/// Updates the topics' counters, with one lookup for all adjacent partitions of a topic.
+fn count_by_topic(broker: &BrokerContext, image: &MetadataImage, answers: &Answers) {
+    for of_topic in answers.chunk_by(|(left, _), (right, _)| left.id == right.id && left.name == right.name) {
+        if let Ok(topic) = fetch_response::find_topic(image, &of_topic[0].0)
+            && let Some(traffic) = broker.host.metrics.topics.get(topic.id)
+        {
+            traffic.on_fetch(of_topic.iter().map(|(_, answer)| answer));
+        }
+    }
 }
 
 /// A random session id. It prevents a client of an earlier incarnation from using another client's session.

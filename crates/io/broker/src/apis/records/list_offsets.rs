@@ -115,6 +115,13 @@ async fn find(
 ) -> Result<ListedOffset, ErrorCode> {
     let replicas = &broker.replicas;
     let partition = replicas.partition_by_name(topic, PartitionIndex(asked.partition_index))?;
+    // These versions have no leader epochs, so the answer needs no lock. The lag metrics of other brokers rely on that (SCRAPE-1).
+    if version < 4
+        && asked.timestamp == LATEST
+        && let Some(offset) = partition.gauges().latest_offset
+    {
+        return Ok(Some((TimestampMs(-1), offset, LeaderEpoch::NONE)));
+    }
     let epoch = known_epoch(asked.current_leader_epoch);
     let (target, is_tiered) = match target(asked.timestamp, version)? {
         RequestedOffset::Target(target) => (target, false),

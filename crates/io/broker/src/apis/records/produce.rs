@@ -33,7 +33,7 @@ use crate::apis::exchange::{ApiFault, Handled, decode, respond, text, timeout, t
 use crate::apis::internal_topics::is_internal;
 use crate::clients::QuotaKind;
 use crate::context::{ApiRequest, BrokerContext};
-use crate::partition::{Appended, PartitionSettings};
+use crate::partition::{Appended, Partition, PartitionSettings};
 
 /// From this version on, requests name topics by id (KIP-516).
 const TOPIC_IDS_SINCE: i16 = 13;
@@ -280,6 +280,13 @@ impl Doorkeeper<'_> {
                 refusal => Failure::new(refusal, "this broker does not lead the partition"),
             });
         };
+        let appended = self.append_to(&partition, records);
+        let error = appended.as_ref().err().map_or(ErrorCode::None, |failure| failure.error);
+        partition.traffic().on_produce(error);
+        appended
+    }
+
+    fn append_to(&self, partition: &Partition, records: Option<Bytes>) -> Result<Appended, Failure> {
         let batch = self
             .check(&partition.settings(), records.as_ref())
             .map_err(|failure| match failure.error {
@@ -302,6 +309,7 @@ impl Doorkeeper<'_> {
         let metrics = &self.broker.host.metrics;
         metrics.produced_bytes.inc_by(size_bytes as u64);
         metrics.produced_records.inc_by(u64::from(record_count));
+        partition.traffic().on_append(size_bytes, record_count);
         Ok(appended)
     }
 

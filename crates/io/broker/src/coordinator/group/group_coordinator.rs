@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use coordinator::{AssignorKind, ClusterView, GroupConfig, GroupRequest, GroupResponse, GroupShard, ListGroupsRequest};
+use coordinator::{
+    AssignorKind, ClusterView, GroupConfig, GroupProgress, GroupRequest, GroupResponse, GroupShard, ListGroupsRequest,
+};
 use metadata::{ImageDelta, MetadataImage};
 use types::{ErrorCode, LeaderEpoch, PartitionIndex, TopicName};
 
@@ -42,6 +44,10 @@ impl CoordinatorKind for GroupKind {
 
     fn commit_timeout(&self) -> Duration {
         self.commit_timeout
+    }
+
+    fn is_scrape(request: &GroupRequest) -> bool {
+        matches!(request, GroupRequest::GroupProgress(()))
     }
 
     fn metrics(&self) -> LoadMetrics {
@@ -107,6 +113,17 @@ impl GroupCoordinator {
         request: GroupRequest,
     ) -> Result<GroupResponse, ErrorCode> {
         self.runtime.ask(partition, request).await
+    }
+
+    /// The members and offsets of the groups in all loaded shards.
+    pub(crate) async fn progress(&self) -> Vec<GroupProgress> {
+        let mut groups = Vec::new();
+        for answer in self.runtime.ask_all(GroupRequest::GroupProgress(())).await {
+            if let Ok(GroupResponse::GroupProgress(of_shard)) = answer {
+                groups.extend(of_shard.0);
+            }
+        }
+        groups
     }
 
     /// Asks every shard led here for its groups.

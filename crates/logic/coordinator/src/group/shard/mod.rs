@@ -10,6 +10,7 @@ mod consumer_request;
 mod consumer_tick;
 mod delete_groups;
 mod describe_group;
+mod group_progress;
 mod group_shard;
 mod heartbeat;
 mod invariants;
@@ -31,6 +32,7 @@ pub use consumer_group_describe::{ConsumerGroupDescribeRequest, ConsumerGroupDes
 pub use consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 pub use delete_groups::DeleteGroupsResponse;
 pub use describe_group::{DescribeGroupRequest, DescribeGroupResponse, DescribedMember};
+pub use group_progress::{GroupProgress, GroupProgressResponse};
 pub use group_shard::GroupShard;
 pub use heartbeat::{HeartbeatRequest, HeartbeatResponse};
 pub use invariants::BrokenInvariant;

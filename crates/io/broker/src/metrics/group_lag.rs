@@ -1,0 +1,153 @@
+//! The lag of the groups that this broker coordinates.
+//!
+//! The high watermark comes from this broker's replica if that is in sync. Otherwise ListOffsets asks the leader, on the
+//! inter-broker listener. If the leader doesn't answer in time, the lag is unknown.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use coordinator::GroupProgress;
+use futures::future::join_all;
+use metadata::MetadataImage;
+use rpc::PeerAddress;
+use tokio::time::timeout;
+use types::{BrokerId, ErrorCode, Offset, PartitionIndex, TopicName};
+use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use wire::messages::{self, ListOffsetsRequest};
+use wire::protocol::StrBytes;
+use wire::{Client, ClientError};
+
+use super::snapshot::SOURCE_WAIT;
+use crate::context::BrokerContext;
+
+/// Maximum partitions in one request, so that it occupies a data thread of the leader only briefly.
+const PARTITIONS_PER_REQUEST: usize = 500;
+/// Up to this version, the leader reads the latest offset without the partition's lock.
+const LIST_OFFSETS_VERSION: i16 = 3;
+/// The timestamp that requests the latest offset.
+const LATEST: i64 = -1;
+
+type TopicPartition = (TopicName, PartitionIndex);
+type HighWatermarks = HashMap<TopicPartition, Offset>;
+
+/// A group with its position in each partition.
+#[derive(Debug)]
+pub struct GroupLag {
+    /// The group.
+    pub group_id: String,
+    /// The number of its members.
+    pub members: usize,
+    /// The existing topics for which it has committed offsets.
+    pub topics: Vec<(TopicName, Vec<PartitionLag>)>,
+}
+
+/// A group's position in one partition.
+#[derive(Debug)]
+pub struct PartitionLag {
+    /// The partition.
+    pub index: PartitionIndex,
+    /// The committed offset.
+    pub committed: Offset,
+    /// Offsets from there to the high watermark, if both are known.
+    pub lag: Option<i64>,
+}
+
+pub(super) async fn group_lags(broker: &BrokerContext, image: &MetadataImage) -> Vec<GroupLag> {
+    let groups = timeout(SOURCE_WAIT, broker.groups.progress()).await.unwrap_or_default();
+    let ends = high_watermarks(broker, image, &groups).await;
+    let lags = groups.into_iter().map(|group| {
+        let existing = group
+            .offsets
+            .into_iter()
+            .filter(|(topic, _)| image.topic(topic.as_str()).is_some());
+        let topics = existing.map(|(topic, offsets)| {
+            let partitions = offsets.into_iter().map(|(index, committed)| {
+                let end = ends.get(&(topic.clone(), index)).filter(|_| committed.0 >= 0);
+                // A follower may learn the high watermark later than the consumer.
+                let lag = end.map(|end| end.0.saturating_sub(committed.0).max(0));
+                PartitionLag { index, committed, lag }
+            });
+            let partitions = partitions.collect();
+            (topic, partitions)
+        });
+        GroupLag {
+            group_id: group.group_id,
+            members: group.members,
+            topics: topics.collect(),
+        }
+    });
+    lags.collect()
+}
+
+async fn high_watermarks(broker: &BrokerContext, image: &MetadataImage, groups: &[GroupProgress]) -> HighWatermarks {
+    let mut ends = HighWatermarks::new();
+    let mut remote: BTreeMap<BrokerId, BTreeSet<TopicPartition>> = BTreeMap::new();
+    for (name, offsets) in groups.iter().flat_map(|group| &group.offsets) {
+        let Some(topic) = image.topic(name.as_str()) else {
+            continue;
+        };
+        for (index, _) in offsets {
+            let Some(registration) = topic.partition(*index) else {
+                continue;
+            };
+            if registration.isr.contains(&broker.host.local)
+                && let Ok(replica) = broker.replicas.partition_by_name(name.as_str(), *index)
+            {
+                ends.insert((name.clone(), *index), replica.gauges().high_watermark);
+            } else if let Some(leader) = registration.leader {
+                remote.entry(leader).or_default().insert((name.clone(), *index));
+            }
+        }
+    }
+    let calls = remote.into_iter().map(|(leader, partitions)| async move {
+        let listener = image.broker(leader)?.listener(&broker.config.listeners.inter_broker)?;
+        let address = PeerAddress::new(&listener.host, listener.port).to_string();
+        let (partitions, mut ends) = (Vec::from_iter(partitions), HighWatermarks::new());
+        let outcome = timeout(SOURCE_WAIT, ask_leader(&address, &partitions, &mut ends)).await;
+        if !matches!(outcome, Ok(Ok(()))) {
+            tracing::debug!(%leader, ?outcome, "failed to list offsets for the lag metrics");
+        }
+        Some(ends)
+    });
+    ends.extend(join_all(calls).await.into_iter().flatten().flatten());
+    ends
+}
+
+async fn ask_leader(
+    address: &str,
+    partitions: &[TopicPartition],
+    ends: &mut HighWatermarks,
+) -> Result<(), ClientError> {
+    let mut client = Client::connect(address, "klamm-metrics", SOURCE_WAIT).await?;
+    for some in partitions.chunks(PARTITIONS_PER_REQUEST) {
+        let response = client
+            .call_up_to(&request(some), LIST_OFFSETS_VERSION, SOURCE_WAIT)
+            .await?;
+        for topic in response.topics {
+            let name = TopicName::new(topic.name.0.as_str());
+            for listed in topic.partitions {
+                if listed.error_code == ErrorCode::None.code() {
+                    ends.insert(
+                        (name.clone(), PartitionIndex(listed.partition_index)),
+                        Offset(listed.offset),
+                    );
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+fn request(partitions: &[TopicPartition]) -> ListOffsetsRequest {
+    let topics = partitions.chunk_by(|left, right| left.0 == right.0).map(|of_topic| {
+        let latest = ListOffsetsPartition::default().with_timestamp(LATEST);
+        let partitions = of_topic
+            .iter()
+            .map(|(_, index)| latest.clone().with_partition_index(index.0));
+        ListOffsetsTopic::default()
+            .with_name(messages::TopicName(StrBytes::from_string(of_topic[0].0.to_string())))
+            .with_partitions(partitions.collect())
+    });
+    ListOffsetsRequest::default()
+        .with_replica_id(messages::BrokerId(-1))
+        .with_topics(topics.collect())
+}

@@ -1,0 +1,138 @@
+//! A histogram of request times. Kafka's metrics are quantiles, and the library's histogram doesn't reveal its buckets.
+
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+use std::{array, fmt};
+
+use prometheus_client::encoding::{EncodeMetric, MetricEncoder, NoLabelSet};
+use prometheus_client::metrics::{MetricType, TypedMetric};
+
+/// The upper bound of the first bucket. Each further bound is twice the previous one.
+const FIRST_BOUND_MICROS: u64 = 250;
+/// The last bound is 35 minutes, above the longest wait of a producer or consumer.
+const BUCKETS: usize = 24;
+/// Buckets that the Prometheus histogram shows before `+Inf`.
+const SHOWN: usize = 16;
+
+fn bound_seconds(bucket: usize) -> f64 {
+    (FIRST_BOUND_MICROS << bucket) as f64 / 1e6
+}
+
+/// The times of one API's requests.
+#[derive(Debug, Default)]
+pub struct RequestTimes {
+    buckets: [AtomicU64; BUCKETS],
+    sum_micros: AtomicU64,
+}
+
+impl RequestTimes {
+    /// Counts a request.
+    pub fn observe(&self, took: Duration) {
+        let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
+        let bucket = micros.div_ceil(FIRST_BOUND_MICROS).next_power_of_two().ilog2() as usize;
+        self.buckets[bucket.min(BUCKETS - 1)].fetch_add(1, Relaxed);
+        self.sum_micros.fetch_add(micros, Relaxed);
+    }
+
+    pub(super) fn counts(&self) -> TimeCounts {
+        TimeCounts(array::from_fn(|at| self.buckets[at].load(Relaxed)))
+    }
+}
+
+impl TypedMetric for RequestTimes {
+    const TYPE: MetricType = MetricType::Histogram;
+}
+
+impl EncodeMetric for RequestTimes {
+    fn encode(&self, mut encoder: MetricEncoder<'_>) -> fmt::Result {
+        let counts = self.counts();
+        let mut buckets: Vec<(f64, u64)> = (0..SHOWN).map(bound_seconds).zip(counts.0).collect();
+        buckets.push((f64::INFINITY, counts.0[SHOWN..].iter().sum()));
+        let sum = self.sum_micros.load(Relaxed) as f64 / 1e6;
+        encoder.encode_histogram::<NoLabelSet>(sum, counts.total(), &buckets, None)
+    }
+
+    fn metric_type(&self) -> MetricType {
+        Self::TYPE
+    }
+}
+
+/// The number of requests in each bucket.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct TimeCounts([u64; BUCKETS]);
+
+impl TimeCounts {
+    /// The number of requests.
+    #[must_use]
+    pub fn total(&self) -> u64 {
+        self.0.iter().sum()
+    }
+
+    /// The requests that were counted after `earlier`.
+    #[must_use]
+    pub fn since(&self, earlier: &Self) -> Self {
+        Self(array::from_fn(|at| self.0[at].saturating_sub(earlier.0[at])))
+    }
+
+    /// Interpolates a quantile within its bucket, as `histogram_quantile` does. `None` without requests.
+    #[must_use]
+    pub fn quantile_seconds(&self, quantile: f64) -> Option<f64> {
+        let mut rank = quantile * self.total() as f64;
+        for (at, count) in self.0.iter().map(|count| *count as f64).enumerate() {
+            if count > 0.0 && rank <= count {
+                let lower = at.checked_sub(1).map_or(0.0, bound_seconds);
+                return Some(lower + (bound_seconds(at) - lower) * rank / count);
+            }
+            rank -= count;
+        }
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use prometheus_client::encoding::text::encode;
+    use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
+    use prometheus_client::registry::{Metric, Registry};
+
+    use super::*;
+
+    fn lines(metric: impl Metric) -> Vec<String> {
+        let (mut registry, mut text) = (Registry::default(), String::new());
+        registry.register("times", "Times", metric);
+        encode(&mut text, &registry).unwrap();
+        // Sums of floats differ in their last digit.
+        text.lines()
+            .filter(|line| !line.contains("_sum"))
+            .map(str::to_owned)
+            .collect()
+    }
+
+    #[test]
+    fn the_buckets_are_those_of_the_librarys_histogram() {
+        let (ours, theirs) = (
+            RequestTimes::default(),
+            Histogram::new(exponential_buckets(0.000_25, 2.0, 16)),
+        );
+        for took in [0, 250, 251, 1000, 70_000, 9_000_000, 1 << 40].map(Duration::from_micros) {
+            ours.observe(took);
+            theirs.observe(took.as_secs_f64());
+        }
+        assert_eq!(lines(ours), lines(theirs));
+    }
+
+    #[test]
+    fn quantiles_ignore_earlier_requests() {
+        let times = RequestTimes::default();
+        times.observe(Duration::from_secs(60));
+        let earlier = times.counts();
+        assert_eq!(earlier.since(&earlier).quantile_seconds(0.5), None);
+        for millis in [3, 3, 3, 100] {
+            times.observe(Duration::from_millis(millis));
+        }
+        let recent = times.counts().since(&earlier);
+        assert!((0.002..=0.004).contains(&recent.quantile_seconds(0.5).unwrap()));
+        assert!((0.064..=0.128).contains(&recent.quantile_seconds(0.99).unwrap()));
+    }
+}

@@ -1,0 +1,151 @@
+//! The state of a broker for one scrape.
+//!
+//! - SCRAPE-1: a scrape takes no partition's lock.
+//! - SCRAPE-2: a disk, coordinator or leader that doesn't answer in time loses only its own series.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use metadata::{MetadataImage, PartitionRegistration};
+use tokio::task::{JoinHandle, spawn_blocking};
+use tokio::time::{Instant, timeout_at};
+use types::{BrokerId, PartitionIndex, TopicName};
+
+use super::group_lag::group_lags;
+use super::{ApiLabels, BrokerMetrics, GroupLag, TimeCounts, TopicTraffic};
+use crate::apis::api_name;
+use crate::context::BrokerContext;
+use crate::partition::ReplicaGauges;
+
+/// Maximum wait for each source of SCRAPE-2. Prometheus waits 10 s for the whole scrape.
+pub(super) const SOURCE_WAIT: Duration = Duration::from_secs(1);
+/// All of Kafka's API keys are smaller.
+const API_KEYS: i16 = 256;
+
+/// A replica on this broker.
+#[derive(Debug)]
+pub struct ReplicaSnapshot {
+    /// Its topic.
+    pub topic: TopicName,
+    /// Its partition.
+    pub index: PartitionIndex,
+    /// The partition's metadata.
+    pub registration: Arc<PartitionRegistration>,
+    /// Its offsets and role.
+    pub gauges: ReplicaGauges,
+}
+
+/// The volume of a data directory.
+#[derive(Debug)]
+pub struct VolumeSnapshot {
+    /// The directory's path.
+    pub directory: String,
+    /// The volume's size.
+    pub total_bytes: u64,
+    /// The bytes that this process may still write.
+    pub usable_bytes: u64,
+}
+
+/// The state of a broker. It is rebuilt for each scrape, so deleted topics and groups leave nothing behind.
+#[derive(Debug)]
+pub struct BrokerSnapshot {
+    /// This broker.
+    pub local: BrokerId,
+    /// The metadata as applied here.
+    pub image: Arc<MetadataImage>,
+    /// The metrics without labels.
+    pub metrics: Arc<BrokerMetrics>,
+    /// The replicas, ordered by topic id and partition.
+    pub replicas: Vec<ReplicaSnapshot>,
+    /// The topics with a replica here.
+    pub topics: Vec<(TopicName, Arc<TopicTraffic>)>,
+    /// The groups coordinated here.
+    pub groups: Vec<GroupLag>,
+    /// The volumes of the online data directories.
+    pub volumes: Vec<VolumeSnapshot>,
+    /// Open client connections by listener.
+    pub connections: Vec<(String, i64)>,
+    /// The times of answered requests by API.
+    pub requests: BTreeMap<&'static str, TimeCounts>,
+}
+
+/// Takes the snapshots of one broker.
+#[derive(Debug, Default)]
+pub struct BrokerScraper {
+    /// Unfinished calls by data directory. The next scrape waits for the same call, so a hanging disk blocks only one thread.
+    volume_calls: BTreeMap<usize, JoinHandle<Option<(u64, u64)>>>,
+}
+
+impl BrokerScraper {
+    /// Takes a snapshot, and updates the gauges that count replicas. It visits all replicas, so don't poll it on a data thread.
+    pub async fn snapshot(&mut self, broker: &BrokerContext, with_groups: bool) -> BrokerSnapshot {
+        let (image, metrics) = (broker.host.image.load_full(), Arc::clone(&broker.host.metrics));
+        broker.replicas.count();
+        let mut partitions = broker.replicas.partitions();
+        partitions.sort_by_cached_key(|partition| partition.id());
+        let mut replicas = Vec::with_capacity(partitions.len());
+        let mut topics: Vec<(TopicName, Arc<TopicTraffic>)> = Vec::new();
+        for partition in partitions {
+            // The replica of a deleted topic may still be here.
+            let Some(registration) = image.partition(partition.id()) else {
+                continue;
+            };
+            if topics.last().is_none_or(|(topic, _)| topic != partition.topic()) {
+                topics.push((partition.topic().clone(), Arc::clone(partition.traffic())));
+            }
+            replicas.push(ReplicaSnapshot {
+                topic: partition.topic().clone(),
+                index: partition.id().partition,
+                registration: Arc::clone(registration),
+                gauges: partition.gauges(),
+            });
+        }
+        let listeners = broker.config.listeners.broker.iter();
+        let connections =
+            listeners.map(|listener| (listener.name.clone(), metrics.connections_of(&listener.name).get()));
+        let apis = (0..API_KEYS).map(api_name);
+        let requests = apis.filter_map(|api| Some((api, metrics.request_seconds.get(&ApiLabels { api })?.counts())));
+        BrokerSnapshot {
+            local: broker.host.local,
+            connections: connections.collect(),
+            requests: requests.collect(),
+            groups: if with_groups {
+                group_lags(broker, &image).await
+            } else {
+                Vec::new()
+            },
+            volumes: self.volumes(broker).await,
+            image,
+            metrics,
+            replicas,
+            topics,
+        }
+    }
+
+    async fn volumes(&mut self, broker: &BrokerContext) -> Vec<VolumeSnapshot> {
+        let logs = broker.replicas.logs();
+        let mut calls = Vec::new();
+        for at in (0..logs.directory_count()).filter(|at| !logs.health(*at).is_offline()) {
+            let (unfinished, logs) = (self.volume_calls.remove(&at), Arc::clone(logs));
+            calls.push((
+                at,
+                unfinished.unwrap_or_else(|| spawn_blocking(move || logs.volume(at))),
+            ));
+        }
+        let deadline = Instant::now() + SOURCE_WAIT;
+        let mut volumes = Vec::new();
+        for (at, mut call) in calls {
+            match timeout_at(deadline, &mut call).await {
+                Ok(Ok(Some((total_bytes, usable_bytes)))) => volumes.push(VolumeSnapshot {
+                    directory: logs.path(at).display().to_string(),
+                    total_bytes,
+                    usable_bytes,
+                }),
+                Ok(_) => {}
+                Err(_) => drop(self.volume_calls.insert(at, call)),
+            }
+        }
+        volumes
+    }
+}

@@ -1,0 +1,97 @@
+//! Counters for each topic: Kafka's `BrokerTopicMetrics`.
+
+use std::collections::HashMap;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Weak};
+
+use parking_lot::RwLock;
+use types::{ErrorCode, TopicId};
+use wire::FetchPartition;
+
+/// The clients' traffic of one topic on this broker. A request counts once for each of its partitions, as in Kafka.
+#[derive(Debug, Default)]
+pub struct TopicTraffic {
+    /// Bytes appended by producers.
+    pub bytes_in: AtomicU64,
+    /// Records appended by producers.
+    pub records_in: AtomicU64,
+    /// Bytes read by consumers.
+    pub bytes_out: AtomicU64,
+    /// Produce requests.
+    pub produces: AtomicU64,
+    /// Produce requests whose batch was refused.
+    pub failed_produces: AtomicU64,
+    /// Fetch requests.
+    pub fetches: AtomicU64,
+    /// Fetch requests whose read failed.
+    pub failed_fetches: AtomicU64,
+}
+
+impl TopicTraffic {
+    pub(crate) fn on_produce(&self, error: ErrorCode) {
+        add(&self.produces, 1);
+        add(&self.failed_produces, u64::from(is_failure(error)));
+    }
+
+    pub(crate) fn on_append(&self, bytes: usize, records: u32) {
+        add(&self.bytes_in, bytes as u64);
+        add(&self.records_in, u64::from(records));
+    }
+
+    pub(crate) fn on_fetch<'a>(&self, answers: impl Iterator<Item = &'a FetchPartition>) {
+        let (mut fetches, mut failed, mut bytes) = (0, 0, 0);
+        for answer in answers {
+            fetches += 1;
+            failed += u64::from(is_failure(answer.error));
+            bytes += answer.records_bytes() as u64;
+        }
+        add(&self.fetches, fetches);
+        add(&self.failed_fetches, failed);
+        add(&self.bytes_out, bytes);
+    }
+}
+
+fn add(counter: &AtomicU64, amount: u64) {
+    if amount > 0 {
+        counter.fetch_add(amount, Relaxed);
+    }
+}
+
+/// An error that only sends the client to another leader or offset is part of normal operation.
+fn is_failure(error: ErrorCode) -> bool {
+    !matches!(
+        error,
+        ErrorCode::None
+            | ErrorCode::NotLeaderOrFollower
+            | ErrorCode::UnknownTopicOrPartition
+            | ErrorCode::FencedLeaderEpoch
+            | ErrorCode::UnknownLeaderEpoch
+            | ErrorCode::OffsetNotAvailable
+            | ErrorCode::OffsetOutOfRange
+    )
+}
+
+/// Finds a topic's counters. The topic's replicas own them, so they end with the last replica.
+#[derive(Debug, Default)]
+pub(crate) struct TrafficByTopic(RwLock<HashMap<TopicId, Weak<TopicTraffic>>>);
+
+impl TrafficByTopic {
+    pub(crate) fn get(&self, topic: TopicId) -> Option<Arc<TopicTraffic>> {
+        self.0.read().get(&topic)?.upgrade()
+    }
+
+    pub(crate) fn get_or_create(&self, topic: TopicId) -> Arc<TopicTraffic> {
+        let mut topics = self.0.write();
+        if let Some(traffic) = topics.get(&topic).and_then(Weak::upgrade) {
+            return traffic;
+        }
+        // Entries of deleted topics are removed before the map would grow.
+        if topics.len() == topics.capacity() {
+            topics.retain(|_, traffic| traffic.strong_count() > 0);
+        }
+        let traffic = Arc::default();
+        topics.insert(topic, Arc::downgrade(&traffic));
+        traffic
+    }
+}

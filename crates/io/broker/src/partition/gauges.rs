@@ -1,0 +1,142 @@
+//! Copies of a replica's offsets and role, which metrics read without the partition's lock.
+//!
+//! GAUGE-1: the lock's guard updates the copies before it unlocks, if the state was borrowed mutably. So no change is missed.
+
+use std::ops::{Deref, DerefMut};
+use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicU64};
+
+use parking_lot::MutexGuard;
+use types::Offset;
+
+use super::partition::{Role, State};
+
+/// A replica's state. Each value is current, but two values may belong to different appends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ReplicaGauges {
+    /// Whether this replica is the leader.
+    pub is_leader: bool,
+    /// This replica leads with an ISR smaller than min ISR.
+    pub under_min_isr: bool,
+    /// This replica leads with an ISR of exactly min ISR.
+    pub at_min_isr: bool,
+    /// First offset kept.
+    pub log_start_offset: Offset,
+    /// Offset after the last committed record, as far as this replica knows.
+    pub high_watermark: Offset,
+    /// The latest offset of ListOffsets. `None` on a follower, and on a new leader that doesn't know it yet (KIP-207).
+    pub latest_offset: Option<Offset>,
+    /// Offset of the next record.
+    pub log_end_offset: Offset,
+    /// Bytes on disk.
+    pub size_bytes: u64,
+    /// Requests that wait for the high watermark.
+    pub waiting: u32,
+}
+
+/// The shared form of [`ReplicaGauges`].
+#[derive(Debug, Default)]
+pub(super) struct SharedGauges {
+    is_leader: AtomicBool,
+    under_min_isr: AtomicBool,
+    at_min_isr: AtomicBool,
+    log_start_offset: AtomicI64,
+    high_watermark: AtomicI64,
+    /// -1 for none.
+    latest_offset: AtomicI64,
+    log_end_offset: AtomicI64,
+    size_bytes: AtomicU64,
+    waiting: AtomicU32,
+}
+
+impl SharedGauges {
+    pub(super) fn of(state: &State) -> Self {
+        let gauges = Self::default();
+        gauges.store(state);
+        gauges
+    }
+
+    fn store(&self, state: &State) {
+        let leader = match &state.role {
+            Role::Leader(leader) if !state.retired => Some(leader),
+            Role::Leader(_) | Role::Follower(_) => None,
+        };
+        let isr = leader.map(|leader| leader.isr().committed().len().cmp(&leader.effective_min_isr()));
+        let latest = leader.and_then(|_| state.view().latest_offset().ok());
+        self.is_leader.store(leader.is_some(), Relaxed);
+        self.under_min_isr.store(isr.is_some_and(|isr| isr.is_lt()), Relaxed);
+        self.at_min_isr.store(isr.is_some_and(|isr| isr.is_eq()), Relaxed);
+        self.log_start_offset.store(state.log.log_start_offset().0, Relaxed);
+        self.high_watermark.store(state.high_watermark().0, Relaxed);
+        self.log_end_offset.store(state.log.log_end_offset().0, Relaxed);
+        self.size_bytes.store(state.log.size_bytes(), Relaxed);
+        self.waiting
+            .store(u32::try_from(state.waiters.len()).unwrap_or(u32::MAX), Relaxed);
+        self.latest_offset.store(latest.map_or(-1, |offset| offset.0), Release);
+    }
+
+    pub(super) fn load(&self) -> ReplicaGauges {
+        let latest = self.latest_offset.load(Acquire);
+        ReplicaGauges {
+            is_leader: self.is_leader.load(Relaxed),
+            under_min_isr: self.under_min_isr.load(Relaxed),
+            at_min_isr: self.at_min_isr.load(Relaxed),
+            log_start_offset: Offset(self.log_start_offset.load(Relaxed)),
+            high_watermark: Offset(self.high_watermark.load(Relaxed)),
+            latest_offset: (latest >= 0).then_some(Offset(latest)),
+            log_end_offset: Offset(self.log_end_offset.load(Relaxed)),
+            size_bytes: self.size_bytes.load(Relaxed),
+            waiting: self.waiting.load(Relaxed),
+        }
+    }
+}
+
+/// Holds a partition's lock (GAUGE-1).
+pub(super) struct StateGuard<'a> {
+    state: MutexGuard<'a, State>,
+    gauges: &'a SharedGauges,
+    changed: bool,
+}
+
+impl<'a> StateGuard<'a> {
+    pub(super) fn new(state: MutexGuard<'a, State>, gauges: &'a SharedGauges) -> Self {
+        Self {
+            state,
+            gauges,
+            changed: false,
+        }
+    }
+
+    /// Releases the lock while `work` runs.
+    pub(super) fn unlocked<T>(&mut self, work: impl FnOnce() -> T) -> T {
+        self.publish();
+        MutexGuard::unlocked(&mut self.state, work)
+    }
+
+    fn publish(&mut self) {
+        if std::mem::take(&mut self.changed) {
+            self.gauges.store(&self.state);
+        }
+    }
+}
+
+impl Deref for StateGuard<'_> {
+    type Target = State;
+
+    fn deref(&self) -> &State {
+        &self.state
+    }
+}
+
+impl DerefMut for StateGuard<'_> {
+    fn deref_mut(&mut self) -> &mut State {
+        self.changed = true;
+        &mut self.state
+    }
+}
+
+impl Drop for StateGuard<'_> {
+    fn drop(&mut self) {
+        self.publish();
+    }
+}

@@ -1,0 +1,160 @@
+//! The list of all metrics, for `docs/metrics.md` and for the tests of the files that name metrics.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use broker::{ApiLabels, BrokerMetrics};
+use prometheus_client::encoding::text::encode;
+use prometheus_client::metrics::MetricType;
+use prometheus_client::registry::Registry;
+
+use super::MetricsFormat;
+use super::options::MeterNames;
+use super::quorum_gauges::QuorumGauges;
+use super::row::{Origin, Row, Source};
+use super::table::TABLE;
+
+/// The description of a metric.
+pub(crate) struct MetricEntry {
+    pub(crate) origin: Origin,
+    /// Its name, with its labels in braces.
+    pub(crate) series: String,
+    pub(crate) kind: String,
+    pub(crate) reporter: &'static str,
+    pub(crate) help: String,
+}
+
+/// All metrics, ordered by name.
+pub(crate) fn catalog() -> Vec<MetricEntry> {
+    let broker = BrokerMetrics::default();
+    // A family without members isn't encoded.
+    let api = ApiLabels { api: "Produce" };
+    broker.requests.get_or_create(&api).inc();
+    broker.request_seconds.get_or_create(&api).observe(Duration::ZERO);
+    let mut entries = registered("broker", |registry| broker.register(registry));
+    entries.extend(registered("controller", |registry| {
+        QuorumGauges::default().register(registry)
+    }));
+    for (origin, rows) in TABLE {
+        entries.extend(rows.iter().map(|row| entry(origin, row)));
+    }
+    entries.sort_by(|left, right| left.series.cmp(&right.series));
+    entries
+}
+
+fn registered(reporter: &'static str, register: impl FnOnce(&mut Registry)) -> Vec<MetricEntry> {
+    let (mut registry, mut text) = (Registry::default(), String::new());
+    register(&mut registry);
+    encode(&mut text, &registry).unwrap();
+    let text = MetricsFormat::Prometheus.convert(text);
+    let entries = text.split("# HELP ").skip(1).map(|family| {
+        let mut lines = family.lines();
+        let (name, help) = lines.next().unwrap().split_once(' ').unwrap();
+        let (_, kind) = lines.next().unwrap().rsplit_once(' ').unwrap();
+        let labels = if family.contains("{api=") { "{api}" } else { "" };
+        MetricEntry {
+            origin: Origin::Klamm,
+            series: format!("{name}{labels}"),
+            kind: kind.to_owned(),
+            reporter,
+            help: help.trim_end_matches('.').to_owned(),
+        }
+    });
+    entries.collect()
+}
+
+fn entry(origin: Origin, row: &Row) -> MetricEntry {
+    let Row(_, _, help, source) = row;
+    let (mut series, kind) = match row.family(MeterNames::Total) {
+        (name, MetricType::Counter) => (name + "_total", "counter"),
+        (name, MetricType::Gauge) => (name, "gauge"),
+        (name, _) => (name, "untyped"),
+    };
+    if !source.labels().is_empty() {
+        series = format!("{series}{{{}}}", source.labels().join(","));
+    }
+    let reporter = match source {
+        Source::Process(_) => "node",
+        Source::Broker(_) | Source::Volume(_) | Source::Topic(_) => "broker",
+        Source::Connections | Source::RequestCounts | Source::RequestQuantiles => "broker",
+        Source::Controller(_) | Source::RaftState => "controller",
+        Source::ActiveController(_) => "active controller",
+        Source::Replica(_) => "replica",
+        Source::Leader(_) => "leader",
+        Source::Partition(_) => "leader, else first broker",
+        Source::GroupPartition(_) | Source::GroupTopic(_) | Source::GroupMembers => "coordinator",
+        Source::BrokerCount | Source::BrokerAddresses | Source::PartitionCounts => "first broker",
+    };
+    MetricEntry {
+        origin,
+        series,
+        kind: kind.to_owned(),
+        reporter,
+        help: (*help).to_owned(),
+    }
+}
+
+fn in_repository(path: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path)
+}
+
+/// No command writes `names.txt`, so a released name can't vanish unnoticed.
+#[test]
+fn names_labels_and_types_are_the_golden_ones() {
+    let golden = fs::read_to_string(in_repository("crates/klamm/src/metrics/names.txt")).unwrap();
+    let golden: BTreeSet<String> = golden.lines().map(str::to_owned).collect();
+    let entries = catalog();
+    let found: BTreeSet<String> = entries
+        .iter()
+        .map(|entry| format!("{} {}", entry.series, entry.kind))
+        .collect();
+    assert_eq!(found.len(), entries.len(), "a metric is defined twice");
+    let (gone, new) = (&golden - &found, &found - &golden);
+    assert!(gone.is_empty(), "released metrics must stay: {gone:#?}");
+    assert!(new.is_empty(), "add these lines to names.txt: {new:#?}");
+}
+
+#[test]
+fn the_dashboard_the_alerts_and_the_manual_name_only_existing_metrics() {
+    // The exporter's own name looks like a metric.
+    let mut known = BTreeSet::from(["kafka_exporter".to_owned()]);
+    for entry in catalog() {
+        let name = entry.series.split('{').next().unwrap();
+        if entry.kind == "histogram" {
+            known.extend(["bucket", "sum", "count"].map(|ending| format!("{name}_{ending}")));
+        } else {
+            known.insert(name.to_owned());
+        }
+    }
+    for file in [
+        "deploy/monitoring/dashboard.json",
+        "deploy/monitoring/alerts.yml",
+        "docs/operations.md",
+    ] {
+        let text = fs::read_to_string(in_repository(file)).unwrap();
+        let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
+        let is_metric = |word: &&str| {
+            let rest = ["kafka_", "klamm_", "process_", "jvm_"]
+                .iter()
+                .find_map(|prefix| word.strip_prefix(prefix));
+            rest.is_some_and(|rest| rest.starts_with(|letter: char| letter.is_ascii_lowercase()))
+        };
+        let named: BTreeSet<String> = words.filter(is_metric).map(str::to_owned).collect();
+        assert!(!named.is_empty(), "{file}");
+        assert_eq!(&named - &known, BTreeSet::new(), "{file}");
+    }
+}
+
+#[test]
+fn every_alert_says_what_to_do_and_is_in_the_manual() {
+    let rules = fs::read_to_string(in_repository("deploy/monitoring/alerts.yml")).unwrap();
+    let manual = fs::read_to_string(in_repository("docs/operations.md")).unwrap();
+    assert!(rules.contains("- alert: "));
+    for alert in rules.split("- alert: ").skip(1) {
+        let name = alert.lines().next().unwrap();
+        assert!(alert.contains(" summary: ") && alert.contains(" action: "), "{name}");
+        assert!(manual.contains(&format!("`{name}`")), "{name}");
+    }
+}

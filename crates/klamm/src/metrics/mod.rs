@@ -1,0 +1,21 @@
+//! `/metrics`: Klamm's own metrics, and the names of Kafka's exporters (`table`).
+
+#[cfg(test)]
+mod catalog;
+mod format;
+mod node_metrics;
+mod options;
+mod process;
+mod quorum_gauges;
+mod recent;
+mod row;
+mod scrape;
+mod table;
+
+#[cfg(test)]
+pub(crate) use catalog::{MetricEntry, catalog};
+pub(crate) use format::MetricsFormat;
+pub(crate) use node_metrics::NodeMetrics;
+pub(crate) use options::ScrapeOptions;
+#[cfg(test)]
+pub(crate) use row::Origin;

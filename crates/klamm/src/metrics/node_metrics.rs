@@ -1,0 +1,101 @@
+//! Collects and encodes all metrics of a node.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::{Instant, SystemTime};
+
+use broker::{BrokerContext, BrokerScraper};
+use config::ServerConfig;
+use controller::Controller;
+use prometheus_client::encoding::text::encode;
+use prometheus_client::registry::Registry;
+use tokio::runtime::Handle;
+
+use super::options::ScrapeOptions;
+use super::process;
+use super::quorum_gauges::QuorumGauges;
+use super::recent::{Baselines, Totals};
+use super::row::Origin;
+use super::scrape::{ControllerSnapshot, Scrape};
+
+/// The state that is kept between scrapes. Nothing in it grows with topics or groups.
+#[derive(Debug)]
+pub(crate) struct NodeMetrics {
+    started_unix_seconds: f64,
+    baselines: Baselines,
+    scraper: BrokerScraper,
+}
+
+impl NodeMetrics {
+    pub(crate) fn new() -> Self {
+        Self {
+            started_unix_seconds: SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64(),
+            baselines: Baselines::new(Instant::now()),
+            scraper: BrokerScraper::default(),
+        }
+    }
+
+    /// The metrics as OpenMetrics. It must run on a thread of the runtime's blocking pool.
+    pub(crate) fn scrape(
+        &mut self,
+        config: &ServerConfig,
+        broker: Option<&Arc<BrokerContext>>,
+        controller: Option<&Arc<Controller>>,
+        options: ScrapeOptions,
+    ) -> Result<String, fmt::Error> {
+        let mut registry = Registry::default();
+        let snapshot = broker.map(|broker| {
+            broker.host.metrics.register(&mut registry);
+            registry.register_collector(Box::new(Arc::clone(&broker.telemetry)));
+            Handle::current().block_on(self.scraper.snapshot(broker, options.wants(Origin::KafkaExporter)))
+        });
+        let now = Totals {
+            at: Instant::now(),
+            cpu_seconds: process::cpu_seconds(),
+            writes: controller
+                .map(|controller| controller.write_totals())
+                .unwrap_or_default(),
+            requests: snapshot
+                .as_ref()
+                .map(|broker| broker.requests.clone())
+                .unwrap_or_default(),
+        };
+        let controller = controller.map(|controller| ControllerSnapshot::of(controller));
+        if let Some(controller) = &controller {
+            QuorumGauges::of(controller).register(&mut registry);
+        }
+        registry.register_collector(Box::new(Scrape {
+            options,
+            broker: snapshot,
+            broker_state: config.roles.broker.then(|| broker_state(broker) as u8),
+            controller,
+            inter_broker_listener: config.listeners.inter_broker.clone(),
+            started_unix_seconds: self.started_unix_seconds,
+            earlier: self.baselines.advance(&now),
+            now,
+        }));
+        let mut text = String::new();
+        encode(&mut text, &registry).map(|()| text)
+    }
+}
+
+/// Kafka's states of a broker, with its numbers.
+enum BrokerState {
+    Starting = 1,
+    Recovery = 2,
+    Running = 3,
+    PendingControlledShutdown = 6,
+}
+
+fn broker_state(broker: Option<&Arc<BrokerContext>>) -> BrokerState {
+    let Some(BrokerContext { host, .. }) = broker.map(Arc::as_ref) else {
+        return BrokerState::Starting;
+    };
+    let image = host.image.load();
+    // The image may still have the registration of the previous process.
+    match image.broker(host.local).filter(|own| own.epoch == host.broker_epoch()) {
+        Some(own) if own.in_controlled_shutdown => BrokerState::PendingControlledShutdown,
+        Some(own) if !own.fenced => BrokerState::Running,
+        _ => BrokerState::Recovery,
+    }
+}

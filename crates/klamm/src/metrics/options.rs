@@ -1,0 +1,46 @@
+//! The query of `/metrics`, with which a scrape chooses its names.
+
+use super::row::Origin;
+
+/// The ending of the name of a JMX meter such as `BytesInPerSec`. It depends on the rules of the exporter.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum MeterNames {
+    /// `bytesin_total`
+    #[default]
+    Total,
+    /// `bytesinpersec_total`
+    PerSecTotal,
+    /// `bytesinpersec`
+    PerSec,
+}
+
+/// The choices of one scrape.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct ScrapeOptions {
+    pub(super) meters: MeterNames,
+    without: Vec<Origin>,
+}
+
+impl ScrapeOptions {
+    /// Other parameters than `without` and `meters` are ignored, because some scrapers add their own.
+    pub(crate) fn parse(query: &str) -> Result<Self, String> {
+        let mut options = Self::default();
+        for parameter in query.split('&') {
+            match parameter.split_once('=').unwrap_or((parameter, "")) {
+                ("without", "jmx") => options.without.push(Origin::Jmx),
+                ("without", "kafka-exporter") => options.without.push(Origin::KafkaExporter),
+                ("without", _) => return Err(format!("{parameter}: expected jmx or kafka-exporter\n")),
+                ("meters", "total") => options.meters = MeterNames::Total,
+                ("meters", "persec_total") => options.meters = MeterNames::PerSecTotal,
+                ("meters", "persec") => options.meters = MeterNames::PerSec,
+                ("meters", _) => return Err(format!("{parameter}: expected total, persec_total or persec\n")),
+                _ => {}
+            }
+        }
+        Ok(options)
+    }
+
+    pub(super) fn wants(&self, origin: Origin) -> bool {
+        !self.without.contains(&origin)
+    }
+}

@@ -1,0 +1,32 @@
+//! The resources that this process uses. Values from `/proc` are `None` on a system without it.
+
+use std::fs;
+
+use rustix::process::{Resource, getrlimit};
+use rustix::time::{ClockId, clock_gettime};
+
+pub(super) fn cpu_seconds() -> f64 {
+    let time = clock_gettime(ClockId::ProcessCPUTime);
+    time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
+}
+
+pub(super) fn open_files() -> Option<u64> {
+    // Since Linux 6.2 the directory's size is the number of its entries. Listing them is slow with many partitions.
+    match fs::metadata("/proc/self/fd").ok()?.len() {
+        0 => Some(fs::read_dir("/proc/self/fd").ok()?.count() as u64),
+        count => Some(count),
+    }
+}
+
+pub(super) fn max_files() -> Option<u64> {
+    getrlimit(Resource::Nofile).current
+}
+
+/// The number in the line `key: number` of a file in `/proc/self`.
+pub(super) fn field(file: &str, key: &str) -> Option<u64> {
+    let text = fs::read_to_string(format!("/proc/self/{file}")).ok()?;
+    let value = text
+        .lines()
+        .find_map(|line| line.strip_prefix(key)?.strip_prefix(':'))?;
+    value.split_whitespace().next()?.parse().ok()
+}

@@ -1,0 +1,304 @@
+//! A row of the table, and how it becomes series.
+//!
+//! SERIES-1: a fact about the cluster, a partition or a group is reported by one node. So sums over all nodes are right.
+
+use std::fmt;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use broker::{BrokerSnapshot, PartitionLag, ReplicaGauges, ReplicaSnapshot, TopicTraffic, VolumeSnapshot};
+use metadata::{MetadataImage, PartitionRegistration};
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelValue, LabelValueEncoder, MetricEncoder, NoLabelSet};
+use prometheus_client::metrics::MetricType;
+use rpc::PeerAddress;
+
+use super::options::MeterNames;
+use super::scrape::{ControllerSnapshot, Scrape};
+use super::table::TABLE;
+
+/// The quantiles of Kafka's histograms, as the JMX exporter writes them.
+const QUANTILES: [(&str, f64); 6] = [
+    ("0.50", 0.5),
+    ("0.75", 0.75),
+    ("0.95", 0.95),
+    ("0.98", 0.98),
+    ("0.99", 0.99),
+    ("0.999", 0.999),
+];
+/// The most labels that a row has.
+const LABELS_MAX: usize = 3;
+
+/// The program that defined a name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Origin {
+    Klamm,
+    Jmx,
+    KafkaExporter,
+}
+
+/// The type of a metric.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Kind {
+    Gauge,
+    /// Its name gets the ending `_total`.
+    Counter,
+    /// A counter whose JMX name ends in `PerSec`. The scrape chooses the ending.
+    Meter,
+    /// For endings and labels that Prometheus reserves for other types: `_count`, `_sum`, `_info` and `quantile`.
+    Untyped,
+}
+
+/// The series of a metric: their labels, the node that reports them, and their values.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Source {
+    Process(fn(&Scrape) -> Option<f64>),
+    Broker(fn(&Scrape, &BrokerSnapshot) -> Option<f64>),
+    Controller(fn(&Scrape, &ControllerSnapshot) -> f64),
+    /// 0 on standby controllers.
+    ActiveController(fn(&MetadataImage) -> usize),
+    Volume(fn(&VolumeSnapshot) -> u64),
+    Topic(fn(&TopicTraffic) -> &AtomicU64),
+    Replica(fn(&ReplicaGauges) -> f64),
+    Leader(fn(&ReplicaSnapshot) -> Option<f64>),
+    /// As `Leader`, and the first broker reports the partitions without a leader.
+    Partition(fn(&PartitionRegistration) -> f64),
+    GroupPartition(fn(&PartitionLag) -> Option<i64>),
+    /// The sum over a topic's partitions, if all are known.
+    GroupTopic(fn(&PartitionLag) -> Option<i64>),
+    GroupMembers,
+    BrokerCount,
+    BrokerAddresses,
+    PartitionCounts,
+    Connections,
+    RequestCounts,
+    RequestQuantiles,
+    RaftState,
+}
+
+/// A metric: name, type, help text and series.
+#[derive(Debug)]
+pub(super) struct Row(
+    pub(super) &'static str,
+    pub(super) Kind,
+    pub(super) &'static str,
+    pub(super) Source,
+);
+
+impl Row {
+    /// The name without `_total`, and the type.
+    pub(super) fn family(&self, meters: MeterNames) -> (String, MetricType) {
+        let Self(name, kind, ..) = self;
+        let (ending, kind) = match (kind, meters) {
+            (Kind::Gauge, _) => ("", MetricType::Gauge),
+            (Kind::Untyped, _) => ("", MetricType::Unknown),
+            (Kind::Counter, _) | (Kind::Meter, MeterNames::Total) => ("", MetricType::Counter),
+            (Kind::Meter, MeterNames::PerSecTotal) => ("persec", MetricType::Counter),
+            (Kind::Meter, MeterNames::PerSec) => ("persec", MetricType::Unknown),
+        };
+        (format!("{name}{ending}"), kind)
+    }
+}
+
+impl Collector for Scrape {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let wanted = TABLE.iter().filter(|(origin, _)| self.options.wants(*origin));
+        for row @ Row(_, _, help, source) in wanted.flat_map(|(_, rows)| *rows) {
+            let (name, kind) = row.family(self.options.meters);
+            let mut series = SeriesWriter {
+                is_counter: matches!(kind, MetricType::Counter),
+                encoder: encoder.encode_descriptor(&name, help, None, kind)?,
+                labels: source.labels(),
+            };
+            source.write(self, &mut series)?;
+        }
+        Ok(())
+    }
+}
+
+impl Source {
+    pub(super) fn labels(self) -> &'static [&'static str] {
+        match self {
+            Self::Process(_)
+            | Self::Broker(_)
+            | Self::Controller(_)
+            | Self::ActiveController(_)
+            | Self::BrokerCount => &[],
+            Self::Volume(_) => &["directory"],
+            Self::Topic(_) | Self::PartitionCounts => &["topic"],
+            Self::Replica(_) | Self::Leader(_) | Self::Partition(_) => &["topic", "partition"],
+            Self::GroupPartition(_) => &["consumergroup", "topic", "partition"],
+            Self::GroupTopic(_) => &["consumergroup", "topic"],
+            Self::GroupMembers => &["consumergroup"],
+            Self::BrokerAddresses => &["id", "address"],
+            Self::Connections => &["listener"],
+            Self::RequestCounts => &["request"],
+            Self::RequestQuantiles => &["request", "quantile"],
+            Self::RaftState => &["current_state"],
+        }
+    }
+
+    fn write(self, scrape: &Scrape, out: &mut SeriesWriter<'_>) -> fmt::Result {
+        use Label::{Number, Text};
+
+        let (broker, controller, first) = (
+            scrape.broker.as_ref(),
+            scrape.controller.as_ref(),
+            scrape.image_if_first(),
+        );
+        let replicas = || broker.iter().flat_map(|broker| &broker.replicas);
+        let leaders = || replicas().filter(|replica| replica.gauges.is_leader);
+        let groups = || broker.iter().flat_map(|broker| &broker.groups);
+        let group_topics = || groups().flat_map(|group| group.topics.iter().map(move |topic| (&group.group_id, topic)));
+        let unfenced = || {
+            first
+                .iter()
+                .flat_map(|image| image.brokers())
+                .filter(|broker| !broker.fenced)
+        };
+        match self {
+            Self::Process(value) => out.put(&[], value(scrape)),
+            Self::Broker(value) => out.put(&[], broker.and_then(|broker| value(scrape, broker))),
+            Self::Controller(value) => out.put(&[], controller.map(|own| value(scrape, own))),
+            Self::ActiveController(count) => out.put(
+                &[],
+                controller.map(|own| if own.active { count(&own.image) as f64 } else { 0.0 }),
+            ),
+            Self::Volume(value) => broker
+                .iter()
+                .flat_map(|broker| &broker.volumes)
+                .try_for_each(|volume| out.put(&[Text(&volume.directory)], value(volume) as f64)),
+            Self::Topic(counter) => broker
+                .iter()
+                .flat_map(|broker| &broker.topics)
+                .try_for_each(|(topic, traffic)| {
+                    out.put(&[Text(topic.as_str())], counter(traffic).load(Ordering::Relaxed) as f64)
+                }),
+            Self::Replica(value) => replicas().try_for_each(|replica| out.put(&place(replica), value(&replica.gauges))),
+            Self::Leader(value) => leaders().try_for_each(|replica| out.put(&place(replica), value(replica))),
+            Self::Partition(value) => {
+                // By the image alone, so that no partition is both led and leaderless.
+                let local = broker.map(|broker| broker.local);
+                for replica in replicas().filter(|replica| replica.registration.leader == local) {
+                    out.put(&place(replica), value(&replica.registration))?;
+                }
+                let Some(image) = first else { return Ok(()) };
+                for id in image.leaderless_partitions() {
+                    if let Some((topic, partition)) = image.topic_by_id(id.topic_id).zip(image.partition(id)) {
+                        out.put(&[Text(topic.name.as_str()), Number(id.partition.0)], value(partition))?;
+                    }
+                }
+                Ok(())
+            }
+            Self::GroupPartition(value) => group_topics().try_for_each(|(group, (topic, partitions))| {
+                partitions.iter().try_for_each(|partition| {
+                    let labels = [Text(group), Text(topic.as_str()), Number(partition.index.0)];
+                    out.put(&labels, value(partition).map(|value| value as f64))
+                })
+            }),
+            Self::GroupTopic(value) => group_topics().try_for_each(|(group, (topic, partitions))| {
+                let committed = partitions.iter().filter(|partition| partition.committed.0 >= 0);
+                let sum: Option<f64> = committed.map(|partition| Some(value(partition)? as f64)).sum();
+                out.put(&[Text(group), Text(topic.as_str())], sum)
+            }),
+            Self::GroupMembers => {
+                groups().try_for_each(|group| out.put(&[Text(&group.group_id)], group.members as f64))
+            }
+            Self::BrokerCount => out.put(&[], first.map(|_| unfenced().count() as f64)),
+            Self::BrokerAddresses => unfenced().try_for_each(|broker| {
+                let listener = broker.listener(&scrape.inter_broker_listener);
+                let address = listener.map(|listener| PeerAddress::new(&listener.host, listener.port).to_string());
+                out.put(&[Number(broker.id.0), Text(&address.unwrap_or_default())], 1.0)
+            }),
+            Self::PartitionCounts => first
+                .iter()
+                .flat_map(|image| image.topics())
+                .try_for_each(|topic| out.put(&[Text(topic.name.as_str())], f64::from(topic.partition_count()))),
+            Self::Connections => broker
+                .iter()
+                .flat_map(|broker| &broker.connections)
+                .try_for_each(|(listener, count)| out.put(&[Text(listener)], *count as f64)),
+            Self::RequestCounts => scrape
+                .now
+                .requests
+                .iter()
+                .try_for_each(|(api, counts)| out.put(&[Text(request_name(api))], counts.total() as f64)),
+            Self::RequestQuantiles => request_quantiles(scrape, out),
+            Self::RaftState => controller.map_or(Ok(()), |own| out.put(&[Text(own.state())], 1.0)),
+        }
+    }
+}
+
+fn place(replica: &ReplicaSnapshot) -> [Label<'_>; 2] {
+    [Label::Text(replica.topic.as_str()), Label::Number(replica.index.0)]
+}
+
+/// Only consumers send Fetch, because brokers replicate over their own transport.
+fn request_name(api: &str) -> &str {
+    if api == "Fetch" { "FetchConsumer" } else { api }
+}
+
+fn request_quantiles(scrape: &Scrape, out: &mut SeriesWriter<'_>) -> fmt::Result {
+    for (api, counts) in &scrape.now.requests {
+        let recent = scrape
+            .earlier
+            .requests
+            .get(api)
+            .map_or(*counts, |earlier| counts.since(earlier));
+        for (label, quantile) in QUANTILES {
+            let milliseconds = recent.quantile_seconds(quantile).map(|seconds| seconds * 1e3);
+            out.put(&[Label::Text(request_name(api)), Label::Text(label)], milliseconds)?;
+        }
+    }
+    Ok(())
+}
+
+/// The value of a label.
+#[derive(Clone, Copy)]
+enum Label<'a> {
+    Text(&'a str),
+    Number(i32),
+}
+
+impl EncodeLabelValue for Label<'_> {
+    fn encode(&self, encoder: &mut LabelValueEncoder<'_>) -> fmt::Result {
+        match self {
+            Self::Text(text) => EncodeLabelValue::encode(text, encoder),
+            Self::Number(number) => EncodeLabelValue::encode(number, encoder),
+        }
+    }
+}
+
+/// Writes the series of one metric.
+struct SeriesWriter<'a> {
+    encoder: MetricEncoder<'a>,
+    labels: &'static [&'static str],
+    is_counter: bool,
+}
+
+impl SeriesWriter<'_> {
+    /// An unknown value has no series.
+    fn put(&mut self, values: &[Label<'_>], value: impl Into<Option<f64>>) -> fmt::Result {
+        let Some(value) = value.into() else { return Ok(()) };
+        if values.is_empty() {
+            return sample(&mut self.encoder, self.is_counter, value);
+        }
+        let mut labels = [("", Label::Number(0)); LABELS_MAX];
+        for (label, (name, value)) in labels.iter_mut().zip(self.labels.iter().zip(values)) {
+            *label = (*name, *value);
+        }
+        let labels = &labels[..values.len()];
+        sample(&mut self.encoder.encode_family(&labels)?, self.is_counter, value)
+    }
+}
+
+fn sample(encoder: &mut MetricEncoder<'_>, is_counter: bool, value: f64) -> fmt::Result {
+    let whole = value as i64;
+    if is_counter {
+        encoder.encode_counter::<NoLabelSet, f64, f64>(&value, None)
+    } else if whole as f64 == value {
+        // Integers are shorter, and faster to format.
+        encoder.encode_gauge(&whole)
+    } else {
+        encoder.encode_gauge(&value)
+    }
+}

@@ -1,0 +1,90 @@
+//! The state of a node at one scrape, and the values that are derived from it.
+
+use std::sync::Arc;
+use std::thread::available_parallelism;
+
+use broker::BrokerSnapshot;
+use controller::Controller;
+use controller::raft::QuorumStatus;
+use metadata::MetadataImage;
+use types::BrokerId;
+
+use super::options::ScrapeOptions;
+use super::recent::Totals;
+
+/// The state of a controller.
+#[derive(Debug)]
+pub(super) struct ControllerSnapshot {
+    local: BrokerId,
+    pub(super) active: bool,
+    pub(super) status: QuorumStatus,
+    pub(super) image: Arc<MetadataImage>,
+}
+
+impl ControllerSnapshot {
+    pub(super) fn of(controller: &Controller) -> Self {
+        let quorum = controller.quorum();
+        let active = quorum.leadership().borrow().active;
+        let image = Arc::clone(&quorum.images().borrow().image);
+        Self {
+            local: quorum.node_id(),
+            active,
+            status: quorum.status(),
+            image,
+        }
+    }
+
+    /// Kafka's name for the node's part in the quorum.
+    pub(super) fn state(&self) -> &'static str {
+        let votes = self.status.voters.iter().any(|voter| voter.node_id == self.local);
+        match self.status.leader {
+            Some(leader) if leader == self.local => "leader",
+            _ if !votes => "observer",
+            Some(_) => "follower",
+            None => "unattached",
+        }
+    }
+}
+
+/// The input of the table's rows. A role is `None` if the node doesn't have it, or hasn't started it yet.
+#[derive(Debug)]
+pub(super) struct Scrape {
+    pub(super) options: ScrapeOptions,
+    pub(super) broker: Option<BrokerSnapshot>,
+    /// Kafka's `BrokerState`.
+    pub(super) broker_state: Option<u8>,
+    pub(super) controller: Option<ControllerSnapshot>,
+    pub(super) inter_broker_listener: String,
+    pub(super) started_unix_seconds: f64,
+    pub(super) now: Totals,
+    pub(super) earlier: Totals,
+}
+
+impl Scrape {
+    /// The metadata, on the one broker that reports series without a leader: the unfenced broker with the lowest id.
+    pub(super) fn image_if_first(&self) -> Option<&MetadataImage> {
+        let broker = self.broker.as_ref()?;
+        let first = broker.image.brokers().find(|broker| !broker.fenced)?;
+        (first.id == broker.local).then_some(&*broker.image)
+    }
+
+    fn per_second(&self, amount: f64) -> f64 {
+        amount / (self.now.at - self.earlier.at).as_secs_f64()
+    }
+
+    /// The same threads serve the network and handle requests, and the cores limit them.
+    pub(super) fn idle_share(&self) -> Option<f64> {
+        let used = self.per_second(self.now.cpu_seconds - self.earlier.cpu_seconds);
+        Some((1.0 - used / available_parallelism().ok()?.get() as f64).max(0.0))
+    }
+
+    pub(super) fn append_rate(&self) -> f64 {
+        self.per_second((self.now.writes.records - self.earlier.writes.records) as f64)
+    }
+
+    /// NaN without recent commits.
+    pub(super) fn commit_latency_ms(&self) -> f64 {
+        let (now, earlier) = (self.now.writes, self.earlier.writes);
+        (now.commit_time - earlier.commit_time).as_secs_f64() * 1e3 / (now.entries - earlier.entries) as f64
+    }
+}

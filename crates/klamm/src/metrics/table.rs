@@ -1,0 +1,449 @@
+//! The table of the metrics that a scrape computes: those of the process, of the JMX exporter and of kafka_exporter.
+//!
+//! A name is here only if Klamm measures its value. So there are no `jvm_…` metrics.
+
+use metadata::MetadataImage;
+
+use super::process;
+use super::row::Kind::*;
+use super::row::Source::*;
+use super::row::{Origin, Row};
+
+pub(super) const TABLE: [(Origin, &[Row]); 3] = [
+    (Origin::Klamm, OWN),
+    (Origin::Jmx, JMX),
+    (Origin::KafkaExporter, KAFKA_EXPORTER),
+];
+
+const OWN: &[Row] = &[
+    Row(
+        "process_cpu_seconds",
+        Counter,
+        "CPU time of the process",
+        Process(|scrape| Some(scrape.now.cpu_seconds)),
+    ),
+    Row(
+        "process_open_fds",
+        Gauge,
+        "Open file descriptors",
+        Process(|_| Some(process::open_files()? as f64)),
+    ),
+    Row(
+        "process_max_fds",
+        Gauge,
+        "Limit of open file descriptors",
+        Process(|_| Some(process::max_files()? as f64)),
+    ),
+    Row(
+        "process_resident_memory_bytes",
+        Gauge,
+        "Resident memory",
+        Process(|_| Some(process::field("status", "VmRSS")? as f64 * 1024.0)),
+    ),
+    Row(
+        "process_threads",
+        Gauge,
+        "Threads of the process",
+        Process(|_| Some(process::field("status", "Threads")? as f64)),
+    ),
+    Row(
+        "process_start_time_seconds",
+        Gauge,
+        "Start of the node, in seconds since 1970",
+        Process(|scrape| Some(scrape.started_unix_seconds)),
+    ),
+    Row(
+        "klamm_log_directory_size_bytes",
+        Gauge,
+        "Size of the data directory's volume",
+        Volume(|volume| volume.total_bytes),
+    ),
+    Row(
+        "klamm_log_directory_usable_bytes",
+        Gauge,
+        "Free bytes on the data directory's volume",
+        Volume(|volume| volume.usable_bytes),
+    ),
+];
+
+const JMX: &[Row] = &[
+    Row(
+        "kafka_server_replicamanager_leadercount",
+        Gauge,
+        "Partitions led here",
+        Broker(|_, broker| Some(broker.metrics.leader_count.get() as f64)),
+    ),
+    Row(
+        "kafka_server_replicamanager_partitioncount",
+        Gauge,
+        "Replicas hosted here",
+        Broker(|_, broker| Some(broker.metrics.partition_count.get() as f64)),
+    ),
+    Row(
+        "kafka_server_replicamanager_underreplicatedpartitions",
+        Gauge,
+        "Partitions led here whose ISR lacks a replica",
+        Broker(|_, broker| Some(broker.metrics.under_replicated_partitions.get() as f64)),
+    ),
+    Row(
+        "kafka_server_replicamanager_underminisrpartitioncount",
+        Gauge,
+        "Partitions led here whose ISR is below min.insync.replicas",
+        Broker(|_, broker| Some(broker.metrics.under_min_isr_partitions.get() as f64)),
+    ),
+    Row(
+        "kafka_server_replicamanager_atminisrpartitioncount",
+        Gauge,
+        "Partitions led here whose ISR has exactly min.insync.replicas",
+        Broker(|_, broker| {
+            Some(
+                broker
+                    .replicas
+                    .iter()
+                    .filter(|replica| replica.gauges.at_min_isr)
+                    .count() as f64,
+            )
+        }),
+    ),
+    Row(
+        "kafka_server_replicamanager_isrshrinks",
+        Meter,
+        "ISR shrinks proposed here",
+        Broker(|_, broker| Some(broker.metrics.isr_shrinks.get() as f64)),
+    ),
+    Row(
+        "kafka_server_replicamanager_isrexpands",
+        Meter,
+        "ISR expansions proposed here",
+        Broker(|_, broker| Some(broker.metrics.isr_expands.get() as f64)),
+    ),
+    Row(
+        "kafka_controller_kafkacontroller_activecontrollercount",
+        Gauge,
+        "1 on the active controller",
+        ActiveController(|_| 1),
+    ),
+    Row(
+        "kafka_controller_kafkacontroller_offlinepartitionscount",
+        Gauge,
+        "Partitions without a leader",
+        ActiveController(|image| image.leaderless_partitions().count()),
+    ),
+    Row(
+        "kafka_controller_kafkacontroller_fencedbrokercount",
+        Gauge,
+        "Fenced brokers",
+        ActiveController(|image| image.brokers().filter(|broker| broker.fenced).count()),
+    ),
+    Row(
+        "kafka_controller_kafkacontroller_activebrokercount",
+        Gauge,
+        "Unfenced brokers",
+        ActiveController(|image| image.brokers().filter(|broker| !broker.fenced).count()),
+    ),
+    Row(
+        "kafka_controller_kafkacontroller_globaltopiccount",
+        Gauge,
+        "Topics of the cluster",
+        ActiveController(|image| image.topics().count()),
+    ),
+    Row(
+        "kafka_controller_kafkacontroller_globalpartitioncount",
+        Gauge,
+        "Partitions of the cluster",
+        ActiveController(MetadataImage::partition_count),
+    ),
+    Row(
+        "kafka_controller_kafkacontroller_preferredreplicaimbalancecount",
+        Gauge,
+        "Partitions that their preferred replica doesn't lead",
+        ActiveController(imbalance),
+    ),
+    Row(
+        "kafka_controller_controllerstats_uncleanleaderelections",
+        Meter,
+        "Unclean elections by this controller; one for a partition until a leader has recovered it",
+        Controller(|scrape, _| scrape.now.writes.unclean_elections as f64),
+    ),
+    Row(
+        "kafka_server_brokertopicmetrics_bytesin",
+        Meter,
+        "Bytes appended by producers",
+        Topic(|traffic| &traffic.bytes_in),
+    ),
+    Row(
+        "kafka_server_brokertopicmetrics_bytesout",
+        Meter,
+        "Bytes read by consumers",
+        Topic(|traffic| &traffic.bytes_out),
+    ),
+    Row(
+        "kafka_server_brokertopicmetrics_messagesin",
+        Meter,
+        "Records appended by producers",
+        Topic(|traffic| &traffic.records_in),
+    ),
+    Row(
+        "kafka_server_brokertopicmetrics_totalproducerequests",
+        Meter,
+        "Produce requests, once for each partition",
+        Topic(|traffic| &traffic.produces),
+    ),
+    Row(
+        "kafka_server_brokertopicmetrics_totalfetchrequests",
+        Meter,
+        "Fetch requests of consumers, once for each partition",
+        Topic(|traffic| &traffic.fetches),
+    ),
+    Row(
+        "kafka_server_brokertopicmetrics_failedproducerequests",
+        Meter,
+        "Refused batches, except for a wrong leader",
+        Topic(|traffic| &traffic.failed_produces),
+    ),
+    Row(
+        "kafka_server_brokertopicmetrics_failedfetchrequests",
+        Meter,
+        "Failed reads, except for a wrong leader or offset",
+        Topic(|traffic| &traffic.failed_fetches),
+    ),
+    Row(
+        "kafka_server_brokertopicmetrics_replicationbytesin",
+        Meter,
+        "Bytes taken from leaders",
+        Broker(|_, broker| Some(broker.metrics.replicated_bytes.get() as f64)),
+    ),
+    Row(
+        "kafka_log_log_size",
+        Gauge,
+        "Bytes of the replica's segments",
+        Replica(|replica| replica.size_bytes as f64),
+    ),
+    Row(
+        "kafka_log_log_logstartoffset",
+        Gauge,
+        "The replica's log start offset",
+        Replica(|replica| replica.log_start_offset.0 as f64),
+    ),
+    Row(
+        "kafka_log_log_logendoffset",
+        Gauge,
+        "The replica's log end offset",
+        Replica(|replica| replica.log_end_offset.0 as f64),
+    ),
+    Row(
+        "kafka_log_logmanager_offlinelogdirectorycount",
+        Gauge,
+        "Data directories that failed",
+        Broker(|_, broker| Some(broker.metrics.offline_log_directories.get() as f64)),
+    ),
+    Row(
+        "kafka_cluster_partition_underminisr",
+        Gauge,
+        "1 if the ISR is below min.insync.replicas",
+        Leader(|replica| Some(replica.gauges.under_min_isr.into())),
+    ),
+    Row(
+        "kafka_cluster_partition_atminisr",
+        Gauge,
+        "1 if the ISR has exactly min.insync.replicas",
+        Leader(|replica| Some(replica.gauges.at_min_isr.into())),
+    ),
+    Row(
+        "kafka_cluster_partition_underreplicated",
+        Gauge,
+        "1 if the ISR lacks a replica",
+        Leader(|replica| Some(replica.registration.is_under_replicated().into())),
+    ),
+    Row(
+        "kafka_cluster_partition_replicascount",
+        Gauge,
+        "Replicas of the partition",
+        Leader(|replica| Some(replica.registration.replicas.len() as f64)),
+    ),
+    Row(
+        "kafka_server_raftmetrics_current_state",
+        Gauge,
+        "1 for the state: leader, follower, observer, or unattached without a leader",
+        RaftState,
+    ),
+    Row(
+        "kafka_server_raftmetrics_current_leader",
+        Gauge,
+        "Node id of the quorum's leader, or -1",
+        Controller(|_, own| own.status.leader.map_or(-1, |leader| leader.0).into()),
+    ),
+    Row(
+        "kafka_server_raftmetrics_current_epoch",
+        Gauge,
+        "Term of the metadata quorum",
+        Controller(|_, own| own.status.term as f64),
+    ),
+    Row(
+        "kafka_server_raftmetrics_high_watermark",
+        Gauge,
+        "Index after the last committed entry, as in DescribeQuorum",
+        Controller(|_, own| (own.status.commit_index + 1) as f64),
+    ),
+    Row(
+        "kafka_server_raftmetrics_log_end_offset",
+        Gauge,
+        "Index after the last entry here, as in DescribeQuorum",
+        Controller(|_, own| (own.status.last_index + 1) as f64),
+    ),
+    Row(
+        "kafka_server_raftmetrics_commit_latency_avg",
+        Gauge,
+        "Average milliseconds of this controller's recent commits; NaN without any",
+        Controller(|scrape, _| scrape.commit_latency_ms()),
+    ),
+    Row(
+        "kafka_server_raftmetrics_append_records_rate",
+        Gauge,
+        "Metadata records per second that this controller recently committed",
+        Controller(|scrape, _| scrape.append_rate()),
+    ),
+    Row(
+        "kafka_network_requestmetrics_requests",
+        Meter,
+        "Completed requests",
+        RequestCounts,
+    ),
+    Row(
+        "kafka_network_requestmetrics_totaltimems",
+        Untyped,
+        "Milliseconds from arrival to answer of recent requests",
+        RequestQuantiles,
+    ),
+    Row(
+        "kafka_network_socketserver_networkprocessoravgidle_percent",
+        Gauge,
+        "Recent share of the available cores that the process left unused, from 0 to 1",
+        Broker(|scrape, _| scrape.idle_share()),
+    ),
+    Row(
+        "kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent",
+        Gauge,
+        "Recent share of the available cores that the process left unused, from 0 to 1",
+        Broker(|scrape, _| scrape.idle_share()),
+    ),
+    Row(
+        "kafka_server_socket_server_metrics_connection_count",
+        Untyped,
+        "Open client connections",
+        Connections,
+    ),
+    Row(
+        "kafka_server_kafkaserver_brokerstate",
+        Gauge,
+        "1 opening its logs, 2 fenced, 3 running, 6 in controlled shutdown; only on brokers",
+        Process(|scrape| scrape.broker_state.map(f64::from)),
+    ),
+    Row(
+        "kafka_server_kafkaserver_linux_disk_read_bytes",
+        Gauge,
+        "Bytes that the process has read from disks",
+        Process(|_| Some(process::field("io", "read_bytes")? as f64)),
+    ),
+    Row(
+        "kafka_server_kafkaserver_linux_disk_write_bytes",
+        Gauge,
+        "Bytes that the process has written to disks",
+        Process(|_| Some(process::field("io", "write_bytes")? as f64)),
+    ),
+];
+
+const KAFKA_EXPORTER: &[Row] = &[
+    Row("kafka_brokers", Gauge, "Unfenced brokers", BrokerCount),
+    Row(
+        "kafka_broker_info",
+        Untyped,
+        "1 for each unfenced broker, with its inter-broker address",
+        BrokerAddresses,
+    ),
+    Row(
+        "kafka_topic_partitions",
+        Gauge,
+        "Partitions of the topic",
+        PartitionCounts,
+    ),
+    Row(
+        "kafka_topic_partition_current_offset",
+        Gauge,
+        "High watermark",
+        Leader(|replica| Some(replica.gauges.latest_offset?.0 as f64)),
+    ),
+    Row(
+        "kafka_topic_partition_oldest_offset",
+        Gauge,
+        "Log start offset",
+        Leader(|replica| Some(replica.gauges.log_start_offset.0 as f64)),
+    ),
+    Row(
+        "kafka_topic_partition_leader",
+        Gauge,
+        "Node id of the leader, or -1",
+        Partition(|partition| partition.leader.map_or(-1, |leader| leader.0).into()),
+    ),
+    Row(
+        "kafka_topic_partition_replicas",
+        Gauge,
+        "Replicas of the partition",
+        Partition(|partition| partition.replicas.len() as f64),
+    ),
+    Row(
+        "kafka_topic_partition_in_sync_replica",
+        Gauge,
+        "Replicas in the ISR",
+        Partition(|partition| partition.isr.len() as f64),
+    ),
+    Row(
+        "kafka_topic_partition_leader_is_preferred",
+        Gauge,
+        "1 if the preferred replica leads",
+        Partition(|partition| partition.has_preferred_leader().into()),
+    ),
+    Row(
+        "kafka_topic_partition_under_replicated_partition",
+        Gauge,
+        "1 if the ISR lacks a replica",
+        Partition(|partition| (partition.isr.len() < partition.replicas.len()).into()),
+    ),
+    Row(
+        "kafka_consumergroup_members",
+        Gauge,
+        "Members of the group",
+        GroupMembers,
+    ),
+    Row(
+        "kafka_consumergroup_current_offset",
+        Gauge,
+        "Committed offset",
+        GroupPartition(|partition| Some(partition.committed.0)),
+    ),
+    Row(
+        "kafka_consumergroup_current_offset_sum",
+        Untyped,
+        "Sum of the committed offsets of the topic's partitions",
+        GroupTopic(|partition| Some(partition.committed.0)),
+    ),
+    Row(
+        "kafka_consumergroup_lag",
+        Gauge,
+        "High watermark minus committed offset",
+        GroupPartition(|partition| partition.lag),
+    ),
+    Row(
+        "kafka_consumergroup_lag_sum",
+        Untyped,
+        "Sum of the lags of the topic's partitions",
+        GroupTopic(|partition| partition.lag),
+    ),
+];
+
+fn imbalance(image: &MetadataImage) -> usize {
+    let partitions = image.topics().flat_map(|topic| topic.partitions());
+    partitions
+        .filter(|(_, partition)| !partition.has_preferred_leader())
+        .count()
+}

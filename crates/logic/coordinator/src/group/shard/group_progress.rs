@@ -1,0 +1,53 @@
+//! The members and committed offsets of all groups of one shard, for metrics.
+
+use std::collections::BTreeSet;
+
+use types::{ErrorCode, Offset, PartitionIndex, TopicName};
+
+use super::GroupShard;
+use crate::{CoordinatorResponse, GroupEffects, ReplyToken};
+
+/// How far a group has read.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GroupProgress {
+    /// The group.
+    pub group_id: String,
+    /// The number of its members.
+    pub members: usize,
+    /// Its committed offsets, by topic.
+    pub offsets: Vec<(TopicName, Vec<(PartitionIndex, Offset)>)>,
+}
+
+/// The groups of a shard, ordered by id.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GroupProgressResponse(pub Vec<GroupProgress>);
+
+impl CoordinatorResponse for GroupProgressResponse {
+    fn with_error(self, _error: ErrorCode) -> Self {
+        Self(Vec::new())
+    }
+}
+
+impl GroupShard {
+    /// Responds without waiting for the log, because metrics are needed most while replication stalls.
+    pub fn group_progress(&self, token: ReplyToken) -> GroupEffects {
+        let ids: BTreeSet<_> = self.groups.keys().chain(self.consumer_groups.keys()).collect();
+        let groups = ids.into_iter().map(|id| {
+            let consumers = self.consumer_groups.get(id).map(|group| group.members.len());
+            let classic = self.groups.get(id).map(|group| group.members.len());
+            let topics = self.offsets.get(id).into_iter().flatten();
+            let offsets = topics.map(|(topic, partitions)| {
+                let offsets = partitions.iter().map(|(index, committed)| (*index, committed.offset));
+                (topic.clone(), offsets.collect())
+            });
+            GroupProgress {
+                group_id: id.to_string(),
+                members: consumers.or(classic).unwrap_or(0),
+                offsets: offsets.collect(),
+            }
+        });
+        let mut effects = GroupEffects::default();
+        effects.reply(token, GroupProgressResponse(groups.collect()));
+        effects
+    }
+}

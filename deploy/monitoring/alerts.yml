@@ -1,0 +1,97 @@
+# Alert rules for Prometheus. They assume one job for each cluster, as in prometheus.yml.
+groups:
+  - name: klamm
+    rules:
+      - alert: KlammNodeDown
+        expr: up == 0 and on (job, instance) (last_over_time(klamm_server_fenced[1d]) or last_over_time(klamm_controller_active[1d]))
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }}: Prometheus can't reach the node"
+          action: "Start the node, or read its log to see why it stopped."
+      - alert: KlammOfflinePartitions
+        expr: max by (job) (klamm_controller_offline_partitions) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.job }}: partitions have no leader"
+          action: "Run `klamm cluster describe`, and start the missing brokers."
+      - alert: KlammUnderMinIsr
+        expr: klamm_server_replica_manager_under_min_isr_partitions > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }}: writes with acks=all are refused"
+          action: "Start the missing brokers. Stop no other broker."
+      - alert: KlammUnderReplicated
+        expr: klamm_server_replica_manager_under_replicated_partitions > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }}: a follower is missing or too slow"
+          action: "Run `klamm topic describe --under-replicated`, and check the broker that the ISRs lack."
+      - alert: KlammActiveControllers
+        expr: (sum by (job) (klamm_controller_active) or 0 * count by (job) (klamm_server_fenced)) != 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.job }}: no active controller, or more than one"
+          action: "Run `klamm quorum describe`, and start the missing voters. Check that all controllers are scraped."
+      - alert: KlammVoterBehind
+        expr: klamm_raft_max_lag > 0 and klamm_raft_max_lag >= klamm_raft_max_lag offset 1m
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }}: a voter doesn't catch up"
+          action: "Run `klamm quorum describe`, and read the log of the voter that is behind."
+      - alert: KlammBrokerFenced
+        expr: klamm_server_fenced == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }}: the broker is fenced"
+          action: "Read the node's `/readyz` and its log. Check its connection to the controllers."
+      - alert: KlammUncleanElection
+        expr: increase(kafka_controller_controllerstats_uncleanleaderelections_total[15m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }}: an unclean election may have lost records"
+          action: "Find the partitions in the controller's log, and inform the owners of their topics."
+      - alert: KlammLogDirectoryOffline
+        expr: klamm_log_manager_offline_log_directories > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }}: a disk has failed"
+          action: "Replace the disk, and restart the node."
+      - alert: KlammLogDirectoryFull
+        expr: klamm_log_manager_full_log_directories > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }}: a disk is full"
+          action: "Free space or enlarge the volume. The node resumes by itself."
+      - alert: KlammDiskSpaceLow
+        expr: klamm_log_directory_usable_bytes / klamm_log_directory_size_bytes < 0.15
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} {{ $labels.directory }}: less than 15 % of the disk is free"
+          action: "Enlarge the volume, shorten the retention, or run `klamm cluster reassign`."
+      - alert: KlammDiskFillsUp
+        expr: predict_linear(klamm_log_directory_usable_bytes[6h], 24 * 3600) < 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} {{ $labels.directory }}: by its trend, the disk is full within 24 h"
+          action: "Find the growing topic in `kafka_log_log_size`. Shorten its retention, or enlarge the volume."
