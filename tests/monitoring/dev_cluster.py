@@ -56,4 +56,5 @@ class DevCluster:
         return [KLAMM, *arguments.split(), "-b", self.bootstrap, "--timeout", "120s"]
 
     def run(self, arguments: str) -> None:
-        subprocess.run(self.command(arguments), check=True, stdout=subprocess.DEVNULL)
+        """Repeats the command until it succeeds, because a new coordinator refuses requests while it loads."""
+        wait_until(arguments, lambda: subprocess.call(self.command(arguments), stdout=subprocess.DEVNULL) == 0)

@@ -1,4 +1,4 @@
-//! GAUGE-1 and SCRAPE-1: a scrape sees current values, although another thread holds the lock of every partition.
+//! A scrape sees current values (GAUGE-1) while another thread holds the lock of every partition (SCRAPE-1).
 
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
