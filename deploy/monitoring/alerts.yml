@@ -95,3 +95,11 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} {{ $labels.directory }}: by its trend, the disk is full within 24 h"
           action: "Find the growing topic in `kafka_log_log_size`. Shorten its retention, or enlarge the volume."
+      - alert: KlammMetadataImageDiffers
+        expr: klamm_metadata_image_differs > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }}: its metadata differs from the active controller's"
+          action: "Don't finish an upgrade. Follow 'Images that differ' in docs/upgrades.md."

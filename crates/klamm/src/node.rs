@@ -6,6 +6,7 @@ use std::sync::Arc;
 use ::node::{Entropy, Node, NodeEnvironment, NodeError, NodeThreads};
 use broker::SystemClock;
 use config::ServerConfig;
+use metadata::levels::Release;
 use rpc::GrpcNetwork;
 use storage::RealFileSystem;
 use types::{BootId, random_uuid};
@@ -28,6 +29,7 @@ pub(crate) async fn start(config: ServerConfig) -> anyhow::Result<Node<Sockets>>
         );
     }
     let environment = NodeEnvironment {
+        release: Release::current(),
         network: Arc::new(GrpcNetwork::new()),
         file_system: Arc::new(RealFileSystem),
         clock: Arc::new(SystemClock),

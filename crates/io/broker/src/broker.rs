@@ -192,6 +192,7 @@ impl Broker {
                 deletions: deletions_rx,
             },
         );
+        tokio::spawn(Arc::clone(&controllers).compare_images());
         tokio::spawn(report_isr_changes(
             Arc::clone(&replicas),
             Arc::clone(&controllers),
@@ -326,7 +327,7 @@ fn registration(environment: &BrokerEnvironment, logs: &LogManager, found: &Foun
             })
             .collect(),
         previous_broker_epoch: found.previous_epoch.map(|epoch| epoch.0),
-        features: Vec::new(),
+        features: vec![environment.identity.release().to_feature()],
         previous_incarnation_lives: false,
     }
 }

@@ -46,6 +46,8 @@ impl fmt::Debug for ControllerConfig {
 
 /// Maximum number of leaderships moved by one decision. It bounds the number of clients that must reconnect at once.
 const REBALANCE_MOVES: u32 = 500;
+/// Pause before the bootstrap records are written again.
+const BOOTSTRAP_RETRY: Duration = Duration::from_millis(50);
 
 impl Controller {
     /// Follows the quorum's leadership until the node stops, and starts the active controller's work in each term.
@@ -82,7 +84,7 @@ impl Controller {
         let deposed = before.and_then(|node| Some((node, heard(node)?)));
         self.sessions().begin_term(deposed);
         self.bootstrap().await;
-        let image = Arc::clone(&self.quorum().images().borrow().image);
+        let image = self.image();
         for broker in image.brokers().filter(|broker| !broker.fenced) {
             // A broker without a session at the beginning of a term is dialled. It is fenced at once when its port
             // refuses.
@@ -96,7 +98,7 @@ impl Controller {
         ticks.tick().await;
         loop {
             ticks.tick().await;
-            let image = Arc::clone(&self.quorum().images().borrow().image);
+            let image = self.image();
             let misplaced = image.topics().any(|topic| {
                 topic
                     .partitions()
@@ -111,19 +113,30 @@ impl Controller {
         }
     }
 
+    /// Writes the first records of a new cluster. No broker can register without them, so a failed write is repeated.
     async fn bootstrap(&self) {
-        let image = Arc::clone(&self.quorum().images().borrow().image);
-        if image.cluster_id().is_some() {
-            return;
-        }
-        let Some(cluster_id) = self.quorum().status().cluster_id else {
-            return;
-        };
-        let request = Request::Bootstrap(BootstrapRequest {
-            cluster_id: cluster_id.0,
-        });
-        if let Err(failure) = self.writer().submit(ControlRequest::from(request)).await {
-            tracing::warn!(?failure, "failed to write the cluster's bootstrap records");
+        while self.image().cluster_id().is_none() {
+            if let Some(cluster_id) = self.quorum().status().cluster_id {
+                let releases = self
+                    .member_releases()
+                    .await
+                    .into_iter()
+                    .filter_map(|member| member.release);
+                let level = releases
+                    .map(|release| release.newest_level)
+                    .fold(self.identity.release().newest.0, u32::min);
+                let request = Request::Bootstrap(BootstrapRequest {
+                    cluster_id: cluster_id.0,
+                    level,
+                });
+                match self.submit(request).await {
+                    Ok(_) => return,
+                    Err(failure) => {
+                        tracing::info!(?failure, "failed to write the cluster's bootstrap records, retrying")
+                    }
+                }
+            }
+            tokio::time::sleep(BOOTSTRAP_RETRY).await;
         }
     }
 }

@@ -10,6 +10,7 @@ mod log_ends;
 mod mutation_quotas;
 pub mod raft;
 mod reachability;
+mod releases;
 mod service;
 mod session;
 mod sessions;

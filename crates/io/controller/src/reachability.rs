@@ -10,6 +10,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+use metadata::levels::Level;
 use metadata::proto::BrokerReachabilityRequest;
 use metadata::proto::control_request::Request;
 use metadata::{AdvertisedAddress, BrokerRegistration, addresses_to_try};
@@ -62,6 +63,7 @@ impl Controller {
             return;
         };
         match self.try_address(&address).await {
+            DialOutcome::Refused if self.image().level() < Level::BROKER_MARKS => self.report(broker, &address, false),
             DialOutcome::Refused => {
                 self.report(broker, &address, true);
                 self.mark(broker, true).await;
@@ -122,7 +124,7 @@ impl Controller {
     }
 
     fn addresses(&self, broker: &BrokerRegistration) -> Vec<AdvertisedAddress> {
-        let image = Arc::clone(&self.quorum.images().borrow().image);
+        let image = self.image();
         addresses_to_try(&image, broker, &self.config.inter_broker_listener)
     }
 

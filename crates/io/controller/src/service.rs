@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use metadata::MetadataImage;
 use metadata::control::{Sender, sender};
+use metadata::proto::control_request::Request;
 use metadata::proto::{ControlRequest, ControlResponse};
 use parking_lot::Mutex;
 use rpc::proto::control_reply::Outcome;
@@ -12,7 +14,7 @@ use rpc::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker, NotActive,
     QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply,
 };
-use rpc::{CallRefused, ControllerService, Link, Network, PeerIdentity, RaftService};
+use rpc::{CallRefused, ControllerService, ImageCheck, Link, Network, PeerIdentity, RaftService};
 use tokio::time::{Instant, sleep_until};
 use types::{BrokerId, ErrorCode, MetadataOffset};
 
@@ -39,6 +41,7 @@ pub struct Controller {
     pub(crate) sessions: Sessions,
     pub(crate) log_ends: LogEnds,
     pub(crate) refused_addresses: RefusedAddresses,
+    pub(crate) image_check: ImageCheck,
 }
 
 impl Controller {
@@ -65,8 +68,10 @@ impl Controller {
             sessions: Sessions::new(),
             log_ends: LogEnds::default(),
             refused_addresses: RefusedAddresses::default(),
+            image_check: ImageCheck::default(),
         });
         tokio::spawn(Arc::clone(&controller).watch_leadership());
+        tokio::spawn(Arc::clone(&controller).compare_images());
         controller
     }
 
@@ -80,6 +85,10 @@ impl Controller {
     #[must_use]
     pub fn write_totals(&self) -> WriteTotals {
         *self.write_totals.lock()
+    }
+
+    pub(crate) fn image(&self) -> Arc<MetadataImage> {
+        Arc::clone(&self.quorum.images().borrow().image)
     }
 
     pub(crate) fn config(&self) -> &ControllerConfig {
@@ -123,7 +132,7 @@ impl Controller {
         let mut progress = self.sessions.progress();
         loop {
             progress.borrow_and_update();
-            let image = Arc::clone(&self.quorum.images().borrow().image);
+            let image = self.image();
             let unfenced: Vec<BrokerId> = image
                 .brokers()
                 .filter(|broker| !broker.fenced)
@@ -157,7 +166,8 @@ impl Controller {
 impl RaftService for Controller {
     async fn call(&self, call: RaftCall) -> Result<RaftReply, CallRefused> {
         self.identity
-            .check_protocol(call.header.as_ref())
+            .check_release(call.header.as_ref())
+            .and_then(|header| self.check_level(header))
             .map_err(|refusal| CallRefused(refusal.to_string()))?;
         Ok(RaftReply {
             payload: self.quorum.handle(call.payload).await,
@@ -171,7 +181,7 @@ impl ControllerService for Controller {
         self.identity
             .check(call.header.as_ref())
             .map_err(|refusal| CallRefused(refusal.to_string()))?;
-        let Some(request) = call.request else {
+        let Some(mut request) = call.request else {
             return Err(CallRefused("the call carries no request".to_owned()));
         };
         let Some(kind) = &request.request else {
@@ -187,6 +197,9 @@ impl ControllerService for Controller {
             return Ok(ControlReply {
                 outcome: Some(Outcome::NotActive(self.not_active())),
             });
+        }
+        if let Some(Request::UpdateFeatures(update)) = &mut request.request {
+            update.controllers = self.member_releases().await;
         }
         match self.submit(request).await {
             Ok(mut response) => {
@@ -219,7 +232,10 @@ impl ControllerService for Controller {
         self.identity
             .check(call.header.as_ref())
             .map_err(|refusal| CallRefused(refusal.to_string()))?;
-        Ok(self.describe_quorum())
+        Ok(QuorumStatusReply {
+            digest: self.digest_at(call.digest_offset).await,
+            ..self.describe_quorum()
+        })
     }
 
     async fn change_voters(&self, call: ChangeVotersCall) -> Result<ChangeVotersReply, CallRefused> {

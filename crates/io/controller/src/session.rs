@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metadata::MetadataImage;
+use metadata::levels::Level;
 use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use metadata::proto::{
@@ -17,7 +18,7 @@ use rpc::proto::{
     BrokerToController, ControllerToBroker, Heartbeat, HeartbeatReply, PeerHeader, SessionAccepted, SessionHello,
     SessionRefused,
 };
-use rpc::{DialOutcome, Link, LinkReceiver, PeerAddress};
+use rpc::{DialOutcome, Link, LinkReceiver, PeerAddress, PeerRefusal};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use types::{BrokerEpoch, BrokerId, ErrorCode, MetadataOffset, TopicIdPartition};
@@ -47,7 +48,7 @@ impl Controller {
     /// its session times out. The timeout starts with the last contact, or now if this term had none. A killed process
     /// closes its connections before its listener, so one accepted dial proves nothing.
     async fn watch(&self, broker: BrokerId, epoch: BrokerEpoch, term: u64) {
-        let image = Arc::clone(&self.quorum.images().borrow().image);
+        let image = self.image();
         if image
             .broker(broker)
             .is_none_or(|registration| registration.fenced || registration.epoch != epoch)
@@ -88,7 +89,7 @@ impl Controller {
 
     /// Whether this incarnation is registered, unfenced, and without an open stream.
     fn is_silent(&self, broker: BrokerId, epoch: BrokerEpoch) -> bool {
-        let image = Arc::clone(&self.quorum.images().borrow().image);
+        let image = self.image();
         let unfenced = image
             .broker(broker)
             .is_some_and(|registration| registration.epoch == epoch && !registration.fenced);
@@ -103,7 +104,7 @@ impl Controller {
     }
 
     async fn port_refuses(&self, broker: BrokerId) -> bool {
-        let image = Arc::clone(&self.quorum.images().borrow().image);
+        let image = self.image();
         // The port of a broker that is marked as unreachable refuses even while the broker is alive.
         let Some(registration) = image.broker(broker).filter(|broker| !broker.unreachable) else {
             return false;
@@ -143,10 +144,17 @@ impl Controller {
         };
         // Every controller checks the cluster id, active or not. A broker of another cluster needs to see how many
         // controllers refuse it.
-        let header = match self.identity.check(hello.header.as_ref()) {
+        let checked = self.identity.check(hello.header.as_ref());
+        let header = match checked.and_then(|header| self.check_level(header)) {
             Ok(header) => header.clone(),
             Err(refusal) => {
-                let _ = send(&tx, refused(ErrorCode::InconsistentClusterId, &refusal.to_string())).await;
+                // A broker of release 0.1 would repeat its registration after UNSUPPORTED_VERSION instead of ending.
+                let names_release = hello.header.is_some_and(|header| header.release.is_some());
+                let code = match refusal {
+                    PeerRefusal::Level(..) if names_release => ErrorCode::UnsupportedVersion,
+                    _ => ErrorCode::InconsistentClusterId,
+                };
+                let _ = send(&tx, refused(code, &refusal.to_string())).await;
                 return;
             }
         };
@@ -166,7 +174,7 @@ impl Controller {
     async fn admit(&self, header: &PeerHeader, hello: SessionHello) -> Result<(BrokerEpoch, MetadataOffset), ToBroker> {
         let broker = BrokerId(header.node_id);
         let applied = MetadataOffset(hello.metadata_offset);
-        let image = Arc::clone(&self.quorum.images().borrow().image);
+        let image = self.image();
         if header.broker_epoch >= 0 {
             let epoch = BrokerEpoch(header.broker_epoch);
             return match image.broker(broker) {
@@ -311,7 +319,7 @@ impl Controller {
         epoch: BrokerEpoch,
         heartbeat: &Heartbeat,
     ) -> Option<HeartbeatReply> {
-        let image = Arc::clone(&self.quorum.images().borrow().image);
+        let image = self.image();
         let registration = image
             .broker(broker)
             .filter(|registration| registration.epoch == epoch)?;
@@ -337,7 +345,8 @@ impl Controller {
         }
         let is_known =
             |id: &PartitionId| TopicIdPartition::try_from(id).is_ok_and(|id| registration.full_replicas.contains(&id));
-        if !heartbeat.full_replicas.iter().all(is_known) || heartbeat.not_full_replicas.iter().any(is_known) {
+        let is_news = !heartbeat.full_replicas.iter().all(is_known) || heartbeat.not_full_replicas.iter().any(is_known);
+        if is_news && image.level() >= Level::BROKER_MARKS {
             let (full, not_full) = (heartbeat.full_replicas.len(), heartbeat.not_full_replicas.len());
             tracing::info!(%broker, full, not_full, "the broker's set of full replicas changed");
             let request = ReplicasFullRequest {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rpc::PeerAddress;
 use rpc::proto::{ChangeVotersCall, ChangeVotersReply, QuorumReplica, QuorumStatusCall, QuorumStatusReply};
-use types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, Uuid};
+use types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, MetadataOffset, Uuid};
 
 use crate::raft::{MembershipError, ReplicaStatus, VoterAddress};
 use crate::service::Controller;
@@ -37,6 +37,8 @@ impl Controller {
             voters: status.voters.iter().map(member).collect(),
             observers,
             not_active: self.active_term().is_none().then(|| self.not_active()),
+            release: Some(self.identity.release().to_message()),
+            digest: None,
         }
     }
 
@@ -45,6 +47,15 @@ impl Controller {
     /// # Errors
     /// There is no active controller, or it doesn't answer.
     pub async fn ask_active(&self, deadline: Duration) -> Result<QuorumStatusReply, String> {
+        self.status_of_active(None, deadline).await
+    }
+
+    /// As [`Self::ask_active`]. Another controller adds the digest of its image at `digest_offset`.
+    pub(crate) async fn status_of_active(
+        &self,
+        digest_offset: Option<MetadataOffset>,
+        deadline: Duration,
+    ) -> Result<QuorumStatusReply, String> {
         let own = self.describe_quorum();
         let Some(elsewhere) = &own.not_active else {
             return Ok(own);
@@ -53,6 +64,7 @@ impl Controller {
         let port = port.ok_or("the metadata quorum has no leader")?;
         let call = QuorumStatusCall {
             header: Some(self.identity.header(BrokerEpoch::NONE)),
+            digest_offset: digest_offset.map(|offset| offset.0),
         };
         let address = PeerAddress::new(&elsewhere.host, port);
         let answer = self.network.quorum_status(&address, call, deadline).await;
@@ -65,7 +77,7 @@ impl Controller {
     }
 
     fn brokers_that_follow(&self, members: &BTreeSet<BrokerId>) -> Vec<QuorumReplica> {
-        let image = std::sync::Arc::clone(&self.quorum.images().borrow().image);
+        let image = self.image();
         let committed = self.quorum.images().borrow().offset;
         let brokers = image.brokers().filter(|broker| !members.contains(&broker.id));
         let observers = brokers.filter_map(|broker| {

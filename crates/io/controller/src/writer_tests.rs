@@ -102,6 +102,7 @@ async fn ask(writer: &WriterHandle, request: Request) -> Answer {
 async fn crowd(quorum: &MetadataQuorum, writer: &WriterHandle) {
     let bootstrap = BootstrapRequest {
         cluster_id: "castle".to_owned(),
+        level: 1,
     };
     ask(writer, Request::Bootstrap(bootstrap)).await.unwrap();
     for id in 1..=3_u8 {

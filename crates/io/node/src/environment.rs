@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use broker::{BlockingPool, NewUuid};
 use controller::raft::{LogIo, QuorumConfig, RaftThreads};
+use metadata::levels::Release;
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{RngCore, SeedableRng};
@@ -29,6 +30,8 @@ pub struct NodeEnvironment {
     pub host_name: String,
     /// Where the node's work runs.
     pub threads: NodeThreads,
+    /// The release that the node names to others.
+    pub release: Release,
 }
 
 /// Where ids and random choices come from.

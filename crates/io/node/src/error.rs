@@ -59,6 +59,9 @@ pub enum NodeFault {
     /// The broker has a fault that no other directory or node can take over.
     #[error("{0}")]
     Broker(String),
+    /// This node's release doesn't support the cluster's level.
+    #[error("{0}")]
+    Release(String),
     /// The controller is of another cluster.
     #[error("the controller rejects this broker: {code}: {reason}", code = ErrorCode::InconsistentClusterId)]
     OtherCluster {

@@ -38,7 +38,7 @@ impl<P: Ports> Node<P> {
         directories::check_not_empty(&config, files)?;
         let named = directories::named_cluster(&config, files)?;
         let known = config.cluster_id.clone().or_else(|| named.id().cloned());
-        let identity = PeerIdentity::new(config.node_id, known);
+        let identity = PeerIdentity::new(config.node_id, known).with_release(environment.release.clone());
         let mut node = Self {
             ports,
             quorum: None,

@@ -10,9 +10,11 @@ mod address;
 mod connections;
 mod grpc;
 mod host_addresses;
+mod image_check;
 mod link;
 mod network;
 mod peer;
+mod releases;
 mod services;
 
 /// The generated messages of `proto/nodes.proto`, `replication.proto` and `peer.proto`.
@@ -24,7 +26,9 @@ pub mod proto {
 pub use address::{PeerAddress, PeerAddressError};
 pub use connections::{ConnectionLimits, ConnectionSlot, Limits};
 pub use grpc::{GrpcNetwork, GrpcServer, PUSHES_BYTES};
+pub use image_check::ImageCheck;
 pub use link::{Link, LinkReceiver};
 pub use network::{DialOutcome, Network, NetworkError};
-pub use peer::{PROTOCOL_VERSION, PeerIdentity, PeerRefusal};
+pub use peer::{PeerIdentity, PeerRefusal};
+pub use releases::controller_releases;
 pub use services::{CallRefused, ControllerService, RaftService, ReplicationService, Services};

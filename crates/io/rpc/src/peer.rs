@@ -1,9 +1,10 @@
 //! Checks the caller of every internal service.
 //!
-//! On a plaintext listener, a peer sends its cluster id and its protocol version. With TLS or SASL, the node's
+//! On a plaintext listener, a peer sends its cluster id and its release. With TLS or SASL, the node's
 //! certificate or the cluster's secret will be checked here, too. Nodes of two clusters often connect by mistake, for
 //! example with two compose files in one network. So the error names both cluster ids and a remedy.
 
+use metadata::levels::{LevelMismatch, Release};
 use parking_lot::RwLock;
 use std::sync::Arc;
 use thiserror::Error;
@@ -11,13 +12,14 @@ use types::{BrokerEpoch, BrokerId, ClusterId};
 
 use crate::proto::PeerHeader;
 
-/// The version of the messages between nodes. It is raised if older nodes can't understand newer ones.
-pub const PROTOCOL_VERSION: u32 = 2;
+/// Release 0.1 refuses calls with any other value. Later releases compare their ranges of levels instead.
+const PROTOCOL_VERSION: u32 = 2;
 
 /// The identity of this node for its peers. The cluster id is set once and never changes.
 #[derive(Debug, Clone)]
 pub struct PeerIdentity {
     node_id: BrokerId,
+    release: Arc<Release>,
     cluster_id: Arc<RwLock<Option<ClusterId>>>,
 }
 
@@ -36,16 +38,9 @@ pub enum PeerRefusal {
         /// This node's cluster.
         ours: String,
     },
-    /// The peer's release has another version of the protocol.
-    #[error(
-        "node {node} has version {theirs} of the protocol between nodes, but this node has version {PROTOCOL_VERSION}"
-    )]
-    OtherVersion {
-        /// The caller.
-        node: BrokerId,
-        /// The caller's version.
-        theirs: u32,
-    },
+    /// The peer's release has no level in common with this node, or lacks the cluster's level.
+    #[error("node {0} can't join: {1}")]
+    Level(BrokerId, LevelMismatch),
     /// The call has no header.
     #[error("the call has no header")]
     NoHeader,
@@ -57,8 +52,24 @@ impl PeerIdentity {
     pub fn new(node_id: BrokerId, cluster_id: Option<ClusterId>) -> Self {
         Self {
             node_id,
+            release: Arc::new(Release::current()),
             cluster_id: Arc::new(RwLock::new(cluster_id)),
         }
+    }
+
+    /// The same node with another release than this build's. The simulation plays older nodes in this way.
+    #[must_use]
+    pub fn with_release(self, release: Release) -> Self {
+        Self {
+            release: Arc::new(release),
+            ..self
+        }
+    }
+
+    /// This node's release.
+    #[must_use]
+    pub fn release(&self) -> &Release {
+        &self.release
     }
 
     /// This node's id.
@@ -94,23 +105,22 @@ impl PeerIdentity {
             protocol_version: PROTOCOL_VERSION,
             node_id: self.node_id.0,
             broker_epoch: broker_epoch.0,
+            release: Some(self.release.to_message()),
         }
     }
 
-    /// Checks only the protocol version. Raft messages have their own cluster id, and one of them requests the id of
+    /// Checks only the release. Raft messages have their own cluster id, and one of them requests the id of
     /// this cluster.
     ///
     /// # Errors
     /// Why the call is refused.
-    pub fn check_protocol<'a>(&self, header: Option<&'a PeerHeader>) -> Result<&'a PeerHeader, PeerRefusal> {
+    pub fn check_release<'a>(&self, header: Option<&'a PeerHeader>) -> Result<&'a PeerHeader, PeerRefusal> {
         let header = header.ok_or(PeerRefusal::NoHeader)?;
-        if header.protocol_version == PROTOCOL_VERSION {
-            return Ok(header);
+        let theirs = Release::from_message(header.release.as_ref());
+        match self.release.check_neighbour(&theirs) {
+            Ok(()) => Ok(header),
+            Err(mismatch) => Err(PeerRefusal::Level(BrokerId(header.node_id), mismatch)),
         }
-        Err(PeerRefusal::OtherVersion {
-            node: BrokerId(header.node_id),
-            theirs: header.protocol_version,
-        })
     }
 
     /// Checks a caller. A node without a cluster id is accepted, because it needs these calls to find its cluster.
@@ -118,7 +128,7 @@ impl PeerIdentity {
     /// # Errors
     /// Why the call is refused.
     pub fn check<'a>(&self, header: Option<&'a PeerHeader>) -> Result<&'a PeerHeader, PeerRefusal> {
-        let header = self.check_protocol(header)?;
+        let header = self.check_release(header)?;
         let node = BrokerId(header.node_id);
         match &*self.cluster_id.read() {
             Some(ours) if !header.cluster_id.is_empty() && header.cluster_id != ours.0 => {
@@ -135,6 +145,8 @@ impl PeerIdentity {
 
 #[cfg(test)]
 mod tests {
+    use metadata::levels::Level;
+
     use super::*;
 
     #[test]
@@ -147,14 +159,16 @@ mod tests {
         ));
         let blank = PeerIdentity::new(BrokerId(2), None).header(BrokerEpoch(1));
         assert!(ours.check(Some(&blank)).is_ok());
-        let older = PeerHeader {
-            protocol_version: 0,
+        let far = Release {
+            name: "9.0.0".to_owned(),
+            oldest: Level(98),
+            newest: Level(99),
+        };
+        let newer = PeerHeader {
+            release: Some(far.to_message()),
             ..blank
         };
-        assert!(matches!(
-            ours.check(Some(&older)),
-            Err(PeerRefusal::OtherVersion { .. })
-        ));
+        assert!(matches!(ours.check(Some(&newer)), Err(PeerRefusal::Level(..))));
         assert_eq!(ours.check(None), Err(PeerRefusal::NoHeader));
     }
 

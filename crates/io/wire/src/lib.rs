@@ -39,7 +39,7 @@ pub use fetch_response::{
 pub use frame::{FrameError, FrameReader, NotKafka, SOCKET_REQUEST_MAX_BYTES_DEFAULT};
 pub use kafka_protocol::messages;
 pub use kafka_protocol::protocol;
-pub use own_tags::UNREACHABLE_BROKER_TAG;
+pub use own_tags::{UNREACHABLE_BROKER_TAG, VERSIONS_TAG};
 pub use request::{DecodeError, MalformedReason, RequestHeader, decode_body, decode_header};
 pub use response::{EncodeError, ResponseFrame, encode_response};
 pub use write::write_frame;

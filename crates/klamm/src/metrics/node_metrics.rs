@@ -60,12 +60,15 @@ impl NodeMetrics {
                 .map(|broker| broker.requests.clone())
                 .unwrap_or_default(),
         };
+        let image_differs = broker.is_some_and(|broker| broker.controllers.image_differs())
+            || controller.is_some_and(|controller| controller.image_differs());
         let controller = controller.map(|controller| ControllerSnapshot::of(controller));
         if let Some(controller) = &controller {
             QuorumGauges::of(controller).register(&mut registry);
         }
         registry.register_collector(Box::new(Scrape {
             options,
+            image_differs,
             broker: snapshot,
             broker_state: config.roles.broker.then(|| broker_state(broker) as u8),
             controller,

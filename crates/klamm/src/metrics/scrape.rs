@@ -50,6 +50,8 @@ impl ControllerSnapshot {
 #[derive(Debug)]
 pub(super) struct Scrape {
     pub(super) options: ScrapeOptions,
+    /// A metadata image of this node differs from the active controller's.
+    pub(super) image_differs: bool,
     pub(super) broker: Option<BrokerSnapshot>,
     /// Kafka's `BrokerState`.
     pub(super) broker_state: Option<u8>,

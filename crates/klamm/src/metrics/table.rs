@@ -53,6 +53,12 @@ const OWN: &[Row] = &[
         Process(|scrape| Some(scrape.started_unix_seconds)),
     ),
     Row(
+        "klamm_metadata_image_differs",
+        Gauge,
+        "1 if this node's metadata differs from the active controller's at the same offset",
+        Process(|scrape| Some(f64::from(scrape.image_differs))),
+    ),
+    Row(
         "klamm_log_directory_size_bytes",
         Gauge,
         "Size of the data directory's volume",

@@ -26,7 +26,7 @@ pub struct ImageDelta {
     pub configs_changed: BTreeSet<ConfigResource>,
     /// Brokers that were registered, changed or unregistered.
     pub brokers_changed: BTreeSet<BrokerId>,
-    /// Whether the level of a feature changed.
+    /// Whether the level of the cluster or of a feature changed.
     pub features_changed: bool,
     /// Whether a client quota changed.
     pub quotas_changed: bool,
@@ -47,7 +47,7 @@ impl ImageDelta {
     #[must_use]
     pub fn between(older: &MetadataImage, newer: &MetadataImage) -> Self {
         let mut delta = Self {
-            features_changed: !older.features().eq(newer.features()),
+            features_changed: !older.features().eq(newer.features()) || older.level() != newer.level(),
             quotas_changed: !older.client_quotas().eq(newer.client_quotas()),
             ..Self::default()
         };
@@ -76,7 +76,7 @@ impl ImageDelta {
     fn note(&mut self, older: &MetadataImage, newer: &MetadataImage, record: &Record) {
         match record {
             Record::ClusterIdentity(_) | Record::ProducerIds(_) => {}
-            Record::FeatureLevel(_) => self.features_changed = true,
+            Record::FeatureLevel(_) | Record::ClusterLevel(_) => self.features_changed = true,
             Record::ClientQuota(_) => self.quotas_changed = true,
             Record::RegisterBroker(record) => self.note_broker(record.broker_id),
             Record::UnregisterBroker(record) => self.note_broker(record.broker_id),

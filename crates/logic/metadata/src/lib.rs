@@ -12,6 +12,7 @@ mod delta;
 pub mod features;
 mod image;
 pub mod invariants;
+pub mod levels;
 pub mod proto;
 pub mod record;
 mod safe_to_stop;

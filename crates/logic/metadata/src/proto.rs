@@ -6,6 +6,8 @@
 
 include!(concat!(env!("OUT_DIR"), "/klamm.metadata.rs"));
 
+pub use prost::Message;
+
 impl From<control_request::Request> for ControlRequest {
     /// A request that isn't charged to any client.
     fn from(request: control_request::Request) -> Self {

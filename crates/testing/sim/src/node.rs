@@ -8,6 +8,7 @@ use broker::{BrokerContext, ClientStreams};
 use config::{Listener, Properties, ServerConfig};
 use controller::Controller;
 use controller::raft::MetadataQuorum;
+use metadata::levels::Release;
 use parking_lot::Mutex;
 use rpc::Services;
 use storage::testing::MemoryFileSystem;
@@ -79,6 +80,7 @@ impl Node {
         fabric.register(boot.node, process);
         let network = SimNetwork::new(boot.node, clock.clone(), scope.handle(), Arc::clone(fabric));
         let environment = NodeEnvironment {
+            release: Release::current(),
             network: Arc::new(network),
             file_system: Arc::new(disk),
             clock: Arc::new(clock.clone()),

@@ -4,13 +4,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::proto::{ControlRequest, ControlResponse};
+use metadata::levels::Release;
+use metadata::proto::{ClusterVersions, ControlRequest, ControlResponse, NodeRelease};
 use parking_lot::Mutex;
 use rpc::proto::control_reply::Outcome;
 use rpc::proto::{ChangeVotersCall, ChangeVotersReply, ControlCall, NotActive, QuorumStatusCall, QuorumStatusReply};
-use rpc::{Network, NetworkError, PeerAddress, PeerIdentity};
+use rpc::{ImageCheck, Network, NetworkError, PeerAddress, PeerIdentity, controller_releases};
 use thiserror::Error;
 use tokio::time::{Instant, sleep};
+use types::MetadataOffset;
 
 use crate::broker_shared::BrokerShared;
 
@@ -49,6 +51,7 @@ pub struct ControllerClient {
     host: Arc<BrokerShared>,
     controllers: Vec<PeerAddress>,
     active: Mutex<Option<PeerAddress>>,
+    image_check: ImageCheck,
 }
 
 impl ControllerClient {
@@ -66,6 +69,7 @@ impl ControllerClient {
             host,
             controllers,
             active: Mutex::new(None),
+            image_check: ImageCheck::default(),
         }
     }
 
@@ -204,6 +208,42 @@ impl ControllerClient {
     /// # Errors
     /// No answer came.
     pub async fn quorum_status(&self, deadline: Duration) -> Result<QuorumStatusReply, ControllerError> {
+        self.status_with_digest(None, deadline).await
+    }
+
+    /// The cluster's level, and the releases of the brokers and of the quorum's members.
+    pub(crate) async fn versions(&self, quorum: &QuorumStatusReply) -> ClusterVersions {
+        let controllers = controller_releases(self.network.as_ref(), &self.identity, quorum).await;
+        let image = self.host.image.load();
+        let brokers = image.brokers().map(|broker| NodeRelease {
+            node_id: broker.id.0,
+            release: Some(Release::from_features(&broker.features).to_message()),
+        });
+        ClusterVersions {
+            level: image.level().0,
+            controllers,
+            brokers: brokers.collect(),
+        }
+    }
+
+    /// Whether this broker's metadata image differs from that of the active controller.
+    #[must_use]
+    pub fn image_differs(&self) -> bool {
+        self.image_check.differs()
+    }
+
+    /// Runs until the node stops.
+    pub(crate) async fn compare_images(self: Arc<Self>) {
+        let this = &*self;
+        let ask = |offset| async move { this.status_with_digest(Some(offset), ATTEMPT).await.ok()?.digest };
+        this.image_check.run(|| this.host.image.load_full(), ask).await;
+    }
+
+    async fn status_with_digest(
+        &self,
+        digest_offset: Option<MetadataOffset>,
+        deadline: Duration,
+    ) -> Result<QuorumStatusReply, ControllerError> {
         let until = Instant::now() + deadline;
         let mut unreachable = BTreeSet::new();
         loop {
@@ -213,6 +253,7 @@ impl ControllerClient {
                     return Err(ControllerError::NoController { unreachable });
                 }
                 let call = QuorumStatusCall {
+                    digest_offset: digest_offset.map(|offset| offset.0),
                     header: Some(self.identity.header(self.host.broker_epoch())),
                 };
                 match self.network.quorum_status(&address, call, left.min(ATTEMPT)).await {

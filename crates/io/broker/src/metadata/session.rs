@@ -273,7 +273,7 @@ impl BrokerSession {
                 Ended::Retry
             }
             ErrorCode::InconsistentClusterId => Ended::Stranger(message.to_owned()),
-            ErrorCode::StaleBrokerEpoch | ErrorCode::DuplicateBrokerRegistration => {
+            ErrorCode::StaleBrokerEpoch | ErrorCode::UnsupportedVersion | ErrorCode::DuplicateBrokerRegistration => {
                 Ended::Rejected(code, message.to_owned())
             }
             _ => {

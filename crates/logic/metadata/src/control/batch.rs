@@ -74,6 +74,15 @@ fn check_fits(request: &ControlRequest, decision: &Decision<Response>, bytes: us
     ))
 }
 
+/// Refuses records that a node of the previous release wouldn't understand.
+fn check_level(image: &MetadataImage, records: &[MetadataRecord]) -> Result<(), ApiError> {
+    if records.iter().all(|record| record.allowed_at(image.level())) {
+        return Ok(());
+    }
+    let message = "this change needs a finished upgrade: run `klamm cluster upgrade finish`";
+    Err(ApiError::new(ErrorCode::UnsupportedVersion, message))
+}
+
 /// Decides requests in order until the batch is full.
 pub fn decide_batch(
     image: &MetadataImage,
@@ -98,9 +107,11 @@ pub fn decide_batch(
             let own_bytes = decision.records.iter().map(encoded_len).sum();
             check_fits(request, &decision, own_bytes)?;
             let mut after = batch.image_after.clone();
-            let fits = after.replay_all(&decision.records);
-            fits.map(|()| (decision, own_bytes, after))
-                .map_err(|error| ApiError::new(ErrorCode::UnknownServerError, error))
+            after
+                .replay_all(&decision.records)
+                .map_err(|error| ApiError::new(ErrorCode::UnknownServerError, error))?;
+            check_level(&after, &decision.records)?;
+            Ok((decision, own_bytes, after))
         });
         match decision {
             Ok((decision, own_bytes, after)) => {

@@ -1,15 +1,11 @@
-//! The first records of a new cluster: its id and its metadata version.
+//! The first records of a new cluster: its id and its level.
 
 use types::ErrorCode;
 
 use super::{ApiError, ControlContext, Decision};
 use crate::image::{ConfigResource, MIN_INSYNC_REPLICAS, MetadataImage, config_record};
-use crate::proto::{BootstrapRequest, BootstrapResponse, ClusterIdentity, FeatureLevel};
-
-/// The feature that enables new kinds of records.
-pub const METADATA_VERSION_FEATURE: &str = "klamm.metadata.version";
-/// The highest level of [`METADATA_VERSION_FEATURE`] that this version supports.
-pub const METADATA_VERSION: u16 = 1;
+use crate::levels::{LEVEL_FEATURE, Level};
+use crate::proto::{BootstrapRequest, BootstrapResponse, ClusterIdentity, ClusterLevel, FeatureLevel};
 
 /// Decides on the first records of a cluster. If the cluster already has an id, it keeps it.
 ///
@@ -37,18 +33,22 @@ pub fn bootstrap(
         ));
     }
     let min_isr = context.defaults.min_insync_replicas.max(1).to_string();
-    let records = vec![
+    let mut records = vec![
         ClusterIdentity {
             cluster_id: request.cluster_id.clone(),
         }
         .into(),
+        // The form in which release 0.1 stores its level.
         FeatureLevel {
-            name: METADATA_VERSION_FEATURE.to_owned(),
-            level: METADATA_VERSION.into(),
+            name: LEVEL_FEATURE.to_owned(),
+            level: 1,
         }
         .into(),
         config_record(&ConfigResource::DefaultBroker, MIN_INSYNC_REPLICAS, Some(&min_isr)),
     ];
+    if Level(request.level) > Level::FIRST {
+        records.push(ClusterLevel { level: request.level }.into());
+    }
     Ok(Decision {
         records,
         response: BootstrapResponse {

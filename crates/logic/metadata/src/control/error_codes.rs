@@ -157,6 +157,7 @@ impl From<RegisterBrokerError> for ApiError {
             RegisterBrokerError::NotFormed => ErrorCode::NotController,
             RegisterBrokerError::Duplicate(_) => ErrorCode::DuplicateBrokerRegistration,
             RegisterBrokerError::Invalid(_) => ErrorCode::InvalidRegistration,
+            RegisterBrokerError::Level(_) => ErrorCode::UnsupportedVersion,
         };
         Self::new(code, error)
     }

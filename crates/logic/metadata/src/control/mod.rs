@@ -12,13 +12,14 @@ mod configs;
 mod decision;
 mod error_codes;
 mod partitions;
+mod raise_level;
 mod requests;
 mod topics;
 mod update_features;
 
 pub use allocate_producer_ids::{PRODUCER_ID_BLOCK_SIZE, allocate_producer_ids};
 pub use batch::{BatchDecision, decide_batch};
-pub use bootstrap::{METADATA_VERSION, METADATA_VERSION_FEATURE, bootstrap};
+pub use bootstrap::bootstrap;
 pub use brokers::broker_reachability::broker_reachability;
 pub use brokers::controlled_shutdown::controlled_shutdown;
 pub use brokers::directories_offline::directories_offline;

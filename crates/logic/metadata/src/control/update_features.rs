@@ -1,12 +1,14 @@
-//! Changes the levels of Kafka's features (KIP-584). A request succeeds or fails as a whole.
+//! Changes the levels of Kafka's features (KIP-584), and that of the cluster. A request succeeds or fails as a whole.
 
 use std::collections::BTreeSet;
 
 use types::ErrorCode;
 
+use super::raise_level::raise_level;
 use super::{ApiError, Decision};
 use crate::features::{KAFKA_FEATURES, KafkaFeature};
 use crate::image::MetadataImage;
+use crate::levels::LEVEL_FEATURE;
 use crate::proto::{FeatureLevel, FeatureUpdate, UpdateFeaturesRequest, UpdateFeaturesResponse, UpgradeType};
 
 /// Decides on new levels. With `validate_only` there are no records, but the same response.
@@ -24,13 +26,18 @@ pub fn update_features(
             let message = format!("The feature {} is named twice.", update.name);
             return Err(ApiError::new(ErrorCode::InvalidRequest, message));
         }
-        let (feature, level) = checked(image, update).map_err(|why| {
+        let invalid = |why: String| {
             let FeatureUpdate { name, level, .. } = update;
             ApiError::new(
                 ErrorCode::InvalidUpdateVersion,
                 format!("Invalid update version {level} for feature {name}. {why}"),
             )
-        })?;
+        };
+        if update.name == LEVEL_FEATURE {
+            records.extend(raise_level(image, update.level, &request.controllers).map_err(invalid)?);
+            continue;
+        }
+        let (feature, level) = checked(image, update).map_err(invalid)?;
         if feature.level(image) != level {
             let name = feature.name.to_owned();
             let level = level.into();

@@ -34,6 +34,8 @@ pub(crate) use snapshot::config_record;
 pub use topic::TopicImage;
 use types::{BrokerEpoch, BrokerId, ClusterId, MetadataOffset, ProducerId, TopicId, TopicIdPartition, TopicName};
 
+use crate::levels::Level;
+
 static NO_CONFIGS: ConfigMap = BTreeMap::new();
 
 /// The cluster's metadata at one offset.
@@ -41,6 +43,7 @@ static NO_CONFIGS: ConfigMap = BTreeMap::new();
 pub struct MetadataImage {
     offset: MetadataOffset,
     cluster_id: Option<ClusterId>,
+    level: Level,
     brokers: OrdMap<BrokerId, Arc<BrokerRegistration>>,
     topics: OrdMap<TopicId, Arc<TopicImage>>,
     names: OrdMap<TopicName, TopicId>,
@@ -83,6 +86,12 @@ impl MetadataImage {
     #[must_use]
     pub fn cluster_id(&self) -> Option<&ClusterId> {
         self.cluster_id.as_ref()
+    }
+
+    /// The cluster's level, which decides the formats that nodes may write.
+    #[must_use]
+    pub fn level(&self) -> Level {
+        self.level
     }
 
     /// A registered broker.

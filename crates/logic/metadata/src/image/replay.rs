@@ -10,6 +10,7 @@ use types::{
 };
 
 use super::{BrokerRegistration, ConfigResource, MetadataImage, PartitionRegistration, TopicImage, collision_name};
+use crate::levels::{Level, Release};
 use crate::proto::metadata_record::Record;
 use crate::proto::{self, MetadataRecord};
 use crate::record::{ReplayError, uuid_from};
@@ -47,6 +48,7 @@ impl MetadataImage {
             Record::ProducerIds(record) => self.apply_producer_ids(record),
             Record::FeatureLevel(record) => self.apply_feature_level(record),
             Record::ClientQuota(record) => self.apply_client_quota(record),
+            Record::ClusterLevel(record) => self.apply_cluster_level(Level(record.level)),
         }
     }
 
@@ -244,6 +246,13 @@ impl MetadataImage {
             });
         }
         self.next_producer_id = ProducerId(record.next_producer_id);
+        Ok(())
+    }
+
+    fn apply_cluster_level(&mut self, level: Level) -> Result<(), ReplayError> {
+        // Earlier levels are history that every release replays.
+        Release::current().check(level.max(Level::NEWEST))?;
+        self.level = self.level.max(level);
         Ok(())
     }
 

@@ -5,12 +5,15 @@
 use types::MetadataOffset;
 
 use super::{ConfigResource, MetadataImage, quota_record};
+use crate::levels::Level;
 use crate::proto::{self, MetadataRecord};
 use crate::record::{ReplayError, uuid_bytes};
 
 impl MetadataImage {
     /// The records of a snapshot. They are created one by one, so that a large image isn't copied.
     pub fn to_records(&self) -> impl Iterator<Item = MetadataRecord> + '_ {
+        // The level comes first, so that a release that is too old stops at it, and names the reason.
+        let level = (self.level > Level::FIRST).then(|| proto::ClusterLevel { level: self.level.0 }.into());
         let identity = self.cluster_id.iter().map(|id| {
             proto::ClusterIdentity {
                 cluster_id: id.0.clone(),
@@ -58,7 +61,9 @@ impl MetadataImage {
             }
             .into()
         });
-        identity
+        level
+            .into_iter()
+            .chain(identity)
             .chain(features)
             .chain(brokers)
             .chain(topics)

@@ -1,7 +1,10 @@
 //! Metadata records: the conversion of ids, and the encoding of batches.
 
+mod allowed;
 mod codec;
 mod replay_error;
+#[cfg(test)]
+mod schema_tests;
 mod wrap;
 
 pub use codec::{
@@ -13,6 +16,9 @@ use bytes::Bytes;
 use types::{PartitionIndex, TopicId, TopicIdPartition, Uuid};
 
 use crate::proto;
+
+/// The name of the metadata log in Kafka's protocol. No topic may have it.
+pub const CLUSTER_METADATA_TOPIC: &str = "__cluster_metadata";
 
 /// The 16 bytes of a UUID, as in records.
 #[must_use]

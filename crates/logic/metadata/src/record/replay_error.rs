@@ -87,4 +87,7 @@ pub enum ReplayError {
     /// A feature level out of Kafka's range.
     #[error("feature level {0} is out of range")]
     InvalidFeatureLevel(i32),
+    /// The cluster's level is one of a later release.
+    #[error(transparent)]
+    Level(#[from] crate::levels::LevelMismatch),
 }

@@ -26,4 +26,5 @@ record_of!(
     ProducerIds,
     FeatureLevel,
     ClientQuota,
+    ClusterLevel,
 );

@@ -8,6 +8,8 @@ use super::drain::DrainArgs;
 use super::elect::ElectArgs;
 use super::reassign::ReassignArgs;
 use super::safe_to_stop::SafeToStopArgs;
+use super::upgrade::UpgradeCommand;
+use super::versions::VersionsArgs;
 
 /// Commands for the whole cluster.
 #[derive(Debug, Subcommand)]
@@ -22,6 +24,11 @@ pub enum ClusterCommand {
     Elect(ElectArgs),
     /// Move all replicas off a broker, so that it can be removed.
     Drain(DrainArgs),
+    /// Show the release of each node, the cluster's level, and what an upgrade still waits for.
+    Versions(VersionsArgs),
+    /// Finish an upgrade.
+    #[command(subcommand)]
+    Upgrade(UpgradeCommand),
 }
 
 impl ClusterCommand {
@@ -33,6 +40,8 @@ impl ClusterCommand {
             Self::Reassign(args) => args.run().await,
             Self::Elect(args) => args.run().await,
             Self::Drain(args) => args.run().await,
+            Self::Versions(args) => args.run().await,
+            Self::Upgrade(UpgradeCommand::Finish(args)) => args.run().await,
         }
     }
 }

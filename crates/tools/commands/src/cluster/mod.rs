@@ -8,6 +8,8 @@ mod drain;
 mod elect;
 mod reassign;
 mod safe_to_stop;
+mod upgrade;
+mod versions;
 
 pub use cluster_command::ClusterCommand;
 pub(crate) use description::is_leaderless;

@@ -3,8 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use metadata::proto::Message as _;
+use metadata::record::CLUSTER_METADATA_TOPIC;
 use rpc::proto::{QuorumReplica, QuorumStatusReply};
 use types::{ErrorCode, TimestampMs, Uuid};
+use wire::VERSIONS_TAG;
 use wire::messages::describe_quorum_request::TopicData as AskedTopic;
 use wire::messages::describe_quorum_response::{Listener, Node, PartitionData, ReplicaState, TopicData};
 use wire::messages::{DescribeQuorumRequest, DescribeQuorumResponse};
@@ -13,7 +16,6 @@ use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::context::{ApiRequest, BrokerContext};
 
-const CLUSTER_METADATA_TOPIC: &str = "__cluster_metadata";
 const CONTROLLER_LISTENER: &str = "CONTROLLER";
 const FIRST_VERSION_WITH_TIMES: i16 = 1;
 const FIRST_VERSION_WITH_NODES: i16 = 2;
@@ -53,6 +55,10 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let mut response = DescribeQuorumResponse::default().with_topics(vec![topic]);
     if version >= FIRST_VERSION_WITH_NODES {
         response.nodes = nodes(&status);
+    }
+    if body.unknown_tagged_fields.contains_key(&VERSIONS_TAG) {
+        let versions = broker.controllers.versions(&status).await.encode_to_vec();
+        response.unknown_tagged_fields.insert(VERSIONS_TAG, versions.into());
     }
     respond(&header, &response)
 }

@@ -34,6 +34,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let asked = proto::UpdateFeaturesRequest {
         updates: updates.collect(),
         validate_only: body.validate_only,
+        controllers: Vec::new(),
     };
     let refused = match ask_controller(&broker, Request::UpdateFeatures(asked), body.timeout_ms).await {
         Ok(Response::UpdateFeatures(_)) => None,

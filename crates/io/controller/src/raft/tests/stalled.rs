@@ -51,6 +51,7 @@ async fn a_change_in_flight_at_a_controller_that_stalls_is_answered_truly() {
         let port = port(stalled.node_id().0);
         let change = Request::Bootstrap(BootstrapRequest {
             cluster_id: "castle".to_owned(),
+            level: 1,
         });
         let (answer, ()) = tokio::join!(writer.submit(ControlRequest::from(change)), async {
             tokio::time::sleep(Duration::from_micros(delay_us)).await;

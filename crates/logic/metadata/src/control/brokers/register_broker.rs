@@ -12,6 +12,7 @@ use types::{BrokerEpoch, BrokerId, TopicIdPartition};
 use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder};
 use crate::control::{ControlContext, Decision};
 use crate::image::{BrokerRegistration, MetadataImage};
+use crate::levels::{LevelMismatch, Release};
 use crate::proto::{MetadataRecord, RegisterBroker, RegisterBrokerRequest, RegisterBrokerResponse};
 
 /// Why a registration is refused.
@@ -34,6 +35,9 @@ pub enum RegisterBrokerError {
     /// A negative id, no listeners, or a malformed id or listener.
     #[error("{0}")]
     Invalid(String),
+    /// The broker's release doesn't support the cluster's level.
+    #[error(transparent)]
+    Level(#[from] LevelMismatch),
 }
 
 /// Decides on a registration. If the same incarnation repeats its request, it keeps its epoch.
@@ -53,6 +57,7 @@ pub fn register_broker(
             actual,
         });
     }
+    Release::from_features(&request.features).check(image.level())?;
     let requested = requested_registration(request)?;
     let id = requested.id;
     if let Some(present) = image.broker(id)

@@ -8,6 +8,7 @@ use crate::control::{
 };
 use crate::image::{MetadataImage, PartitionRegistration};
 use crate::invariants::{check_image, check_step};
+use crate::levels::{Level, Release};
 use crate::proto::control_request::Request;
 use crate::proto::control_response::Response;
 use crate::proto::{self, ControlRequest, ControlResponse, MetadataRecord};
@@ -24,6 +25,10 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// A cluster with an id and without brokers.
     pub(crate) fn new(min_insync_replicas: usize) -> Self {
+        Self::at(Level::NEWEST, min_insync_replicas)
+    }
+
+    pub(crate) fn at(level: Level, min_insync_replicas: usize) -> Self {
         let defaults = ControlDefaults {
             min_insync_replicas,
             ..ControlDefaults::default()
@@ -38,6 +43,7 @@ impl Cluster {
         };
         let answer = cluster.request(Request::Bootstrap(proto::BootstrapRequest {
             cluster_id: "castle".to_owned(),
+            level: level.0,
         }));
         assert_eq!(answer.error_code, 0, "{}", answer.error_message);
         cluster
@@ -84,6 +90,10 @@ impl Cluster {
             check_step(&before, &self.image).expect("every decision is a valid step");
         }
         assert_eq!(self.image, batch.image_after);
+        if self.image.partition_count() < 10 {
+            let restored = MetadataImage::from_snapshot(self.image.offset(), self.image.to_records());
+            assert_eq!(restored.as_ref(), Ok(&self.image), "a snapshot has the whole image");
+        }
         self.records.extend(batch.records);
         batch.responses
     }
@@ -111,6 +121,7 @@ impl Cluster {
             incarnation_id: Bytes::from(vec![self.incarnations; 16]),
             cluster_id: "castle".to_owned(),
             listeners: vec![listener],
+            features: vec![Release::current().to_feature()],
             ..Default::default()
         }
     }

@@ -16,7 +16,7 @@ fn update(cluster: &mut Cluster, name: &str, level: i32, upgrade: UpgradeType) -
     };
     let request = UpdateFeaturesRequest {
         updates: vec![update],
-        validate_only: false,
+        ..UpdateFeaturesRequest::default()
     };
     cluster.request(Request::UpdateFeatures(request)).error_code
 }
@@ -76,7 +76,7 @@ fn one_invalid_update_leaves_all_features_unchanged() {
     };
     let request = UpdateFeaturesRequest {
         updates: vec![down(GROUP_VERSION), down("metadata.version")],
-        validate_only: false,
+        ..UpdateFeaturesRequest::default()
     };
     assert_ne!(cluster.request(Request::UpdateFeatures(request)).error_code, 0);
     assert_eq!(cluster.image.finalized_level(GROUP_VERSION), None);

@@ -10,6 +10,7 @@ mod every_setting;
 mod features;
 mod full_replicas;
 mod isr;
+mod levels;
 mod quotas;
 mod random_decisions;
 mod reachability;

@@ -13,10 +13,7 @@ use crate::image::{ConfigMap, ConfigResource, MetadataImage, broker_ids, config_
 use crate::proto::{
     CreateTopicItem, CreateTopicResult, CreateTopicsRequest, CreateTopicsResponse, MetadataRecord, Topic,
 };
-use crate::record::uuid_bytes;
-
-/// The name of the metadata log's directory, as in Kafka. A topic with this name would use the same directory.
-const CLUSTER_METADATA_TOPIC: &str = "__cluster_metadata";
+use crate::record::{CLUSTER_METADATA_TOPIC, uuid_bytes};
 
 /// Why a topic isn't created.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]

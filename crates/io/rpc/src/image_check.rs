@@ -1,0 +1,99 @@
+//! Compares this node's metadata image with that of the active controller, by a digest at the same offset.
+//!
+//! Images differ only because of a bug, for example if two releases replay a record differently. The node reports it and
+//! keeps running, because the active controller may be the wrong one.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use metadata::MetadataImage;
+use prost::Message;
+use tokio::sync::Mutex;
+use types::MetadataOffset;
+
+/// The pause between two comparisons. An image that was found equal isn't compared again.
+const INTERVAL: Duration = Duration::from_secs(10);
+/// Other tasks run after this many records, so that a large image delays no heartbeat.
+const RECORDS_A_TURN: usize = 256;
+
+/// The state of the comparison.
+#[derive(Debug, Default)]
+pub struct ImageCheck {
+    last_digest: Mutex<Option<(MetadataOffset, u32)>>,
+    differs: AtomicBool,
+}
+
+impl ImageCheck {
+    /// Whether the last comparison found a difference.
+    pub fn differs(&self) -> bool {
+        self.differs.load(Ordering::Relaxed)
+    }
+
+    /// The CRC-32C of the image's snapshot records. All releases must agree on it.
+    pub async fn digest(&self, image: &MetadataImage) -> u32 {
+        let mut last = self.last_digest.lock().await;
+        if let Some((_, digest)) = last.filter(|(offset, _)| *offset == image.offset()) {
+            return digest;
+        }
+        let mut digest = 0;
+        let records: Box<dyn Iterator<Item = _> + Send> = Box::new(image.to_records());
+        for (count, record) in (1..).zip(records) {
+            digest = crc32c::crc32c_append(digest, &record.encode_length_delimited_to_vec());
+            if count % RECORDS_A_TURN == 0 {
+                tokio::task::yield_now().await;
+            }
+        }
+        *last = Some((image.offset(), digest));
+        digest
+    }
+
+    /// Compares for as long as the node runs. `ask` returns the active controller's digest, if its image has that offset.
+    pub async fn run<F>(&self, image: impl Fn() -> Arc<MetadataImage>, ask: impl Fn(MetadataOffset) -> F)
+    where
+        F: Future<Output = Option<u32>>,
+    {
+        let mut equal_at = MetadataOffset(0);
+        loop {
+            tokio::time::sleep(INTERVAL).await;
+            let image = image();
+            let offset = image.offset();
+            if offset == equal_at {
+                continue;
+            }
+            let Some(theirs) = ask(offset).await else { continue };
+            let ours = self.digest(&image).await;
+            let differed = self.differs.swap(ours != theirs, Ordering::Relaxed);
+            if ours == theirs {
+                equal_at = offset;
+            } else if !differed {
+                tracing::error!(%offset, ours, theirs, "this node's metadata image differs from the active controller's");
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use metadata::proto::ClusterIdentity;
+
+    use super::*;
+
+    fn image(cluster_id: &str) -> Arc<MetadataImage> {
+        let record = ClusterIdentity {
+            cluster_id: cluster_id.to_owned(),
+        };
+        Arc::new(MetadataImage::from_snapshot(MetadataOffset(1), [record.into()]).unwrap())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_difference_is_reported_until_the_images_agree() {
+        let check = ImageCheck::default();
+        for (theirs, differs) in [(None, false), (Some("b"), true), (None, true), (Some("a"), false)] {
+            let ask = |_| async move { Some(ImageCheck::default().digest(&image(theirs?)).await) };
+            let ended = tokio::time::timeout(INTERVAL * 2, check.run(|| image("a"), ask)).await;
+            assert!(ended.is_err());
+            assert_eq!(check.differs(), differs);
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! Finishes an upgrade: raises the cluster's level if every node supports the new one (LEVEL-2).
+
+use crate::image::MetadataImage;
+use crate::levels::{Level, Release};
+use crate::proto::{ClusterLevel, MetadataRecord, NodeRelease};
+
+/// The record for a new level, none if the cluster has it already, or the reason for a refusal.
+pub(super) fn raise_level(
+    image: &MetadataImage,
+    level: i32,
+    controllers: &[NodeRelease],
+) -> Result<Option<MetadataRecord>, String> {
+    let level = Level(level.try_into().unwrap_or(0));
+    if level == image.level() {
+        return Ok(None);
+    }
+    if level < image.level() {
+        return Err(format!(
+            "The cluster is at level {}, and a finished upgrade can't be undone.",
+            image.level()
+        ));
+    }
+    let mut obstacles = Vec::new();
+    for NodeRelease { node_id, release } in controllers {
+        match release {
+            None => obstacles.push(format!("controller {node_id} doesn't answer")),
+            Some(release) if Level(release.newest_level) < level => {
+                obstacles.push(format!("controller {node_id} runs release {}", release.name));
+            }
+            Some(_) => {}
+        }
+    }
+    // A fenced broker counts, because it may come back.
+    for broker in image.brokers() {
+        let release = Release::from_features(&broker.features);
+        if release.newest < level {
+            obstacles.push(format!(
+                "broker {} is registered with release {}",
+                broker.id, release.name
+            ));
+        }
+    }
+    if obstacles.is_empty() {
+        Ok(Some(ClusterLevel { level: level.0 }.into()))
+    } else {
+        Err(format!(
+            "Every node needs {}, but {}.",
+            level.release(),
+            obstacles.join(", ")
+        ))
+    }
+}

@@ -1,0 +1,233 @@
+//! Releases, and the levels that they support (promise UPGRADE).
+//!
+//! A level names a set of formats: metadata records and their fields, calls between nodes, files on disk. The cluster
+//! has one level. Every node writes only the formats of this level, even if its release knows newer ones.
+//!
+//! - LEVEL-1: a release supports its own level and that of the release before it.
+//! - LEVEL-2: the level rises only when every node supports the new one, and never falls.
+//! - LEVEL-3: a node that doesn't support the cluster's level is refused.
+
+use std::fmt;
+
+use thiserror::Error;
+
+use crate::proto::{self, SupportedFeature};
+
+/// The feature in an UpdateFeatures request that raises the cluster's level.
+pub const LEVEL_FEATURE: &str = "klamm.metadata.version";
+
+/// A broker registers its release as a feature with this prefix, because controllers of 0.1 store features unchanged.
+const RELEASE_PREFIX: &str = "klamm.release/";
+
+/// For each level from 1 on: the release that introduced it, and what it enables.
+const LEVELS: &[(&str, &str)] = &[
+    ("0.1", "topics, groups and quotas"),
+    ("0.2", "failover from full disks and from unreachable addresses"),
+];
+
+/// A set of formats.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Level(pub u32);
+
+impl Level {
+    /// The formats of release 0.1.
+    pub const FIRST: Self = Self(1);
+    /// From this level on, the metadata marks full replicas and unreachable brokers.
+    pub const BROKER_MARKS: Self = Self(2);
+    /// The highest level that this build supports.
+    pub const NEWEST: Self = Self(LEVELS.len() as u32);
+
+    /// What this level enables. `None` for a level of a later release.
+    #[must_use]
+    pub fn enables(self) -> Option<&'static str> {
+        self.row().map(|(_, enables)| enables)
+    }
+
+    /// The release that introduced this level, in words.
+    #[must_use]
+    pub fn release(self) -> String {
+        match self.row() {
+            Some((name, _)) => format!("release {name}"),
+            None => format!("the release that introduced level {self}"),
+        }
+    }
+
+    fn row(self) -> Option<(&'static str, &'static str)> {
+        LEVELS.get(usize::try_from(self.0.checked_sub(1)?).ok()?).copied()
+    }
+
+    fn next(self) -> Self {
+        Self(self.0.saturating_add(1))
+    }
+}
+
+impl Default for Level {
+    fn default() -> Self {
+        Self::FIRST
+    }
+}
+
+impl fmt::Display for Level {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+/// The program that a node runs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Release {
+    /// Its version, for example `0.2.0`.
+    pub name: String,
+    /// The lowest supported level.
+    pub oldest: Level,
+    /// The highest supported level.
+    pub newest: Level,
+}
+
+/// Why a node can't join.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+pub enum LevelMismatch {
+    /// The cluster's level is above those of the release.
+    #[error("release {release} is too old for this cluster, which is at level {level}: start this node with {}", level.release())]
+    TooOld {
+        /// The node's release.
+        release: String,
+        /// The cluster's level.
+        level: Level,
+    },
+    /// The cluster, or another node, is below the levels of the release.
+    #[error(
+        "release {release} can't work at level {level}: first upgrade all nodes to {} and run `klamm cluster upgrade finish`",
+        level.next().release()
+    )]
+    TooNew {
+        /// The newer release.
+        release: String,
+        /// The level of the cluster, or the highest one of the other node.
+        level: Level,
+    },
+}
+
+impl Release {
+    /// This build.
+    #[must_use]
+    pub fn current() -> Self {
+        Self {
+            name: env!("CARGO_PKG_VERSION").to_owned(),
+            oldest: Level(Level::NEWEST.0 - 1),
+            newest: Level::NEWEST,
+        }
+    }
+
+    /// Release 0.1. It is the only one that doesn't name itself to other nodes.
+    #[must_use]
+    pub fn first() -> Self {
+        Self {
+            name: "0.1.0".to_owned(),
+            oldest: Level::FIRST,
+            newest: Level::FIRST,
+        }
+    }
+
+    /// The release that a message names.
+    #[must_use]
+    pub fn from_message(message: Option<&proto::Release>) -> Self {
+        message.map_or_else(Self::first, |message| Self {
+            name: message.name.clone(),
+            oldest: Level(message.oldest_level),
+            newest: Level(message.newest_level),
+        })
+    }
+
+    /// The release for a message.
+    #[must_use]
+    pub fn to_message(&self) -> proto::Release {
+        proto::Release {
+            name: self.name.clone(),
+            oldest_level: self.oldest.0,
+            newest_level: self.newest.0,
+        }
+    }
+
+    /// The release among the features of a broker's registration.
+    #[must_use]
+    pub fn from_features(features: &[SupportedFeature]) -> Self {
+        let named = features.iter().find_map(|feature| {
+            Some(Self {
+                name: feature.name.strip_prefix(RELEASE_PREFIX)?.to_owned(),
+                oldest: Level(feature.min_level.try_into().ok()?),
+                newest: Level(feature.max_level.try_into().ok()?),
+            })
+        });
+        named.unwrap_or_else(Self::first)
+    }
+
+    /// The release for a broker's registration.
+    #[must_use]
+    pub fn to_feature(&self) -> SupportedFeature {
+        SupportedFeature {
+            name: format!("{RELEASE_PREFIX}{}", self.name),
+            min_level: self.oldest.0.cast_signed(),
+            max_level: self.newest.0.cast_signed(),
+        }
+    }
+
+    /// Checks that a node with this release can work in a cluster at `level` (LEVEL-3).
+    ///
+    /// # Errors
+    /// The release is too old or too new.
+    pub fn check(&self, level: Level) -> Result<(), LevelMismatch> {
+        if level > self.newest {
+            Err(LevelMismatch::TooOld {
+                release: self.name.clone(),
+                level,
+            })
+        } else if level < self.oldest {
+            Err(LevelMismatch::TooNew {
+                release: self.name.clone(),
+                level,
+            })
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Checks that two releases have a level in common.
+    ///
+    /// # Errors
+    /// At least one release is between them.
+    pub fn check_neighbour(&self, other: &Self) -> Result<(), LevelMismatch> {
+        let common = self.newest.min(other.newest);
+        self.check(common).and_then(|()| other.check(common))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_release_that_skips_one_names_the_release_between() {
+        let third = Release {
+            name: "0.3.0".to_owned(),
+            oldest: Level(2),
+            newest: Level(3),
+        };
+        assert_eq!(third.check_neighbour(&Release::current()), Ok(()));
+        let refused = third.check_neighbour(&Release::first()).unwrap_err();
+        assert_eq!(
+            refused.to_string(),
+            "release 0.3.0 can't work at level 1: first upgrade all nodes to release 0.2 and run `klamm cluster upgrade finish`"
+        );
+        assert_eq!(Release::first().check_neighbour(&third), Err(refused));
+    }
+
+    #[test]
+    fn a_node_that_names_no_release_has_the_first() {
+        let current = Release::current();
+        assert_eq!(Release::from_features(&[current.to_feature()]), current);
+        assert_eq!(Release::from_message(Some(&current.to_message())), current);
+        assert_eq!(Release::from_features(&[]), Release::first());
+        assert_eq!(Release::from_message(None), Release::first());
+    }
+}

@@ -1,0 +1,76 @@
+//! `klamm cluster upgrade finish`.
+
+use std::io;
+
+use admin::brokers::Brokers;
+use admin::connection::Connection;
+use admin::error_advice::refusal;
+use admin::output::{note, write_line};
+use anyhow::{Result, ensure};
+use clap::{Args, Subcommand};
+use metadata::levels::{LEVEL_FEATURE, Level};
+use wire::messages::UpdateFeaturesRequest;
+use wire::messages::update_features_request::FeatureUpdateKey;
+
+use super::versions::Versions;
+
+/// `klamm cluster upgrade`.
+#[derive(Debug, Subcommand)]
+pub enum UpgradeCommand {
+    /// Raise the cluster to the level of its nodes' release. After that, the release before can't run in it.
+    Finish(FinishArgs),
+}
+
+/// `klamm cluster upgrade finish`.
+#[derive(Debug, Args)]
+pub struct FinishArgs {
+    /// Don't ask
+    #[arg(short, long)]
+    yes: bool,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+impl FinishArgs {
+    pub(crate) async fn run(self) -> Result<()> {
+        let versions = Versions::ask(&mut Brokers::reach(&self.connection).await?).await?;
+        if versions.level == versions.newest_level {
+            return write_line(&versions.summary());
+        }
+        ensure!(versions.waiting_for.is_empty(), versions.summary());
+        note(&format!(
+            "{} It closes the way back to {}, for good.",
+            versions.gain(),
+            Level(versions.level).release()
+        ));
+        ensure!(
+            self.yes || confirmed()?,
+            "nothing was changed: answer yes, or give --yes"
+        );
+        let update = FeatureUpdateKey::default()
+            .with_feature(LEVEL_FEATURE.into())
+            .with_max_version_level(versions.newest_level.try_into()?);
+        let request = UpdateFeaturesRequest::default()
+            .with_timeout_ms(self.connection.timeout_ms())
+            .with_feature_updates(vec![update]);
+        let response = self.connection.connect().await?.call(&request).await?;
+        match refusal(
+            "finishing the upgrade",
+            response.error_code,
+            response.error_message.as_deref(),
+        ) {
+            Some(error) => Err(error),
+            None => write_line(&format!(
+                "The upgrade is finished. The cluster is at level {}.",
+                versions.newest_level
+            )),
+        }
+    }
+}
+
+fn confirmed() -> Result<bool> {
+    note("Finish the upgrade? [yes/no]");
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer)?;
+    Ok(matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"))
+}

@@ -1,0 +1,170 @@
+//! `klamm cluster versions`.
+
+use std::collections::BTreeMap;
+
+use admin::brokers::Brokers;
+use admin::connection::Connection;
+use admin::error_advice::refusal;
+use admin::output::{Output, join_ids, table};
+use anyhow::{Result, anyhow};
+use clap::Args;
+use metadata::levels::Level;
+use metadata::proto::{ClusterVersions, Message};
+use metadata::record::CLUSTER_METADATA_TOPIC;
+use serde::Serialize;
+
+use wire::VERSIONS_TAG;
+use wire::messages::describe_quorum_request::{PartitionData, TopicData};
+use wire::messages::{DescribeQuorumRequest, TopicName};
+
+/// `klamm cluster versions`.
+#[derive(Debug, Args)]
+pub struct VersionsArgs {
+    #[command(flatten)]
+    connection: Connection,
+    #[command(flatten)]
+    output: Output,
+}
+
+/// The state of an upgrade.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Versions {
+    /// The cluster's level.
+    pub(super) level: u32,
+    /// The highest level of any node.
+    pub(super) newest_level: u32,
+    /// The nodes that aren't known to support `newest_level`.
+    pub(super) waiting_for: Vec<i32>,
+    nodes: Vec<NodeVersion>,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct NodeVersion {
+    id: i32,
+    roles: Vec<&'static str>,
+    /// `None` for a controller that doesn't answer.
+    release: Option<String>,
+    /// The oldest and the newest supported level.
+    levels: Option<(u32, u32)>,
+}
+
+impl VersionsArgs {
+    pub(crate) async fn run(self) -> Result<()> {
+        let versions = Versions::ask(&mut Brokers::reach(&self.connection).await?).await?;
+        self.output.write(&versions, |versions| {
+            let rows = versions.nodes.iter().map(|node| {
+                [
+                    node.id.to_string(),
+                    node.roles.join(","),
+                    node.release.as_deref().unwrap_or("no answer").to_owned(),
+                    node.levels
+                        .map_or("-".to_owned(), |(oldest, newest)| format!("{oldest}-{newest}")),
+                ]
+            });
+            format!(
+                "{}\n\n{}",
+                table(&["node", "roles", "release", "levels"], rows),
+                versions.summary()
+            )
+        })
+    }
+}
+
+impl Versions {
+    /// Asks the brokers in turn, because those of release 0.1 don't know the question.
+    pub(super) async fn ask(brokers: &mut Brokers) -> Result<Self> {
+        let topic = TopicData::default()
+            .with_topic_name(TopicName(CLUSTER_METADATA_TOPIC.into()))
+            .with_partitions(vec![PartitionData::default()]);
+        let request = DescribeQuorumRequest::default()
+            .with_topics(vec![topic])
+            .with_unknown_tagged_field(VERSIONS_TAG, "".into());
+        let mut failure = None;
+        for broker in brokers.ids() {
+            match brokers.call(broker, &request).await {
+                Ok(response) => match response.unknown_tagged_fields.get(&VERSIONS_TAG) {
+                    Some(bytes) => return Ok(Self::of(ClusterVersions::decode(bytes.clone())?)),
+                    None => {
+                        failure = refusal(
+                            "listing the releases",
+                            response.error_code,
+                            response.error_message.as_deref(),
+                        )
+                        .or(failure)
+                    }
+                },
+                Err(error) => failure = Some(error),
+            }
+        }
+        Err(failure.unwrap_or_else(|| {
+            anyhow!("no broker reports releases: all of them run Klamm 0.1, at level 1, or another server")
+        }))
+    }
+
+    fn of(reported: ClusterVersions) -> Self {
+        let mut nodes: BTreeMap<i32, NodeVersion> = BTreeMap::new();
+        // A controller has answered just now, so its release replaces that of the node's last registration.
+        for (role, members) in [("broker", reported.brokers), ("controller", reported.controllers)] {
+            for member in members {
+                let id = member.node_id;
+                let mut roles = nodes.remove(&id).map(|node| node.roles).unwrap_or_default();
+                roles.push(role);
+                let levels = member
+                    .release
+                    .as_ref()
+                    .map(|release| (release.oldest_level, release.newest_level));
+                nodes.insert(
+                    id,
+                    NodeVersion {
+                        id,
+                        roles,
+                        release: member.release.map(|release| release.name),
+                        levels,
+                    },
+                );
+            }
+        }
+        let newest = |node: &NodeVersion| node.levels.map_or(reported.level, |(_, newest)| newest);
+        let newest_level = nodes.values().map(newest).fold(reported.level, u32::max);
+        Self {
+            level: reported.level,
+            newest_level,
+            waiting_for: nodes
+                .values()
+                .filter(|node| newest(node) < newest_level)
+                .map(|node| node.id)
+                .collect(),
+            nodes: nodes.into_values().collect(),
+        }
+    }
+
+    /// What the newest level enables.
+    pub(super) fn gain(&self) -> String {
+        let level = Level(self.newest_level);
+        format!(
+            "Level {level} enables {}.",
+            level.enables().unwrap_or("the features of its release")
+        )
+    }
+
+    /// The state and the next step.
+    pub(super) fn summary(&self) -> String {
+        let state = format!("The cluster is at level {}.", self.level);
+        if self.level == self.newest_level {
+            format!("{state} No upgrade is under way.")
+        } else if self.waiting_for.is_empty() {
+            format!(
+                "{state} {} All nodes support it: run `klamm cluster upgrade finish`.",
+                self.gain()
+            )
+        } else {
+            let (nodes, release) = (join_ids(&self.waiting_for), Level(self.newest_level).release());
+            format!(
+                "{state} {} It waits until these nodes run {release}: {nodes}.",
+                self.gain()
+            )
+        }
+    }
+}
