@@ -39,7 +39,8 @@ pub(crate) fn campaign(root: &Path, campaign: &Campaign) -> anyhow::Result<()> {
     let faults = klamm.faults()?;
     let can: Vec<String> = faults
         .iter()
-        .filter(|(_, lacking)| lacking.is_none())
+        // `swap` needs a second binary. `tests/upgrade` runs it.
+        .filter(|(name, lacking)| lacking.is_none() && name != "swap")
         .map(|(name, _)| name.clone())
         .collect();
     let left_out: Vec<String> = faults

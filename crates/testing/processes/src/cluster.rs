@@ -30,6 +30,8 @@ pub struct NodeOptions {
     pub metadata_disks: bool,
     /// Whether each node has its own clock.
     pub clocks: bool,
+    /// The binary with which the nodes start, if it isn't this program.
+    pub other_binary: Option<PathBuf>,
     /// The list of the mounts, processes and networks of these nodes.
     pub trail: Trail,
 }
@@ -67,6 +69,7 @@ impl LocalCluster {
             let clock = node_options.clocks.then(|| Clock::create(data, id)).transpose()?;
             let mut node = NodeProcess::prepare(data, id, &cluster.layout, overrides, disks, clock)?;
             node.trail = node_options.trail.clone();
+            node.other_binary.clone_from(&node_options.other_binary);
             node.start()?;
             cluster.nodes.push(node);
         }

@@ -34,6 +34,9 @@ pub struct NodeProcess {
     disks: Option<NodeDisks>,
     clock: Option<Clock>,
     process: ServerProcess,
+    /// The binary of the first start, if it isn't this program.
+    pub(crate) other_binary: Option<PathBuf>,
+    swaps: u32,
     /// The list of started processes.
     pub trail: Trail,
 }
@@ -73,6 +76,8 @@ impl NodeProcess {
             disks,
             clock,
             process: ServerProcess::new(format!("node {id}")),
+            other_binary: None,
+            swaps: 0,
             trail: Trail::default(),
         })
     }
@@ -84,7 +89,10 @@ impl NodeProcess {
 
     /// Starts the process and returns at once.
     pub fn start(&mut self) -> anyhow::Result<()> {
-        let binary = std::env::current_exe()?;
+        let binary = match &self.other_binary {
+            Some(other) if self.swaps.is_multiple_of(2) => other.clone(),
+            Some(_) | None => std::env::current_exe()?,
+        };
         let mut command = match &self.place.namespace {
             // `nsenter` replaces itself by the node, so signals reach the node. `ip netns exec` would copy all mounts
             // into a new namespace. The disks of other nodes couldn't be unmounted then.
@@ -128,6 +136,19 @@ impl NodeProcess {
         }
         self.disks_mut()?.restore_power()?;
         self.start()
+    }
+
+    /// Changes between the other binary and this program. The node must be stopped.
+    pub fn swap_binary(&mut self) -> anyhow::Result<()> {
+        self.process.ensure_stopped()?;
+        anyhow::ensure!(self.other_binary.is_some(), "node {} has no other binary", self.id);
+        self.swaps += 1;
+        Ok(())
+    }
+
+    /// Whether the node has changed its binary at least once.
+    pub fn has_swapped(&self) -> bool {
+        self.swaps > 0
     }
 
     /// Empties the node's directories. The node must be stopped.

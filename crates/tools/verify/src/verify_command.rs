@@ -11,10 +11,10 @@ use admin::output::{Output, note};
 use admin::pair::parse_pair;
 use admin::progress::Progress;
 use admin::stop_signal::StopSignal;
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use history::Timeline;
-use processes::{Layout, LocalCluster, NodeOptions, PortChoice, Trail};
+use processes::{Layout, LocalCluster, NodeOptions, NodeProcess, PortChoice, Trail};
 
 use super::chaos::{
     CommandNodes, Commands, ComposeNodes, FaultKind, FaultSupport, Injector, Network, Nodes, OwnNodes, Schedule,
@@ -104,6 +104,9 @@ struct ChaosArgs {
     /// Number of nodes of the test cluster [default: 3]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=9), conflicts_with = "bootstrap_server")]
     nodes: Option<u16>,
+    /// Binary of the release before, for --chaos swap; all nodes of the test cluster start with it
+    #[arg(long, value_name = "PATH", value_parser = parse_other_binary)]
+    other_binary: Option<PathBuf>,
     /// Property for every node of the test cluster; can be repeated
     #[arg(long = "override", value_name = "KEY=VALUE", requires = "nodes")]
     overrides: Vec<String>,
@@ -135,13 +138,14 @@ struct ChaosArgs {
 }
 
 impl ChaosArgs {
-    /// The disks and clocks that the nodes need for these faults.
+    /// The disks, clocks and binaries that the nodes need for these faults.
     fn node_options(&self, trail: Trail) -> NodeOptions {
         let any = |kinds: &[FaultKind]| self.chaos.iter().any(|kind| kinds.contains(kind));
         NodeOptions {
             disks: any(&[FaultKind::Power, FaultKind::PowerAll, FaultKind::DiskFull]),
             metadata_disks: any(&[FaultKind::DiskFull]),
             clocks: any(&[FaultKind::Clock]),
+            other_binary: self.other_binary.clone(),
             trail,
         }
     }
@@ -155,6 +159,13 @@ struct TestCluster {
 }
 
 impl TestCluster {
+    /// Whether any node has changed its binary.
+    fn has_swapped(&self) -> bool {
+        self.cluster
+            .as_ref()
+            .is_some_and(|cluster| lock(cluster).nodes().iter().any(NodeProcess::has_swapped))
+    }
+
     /// Keeps the nodes' files for an analysis.
     fn keep(&self) {
         if let Some(cluster) = &self.cluster {
@@ -176,6 +187,10 @@ impl VerifyArgs {
         if self.list_faults {
             return self.list();
         }
+        ensure!(
+            self.chaos.chaos.contains(&FaultKind::Swap) == self.chaos.other_binary.is_some(),
+            "--chaos swap and --other-binary PATH need each other"
+        );
         let run: u64 = rand::random::<u64>() >> 16;
         let out = self
             .out
@@ -229,6 +244,9 @@ impl VerifyArgs {
             .flatten()
         {
             summary.fail(&format!("node {} exited unexpectedly with {}", ended.0, ended.1));
+        }
+        if self.chaos.other_binary.is_some() && !own.has_swapped() {
+            summary.fail("the run ended before a node changed its binary");
         }
         write_files(&out, &summary, &timeline)?;
         self.clean_up(&own, &runner, &summary, &mut progress)?;
@@ -410,6 +428,13 @@ impl VerifyArgs {
         }
         Ok(())
     }
+}
+
+fn parse_other_binary(text: &str) -> Result<PathBuf> {
+    let path = std::fs::canonicalize(text)?;
+    ensure!(path.is_file(), "it isn't a file");
+    ensure!(path != std::env::current_exe()?, "it is this binary");
+    Ok(path)
 }
 
 fn make_folder(path: &Path) -> Result<()> {

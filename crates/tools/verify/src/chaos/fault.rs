@@ -37,6 +37,8 @@ pub(crate) enum FaultKind {
     Wipe,
     /// Restore of one node from a copy that is a few seconds old
     Restore,
+    /// SIGTERM or SIGKILL of one node and a restart with another release: up to this binary, or down to --other-binary
+    Swap,
 }
 
 impl FaultKind {
@@ -60,7 +62,8 @@ impl FaultKind {
             | Self::FsyncError
             | Self::Clock
             | Self::Wipe
-            | Self::Restore => None,
+            | Self::Restore
+            | Self::Swap => None,
         }
     }
 
@@ -77,7 +80,8 @@ impl FaultKind {
             | Self::Partition
             | Self::DiskFull
             | Self::FsyncError
-            | Self::Clock => false,
+            | Self::Clock
+            | Self::Swap => false,
         }
     }
 }
@@ -119,6 +123,8 @@ pub(crate) enum Action {
     Copy,
     /// Replace the directories of a stopped node by their copy.
     Restore,
+    /// Change the binary of a stopped node.
+    SwapBinary,
 }
 
 /// An action that only needs control of the process.
@@ -156,7 +162,8 @@ impl Action {
             | Self::FailSyncs
             | Self::Wipe
             | Self::Copy
-            | Self::Restore => None,
+            | Self::Restore
+            | Self::SwapBinary => None,
         }
     }
 
@@ -174,7 +181,8 @@ impl Action {
             | Self::FailSyncs
             | Self::Wipe
             | Self::Copy
-            | Self::Restore => false,
+            | Self::Restore
+            | Self::SwapBinary => false,
         }
     }
 }

@@ -41,7 +41,8 @@ impl FaultSupport {
                 | FaultKind::PauseLong
                 | FaultKind::Stop
                 | FaultKind::Wipe
-                | FaultKind::Restore => None,
+                | FaultKind::Restore
+                | FaultKind::Swap => None,
                 FaultKind::Partition => network.clone(),
                 FaultKind::Power | FaultKind::PowerAll | FaultKind::DiskFull => disks.clone(),
                 FaultKind::FsyncError => strace.clone(),

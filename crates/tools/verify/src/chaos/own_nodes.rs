@@ -120,7 +120,8 @@ impl Nodes for OwnNodes {
             | FaultKind::Stop
             | FaultKind::FsyncError
             | FaultKind::Wipe
-            | FaultKind::Restore => Ok(()),
+            | FaultKind::Restore
+            | FaultKind::Swap => Ok(()),
         }
     }
 
@@ -143,6 +144,7 @@ impl Nodes for OwnNodes {
             Action::Wipe => self.cluster().node(node)?.wipe(),
             Action::Copy => self.cluster().node(node)?.copy(),
             Action::Restore => self.cluster().node(node)?.restore(),
+            Action::SwapBinary => self.cluster().node(node)?.swap_binary(),
         }
     }
 

@@ -40,6 +40,8 @@ pub(crate) struct Schedule {
     remaining: Vec<FaultKind>,
     overlap: bool,
     last: Vec<i32>,
+    /// The nodes that run this binary after a `swap`.
+    upgraded: BTreeSet<i32>,
 }
 
 /// A fault of one kind, without its final name.
@@ -58,6 +60,7 @@ impl Schedule {
             remaining: Vec::new(),
             overlap,
             last: Vec::new(),
+            upgraded: BTreeSet::new(),
         }
     }
 
@@ -203,9 +206,29 @@ impl Schedule {
                 };
                 temporary(words, nodes, &[Action::Fill(role)], Action::Free(role), duration)
             }
+            FaultKind::Swap => self.swap(target, *nodes.first()?, downtime)?,
             FaultKind::KillAgain => self.again_and_again(target, *nodes.first()?),
             FaultKind::Partition => self.partition_of(target, *nodes.first()?, roles),
         })
+    }
+
+    /// A node that stops and starts with the binary that it didn't run.
+    fn swap(&mut self, target: &str, node: i32, downtime: Duration) -> Option<Draft> {
+        let (how, end) = *[("stop", Action::Stop), ("kill", Action::Kill)].choose(&mut self.random)?;
+        let direction = if self.upgraded.remove(&node) {
+            "down"
+        } else {
+            self.upgraded.insert(node);
+            "up"
+        };
+        let words = format!("swap {target} {direction}: {how}");
+        Some(temporary(
+            words,
+            &[node],
+            &[end, Action::SwapBinary],
+            Action::Start,
+            downtime,
+        ))
     }
 
     /// A node that is killed again and again during its start.
@@ -281,7 +304,8 @@ impl Schedule {
             | FaultKind::Power
             | FaultKind::FsyncError
             | FaultKind::Wipe
-            | FaultKind::Restore => (&ONE, &[]),
+            | FaultKind::Restore
+            | FaultKind::Swap => (&ONE, &[]),
         };
         let all: Vec<Target> = one.iter().chain(many).copied().collect();
         let chosen = *all.choose(&mut self.random)?;
@@ -436,6 +460,20 @@ mod tests {
         for round in faults(9, &all(), true).chunks_exact(all().len()) {
             let first: BTreeSet<FaultKind> = round.iter().filter_map(|fault| fault.kinds.first().copied()).collect();
             assert_eq!(first.len(), all().len(), "{round:?}");
+        }
+    }
+
+    #[test]
+    fn swaps_take_each_node_up_and_down_in_turn_by_stops_and_kills() {
+        let swaps = faults(2, &[FaultKind::Swap], false);
+        for node in roles().nodes {
+            let own = swaps.iter().filter(|fault| fault.nodes == [node]);
+            for (fault, direction) in own.zip([" up:", " down:"].into_iter().cycle()) {
+                assert!(fault.name.contains(direction), "{fault:?}");
+            }
+        }
+        for words in ["up: stop", "up: kill", "down: stop", "down: kill"] {
+            assert!(swaps.iter().any(|fault| fault.name.contains(words)), "{words}");
         }
     }
 
