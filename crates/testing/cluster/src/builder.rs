@@ -1,7 +1,7 @@
 //! The settings of a test cluster, and its start.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use processes::free_ports;
@@ -29,6 +29,7 @@ pub struct ClusterBuilder {
     by_bootstrap_servers: bool,
     properties: Vec<(String, String)>,
     disks: Vec<DiskSpec>,
+    binary: Option<PathBuf>,
 }
 
 #[derive(Debug, Clone)]
@@ -56,6 +57,7 @@ impl ClusterBuilder {
             by_bootstrap_servers: false,
             properties: Vec::new(),
             disks: Vec::new(),
+            binary: None,
         }
     }
 
@@ -73,6 +75,13 @@ impl ClusterBuilder {
     #[must_use]
     pub fn bootstrap_servers(mut self) -> Self {
         self.by_bootstrap_servers = true;
+        self
+    }
+
+    /// Starts the nodes with another binary than the one under test.
+    #[must_use]
+    pub fn binary(mut self, binary: &Path) -> Self {
+        self.binary = Some(binary.to_owned());
         self
     }
 
@@ -101,7 +110,7 @@ impl ClusterBuilder {
     /// There is no binary, a node has exited, or not all brokers were registered within a minute. The message
     /// contains the ends of the nodes' logs.
     pub fn start(&self) -> anyhow::Result<Cluster> {
-        let binary = klamm_binary()?;
+        let binary = self.binary.clone().map_or_else(klamm_binary, Ok)?;
         let turn = ClusterLock::take();
         let folder = tempfile::Builder::new().prefix("klamm-cluster-").tempdir()?;
         let mut clash = None;
@@ -146,7 +155,7 @@ impl ClusterBuilder {
     /// # Errors
     /// There is no binary, or there are too few free ports.
     pub fn prepare_only(&self) -> anyhow::Result<Cluster> {
-        let binary = klamm_binary()?;
+        let binary = self.binary.clone().map_or_else(klamm_binary, Ok)?;
         let turn = ClusterLock::take();
         let folder = tempfile::Builder::new().prefix("klamm-cluster-").tempdir()?;
         let place = folder.path().join("start-0");

@@ -89,6 +89,11 @@ impl Node {
         self.write_properties(&properties)
     }
 
+    /// Replaces the binary. It applies from the next start.
+    pub fn set_binary(&mut self, binary: &Path) {
+        binary.clone_into(&mut self.binary);
+    }
+
     /// Deletes the node's data, as if its disk was replaced.
     ///
     /// # Errors

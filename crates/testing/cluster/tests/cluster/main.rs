@@ -19,10 +19,13 @@ mod min_isr;
 mod produce_consume;
 mod quorum;
 mod reachability;
+mod released_data;
+mod released_interface;
 mod restored;
 mod roles;
 mod shutdown;
 mod throttles;
+mod upgrade;
 mod verify;
 mod wiped;
 

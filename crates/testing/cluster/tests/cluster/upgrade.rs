@@ -1,0 +1,162 @@
+//! An operator's way from the last release to this one, back, and forward for good (promise UPGRADE).
+//!
+//! `KLAMM_LAST_RELEASE` is the path of the older binary. `tests/upgrade/run.sh` builds it and runs these tests.
+
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use anyhow::ensure;
+use cluster::{Cluster, ClusterBuilder, Node, TopicSpec, Workload, WorkloadSpec, klamm_binary, wait_until};
+
+use crate::{PARTITIONS, TOPIC, verify};
+
+const SECONDS: u64 = 60;
+const OLD_RELEASE: &str = "0.1.0";
+const NEW_RELEASE: &str = env!("CARGO_PKG_VERSION");
+
+#[test]
+#[ignore = "needs the binary of the last release"]
+fn combined_nodes_go_up_back_and_up_for_good() {
+    upgrade(ClusterBuilder::new(3), &[3]);
+}
+
+#[test]
+#[ignore = "needs the binary of the last release"]
+fn isolated_roles_go_up_back_and_up_for_good() {
+    upgrade(ClusterBuilder::separate(3, 3), &[3, 103]);
+}
+
+/// The nodes in `returning` try the old binary after the finish.
+fn upgrade(builder: ClusterBuilder, returning: &[i32]) {
+    let old = PathBuf::from(std::env::var_os("KLAMM_LAST_RELEASE").expect("KLAMM_LAST_RELEASE is set"));
+    let new = klamm_binary().unwrap();
+    let mut cluster = builder.binary(&old).start().unwrap();
+    cluster.create_topic(&TopicSpec::new(TOPIC, PARTITIONS, 3)).unwrap();
+    let load = Workload::start(&cluster, &WorkloadSpec::new(TOPIC, PARTITIONS).producers(1)).unwrap();
+    let mut ids: Vec<i32> = cluster.nodes().iter().map(Node::id).collect();
+    wait_until_whole(&cluster, &load);
+
+    // With isolated roles, the brokers go first.
+    roll_up(&mut cluster, &load, &ids, &new);
+    let declined = finish(&cluster, "no").unwrap_err();
+    for words in ["closes the way back to release 0.1", "[yes/no]", "nothing was changed"] {
+        assert!(declined.contains(words), "{declined}");
+    }
+    cluster.create_topic(&TopicSpec::new("by-new", 1, 3)).unwrap();
+
+    roll(&mut cluster, &load, &ids, &old);
+    wait_for_versions(&cluster, "all of them run Klamm 0.1");
+    cluster.wait_for_isr("by-new", 3, SECONDS).unwrap();
+
+    // Now the controllers go first.
+    ids.reverse();
+    roll_up(&mut cluster, &load, &ids, &new);
+    finish(&cluster, "yes").unwrap();
+    wait_for_versions(&cluster, "The cluster is at level 2. No upgrade is under way.");
+
+    for id in returning {
+        assert_refused(&mut cluster, *id, &old);
+        start(&mut cluster, *id, &new);
+        wait_until_whole(&cluster, &load);
+    }
+    let history = verify(&cluster, load);
+    assert!(history.not_acked().is_empty(), "{:?}", history.not_acked().first());
+    for node in cluster.nodes() {
+        assert!(!node.log().contains("metadata image differs"), "node {}", node.id());
+    }
+}
+
+/// Upgrades all nodes. Before the last one, the upgrade can't be finished.
+fn roll_up(cluster: &mut Cluster, load: &Workload, ids: &[i32], new: &Path) {
+    let (last, others) = ids.split_last().unwrap();
+    roll(cluster, load, others, new);
+    let waits = format!("It waits until these nodes run release 0.2: {last}.");
+    let table = wait_for_versions(cluster, &waits);
+    for id in ids {
+        let release = if id == last { OLD_RELEASE } else { NEW_RELEASE };
+        let is_row = |line: &str| line.trim_start().starts_with(&format!("{id} ")) && line.contains(release);
+        assert!(table.lines().any(is_row), "{table}");
+    }
+    let refused = finish(cluster, "yes").unwrap_err();
+    assert!(refused.contains(&waits), "{refused}");
+    roll(cluster, load, &[*last], new);
+    let table = wait_for_versions(cluster, "All nodes support it");
+    assert!(table.contains("The cluster is at level 1."), "{table}");
+}
+
+fn roll(cluster: &mut Cluster, load: &Workload, ids: &[i32], binary: &Path) {
+    for id in ids {
+        stop(cluster, *id);
+        start(cluster, *id, binary);
+        wait_until_whole(cluster, load);
+    }
+}
+
+fn stop(cluster: &mut Cluster, id: i32) {
+    wait_until(&format!("node {id} to be safe to stop"), SECONDS, || {
+        let output = cluster.klamm(&["cluster", "safe-to-stop", &id.to_string()])?;
+        ensure!(output.status.success(), "{output:?}");
+        Ok(Some(()))
+    })
+    .unwrap();
+    cluster.terminate(id).unwrap();
+}
+
+fn start(cluster: &mut Cluster, id: i32, binary: &Path) {
+    cluster.node(id).unwrap().set_binary(binary);
+    cluster.restart(id).unwrap();
+}
+
+fn wait_until_whole(cluster: &Cluster, load: &Workload) {
+    for node in cluster.nodes() {
+        node.wait_until_ready(SECONDS).unwrap();
+    }
+    cluster.wait_for_isr(TOPIC, 3, SECONDS).unwrap();
+    load.wait_for_acks(200, SECONDS).unwrap();
+}
+
+/// Restarts a node with the old binary, which must exit with the reason.
+fn assert_refused(cluster: &mut Cluster, id: i32, old: &Path) {
+    stop(cluster, id);
+    let before = cluster.node(id).unwrap().log().len();
+    start(cluster, id, old);
+    let node = cluster.node(id).unwrap();
+    assert!(!node.wait_for_exit(SECONDS).unwrap().success());
+    let log = node.log().split_off(before);
+    // A controller finds the record of the new level on its own disk, before it asks another node.
+    let reason = if node.is_controller() {
+        "unknown kind"
+    } else {
+        "too old for this cluster"
+    };
+    assert!(log.contains(reason), "{log}");
+}
+
+/// Waits until `klamm cluster versions` prints these words. Returns all that it printed.
+fn wait_for_versions(cluster: &Cluster, words: &str) -> String {
+    wait_until(words, SECONDS, || {
+        let output = cluster.klamm(&["cluster", "versions"])?;
+        let text = String::from_utf8([output.stdout, output.stderr].concat())?;
+        ensure!(text.contains(words) && !text.contains("no answer"), "{text}");
+        Ok(Some(text))
+    })
+    .unwrap()
+}
+
+/// Runs `klamm cluster upgrade finish` with this answer to its question. The error is its stderr.
+fn finish(cluster: &Cluster, answer: &str) -> Result<(), String> {
+    let (input, mut typed) = std::io::pipe().unwrap();
+    writeln!(typed, "{answer}").unwrap();
+    let output = Command::new(klamm_binary().unwrap())
+        .args(["cluster", "upgrade", "finish"])
+        .env("KLAMM_BOOTSTRAP", cluster.bootstrap())
+        .stdin(Stdio::from(input))
+        .output()
+        .unwrap();
+    if output.status.success() {
+        Ok(())
+    } else {
+        Err(String::from_utf8_lossy(&output.stderr).into_owned())
+    }
+}
