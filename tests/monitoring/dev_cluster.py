@@ -56,5 +56,4 @@ class DevCluster:
         return [KLAMM, *arguments.split(), "-b", self.bootstrap, "--timeout", "120s"]
 
     def run(self, arguments: str) -> None:
-        """Repeats the command until it succeeds, because a new coordinator refuses requests while it loads."""
-        wait_until(arguments, lambda: subprocess.call(self.command(arguments), stdout=subprocess.DEVNULL) == 0)
+        subprocess.run(self.command(arguments), check=True, stdout=subprocess.DEVNULL)

@@ -36,23 +36,34 @@ impl Brokers {
         connection: &Connection,
         topics: Option<Vec<MetadataRequestTopic>>,
     ) -> Result<(Self, MetadataResponse)> {
-        let request = MetadataRequest::default()
-            .with_topics(topics)
-            .with_allow_auto_topic_creation(false);
-        let metadata = connection.connect().await?.call(&request).await?;
-        if let Some(error) = refusal("listing the cluster's brokers", metadata.error_code, None) {
-            return Err(error);
-        }
-        let addresses = metadata
-            .brokers
-            .iter()
-            .map(|broker| (broker.node_id.0, host_port(&broker.host, broker.port)));
+        let metadata = connection.connect().await?.call(&metadata_request(topics)).await?;
         let brokers = Self {
-            addresses: addresses.collect(),
+            addresses: addresses(&metadata)?,
             clients: BTreeMap::new(),
             timeout: connection.timeout(),
         };
         Ok((brokers, metadata))
+    }
+
+    /// Updates the list of brokers, and returns the Metadata response for `topics`. `None` means all topics.
+    pub(crate) async fn refresh(&mut self, topics: Option<Vec<MetadataRequestTopic>>) -> Result<MetadataResponse> {
+        let metadata = self.call_any(&metadata_request(topics)).await?;
+        // An empty list would leave no broker to ask again.
+        if !metadata.brokers.is_empty() {
+            self.addresses = addresses(&metadata)?;
+            self.clients.retain(|broker, _| self.addresses.contains_key(broker));
+        }
+        Ok(metadata)
+    }
+
+    /// Adds a broker that a response other than Metadata has named.
+    pub(crate) fn add(&mut self, broker: i32, host: &str, port: i32) {
+        self.addresses.insert(broker, host_port(host, port));
+    }
+
+    /// The command's timeout.
+    pub(crate) fn timeout(&self) -> Duration {
+        self.timeout
     }
 
     /// The brokers' ids.
@@ -132,4 +143,20 @@ impl Brokers {
         }
         Ok(())
     }
+}
+
+fn metadata_request(topics: Option<Vec<MetadataRequestTopic>>) -> MetadataRequest {
+    MetadataRequest::default()
+        .with_topics(topics)
+        .with_allow_auto_topic_creation(false)
+}
+
+fn addresses(metadata: &MetadataResponse) -> Result<BTreeMap<i32, String>> {
+    if let Some(error) = refusal("listing the cluster's brokers", metadata.error_code, None) {
+        return Err(error);
+    }
+    let brokers = metadata.brokers.iter();
+    Ok(brokers
+        .map(|broker| (broker.node_id.0, host_port(&broker.host, broker.port)))
+        .collect())
 }

@@ -116,15 +116,7 @@ fn sums_over_all_nodes_are_true_and_deleted_series_disappear() {
             ("kafka_consumergroup_lag_sum{", None),
         ],
     );
-    // A broker may still name the dead node as the coordinator.
-    wait_until("the group's deletion", SECONDS, || {
-        Ok(cluster
-            .klamm(&["group", "delete", "g\"one"])?
-            .status
-            .success()
-            .then_some(()))
-    })
-    .unwrap();
+    run(&cluster, "group delete g\"one");
     wait_for_sums(&cluster, "metrics", &[(r#"consumergroup="g\"one""#, None)]);
 }
 

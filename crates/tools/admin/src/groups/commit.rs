@@ -7,6 +7,7 @@ use wire::messages::offset_commit_request::{OffsetCommitRequestPartition, Offset
 use wire::messages::{GroupId, OffsetCommitRequest};
 use wire::protocol::StrBytes;
 
+use super::coordinator::at_coordinator;
 use super::offsets::{TopicPartition, topic_name};
 use crate::brokers::Brokers;
 use crate::error_advice::refusal;
@@ -15,12 +16,7 @@ use crate::error_advice::refusal;
 const COMMIT_VERSION_MAX: i16 = 9;
 
 /// Commits offsets for a group without members.
-pub async fn commit_offsets(
-    brokers: &mut Brokers,
-    coordinator: i32,
-    group: &str,
-    offsets: &BTreeMap<TopicPartition, i64>,
-) -> Result<()> {
+pub async fn commit_offsets(brokers: &mut Brokers, group: &str, offsets: &BTreeMap<TopicPartition, i64>) -> Result<()> {
     let mut topics: BTreeMap<&str, Vec<OffsetCommitRequestPartition>> = BTreeMap::new();
     for ((topic, index), offset) in offsets {
         let partition = OffsetCommitRequestPartition::default()
@@ -38,7 +34,14 @@ pub async fn commit_offsets(
         .with_group_id(GroupId(StrBytes::from_string(group.to_owned())))
         .with_generation_id_or_member_epoch(-1)
         .with_topics(topics.collect());
-    let response = brokers.call_up_to(coordinator, &request, COMMIT_VERSION_MAX).await?;
+    at_coordinator(brokers, group, async |brokers, coordinator| {
+        commit(brokers, coordinator, &request).await
+    })
+    .await
+}
+
+async fn commit(brokers: &mut Brokers, coordinator: i32, request: &OffsetCommitRequest) -> Result<()> {
+    let response = brokers.call_up_to(coordinator, request, COMMIT_VERSION_MAX).await?;
     for topic in response.topics {
         for partition in &topic.partitions {
             let what = format!("committing {}-{}", topic.name.as_str(), partition.partition_index);

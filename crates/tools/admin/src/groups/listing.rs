@@ -4,6 +4,7 @@ use anyhow::Result;
 use serde::Serialize;
 use wire::messages::ListGroupsRequest;
 
+use super::retry::retrying;
 use crate::brokers::Brokers;
 use crate::error_advice::refusal;
 
@@ -26,6 +27,10 @@ pub struct ListedGroup {
 
 /// All groups, sorted by name. Each broker lists the groups that it coordinates.
 pub async fn listed_groups(brokers: &mut Brokers) -> Result<Vec<ListedGroup>> {
+    retrying(brokers, list_once).await
+}
+
+async fn list_once(brokers: &mut Brokers) -> Result<Vec<ListedGroup>> {
     let mut groups = Vec::new();
     for broker in brokers.ids() {
         let response = brokers.call(broker, &ListGroupsRequest::default()).await?;

@@ -8,6 +8,7 @@ use serde::Serialize;
 use wire::messages::{ConsumerGroupDescribeRequest, DescribeGroupsRequest, GroupId};
 use wire::protocol::StrBytes;
 
+use super::coordinator::at_coordinator;
 use super::listing::ListedGroup;
 use crate::brokers::Brokers;
 use crate::error_advice::refusal;
@@ -31,11 +32,18 @@ pub struct GroupMember {
 
 /// The members of a group, from its coordinator.
 pub async fn members_of(brokers: &mut Brokers, group: &ListedGroup) -> Result<Vec<GroupMember>> {
+    at_coordinator(brokers, &group.group, async |brokers, coordinator| {
+        describe(brokers, coordinator, group).await
+    })
+    .await
+}
+
+async fn describe(brokers: &mut Brokers, coordinator: i32, group: &ListedGroup) -> Result<Vec<GroupMember>> {
     let id = GroupId(StrBytes::from_string(group.group.clone()));
     let what = format!("describing group {}", group.group);
     if group.kind == "consumer" {
         let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![id]);
-        let response = brokers.call(group.coordinator, &request).await?;
+        let response = brokers.call(coordinator, &request).await?;
         let mut members = Vec::new();
         for group in response.groups {
             if let Some(error) = refusal(&what, group.error_code, group.error_message.as_deref()) {
@@ -58,7 +66,7 @@ pub async fn members_of(brokers: &mut Brokers, group: &ListedGroup) -> Result<Ve
     }
     let is_consumer = group.protocol == "consumer";
     let request = DescribeGroupsRequest::default().with_groups(vec![id]);
-    let response = brokers.call(group.coordinator, &request).await?;
+    let response = brokers.call(coordinator, &request).await?;
     let mut members = Vec::new();
     for group in response.groups {
         if let Some(error) = refusal(&what, group.error_code, group.error_message.as_deref()) {

@@ -5,12 +5,14 @@ mod coordinator;
 mod listing;
 mod members;
 mod offsets;
+mod retry;
 
 pub use commit::commit_offsets;
-pub use coordinator::coordinator_of;
+pub use coordinator::at_coordinator;
 pub use listing::{ListedGroup, listed_groups};
 pub use members::{GroupMember, classic_assignment, members_of};
 pub use offsets::{
-    CommittedOffset, EARLIEST, FoundOffsets, LATEST, TopicPartition, age_ms, committed_offsets, leaders, offsets_at,
-    topic_name,
+    CommittedOffset, EARLIEST, FoundOffsets, LATEST, TopicPartition, age_ms, committed_offsets, current_leaders,
+    leaders, offsets_at, topic_name,
 };
+pub use retry::ensure_coordinator_ready;

@@ -13,6 +13,8 @@ use wire::messages::{
 };
 use wire::protocol::StrBytes;
 
+use super::coordinator::at_coordinator;
+use super::retry::retrying;
 use crate::brokers::Brokers;
 use crate::error_advice::refusal;
 
@@ -49,6 +51,16 @@ pub struct CommittedOffset {
 /// The group's committed offsets. Partitions without one are missing.
 pub async fn committed_offsets(
     brokers: &mut Brokers,
+    group: &str,
+) -> Result<BTreeMap<TopicPartition, CommittedOffset>> {
+    at_coordinator(brokers, group, async |brokers, coordinator| {
+        fetch_offsets(brokers, coordinator, group).await
+    })
+    .await
+}
+
+async fn fetch_offsets(
+    brokers: &mut Brokers,
     coordinator: i32,
     group: &str,
 ) -> Result<BTreeMap<TopicPartition, CommittedOffset>> {
@@ -81,6 +93,11 @@ pub async fn committed_offsets(
         }
     }
     Ok(committed)
+}
+
+/// Asks for the leader of each partition. Call it after the coordinator has answered: a dead coordinator was a leader, too.
+pub async fn current_leaders(brokers: &mut Brokers) -> Result<BTreeMap<TopicPartition, i32>> {
+    retrying(brokers, async |brokers| Ok(leaders(&brokers.refresh(None).await?))).await
 }
 
 /// The leader of each partition.

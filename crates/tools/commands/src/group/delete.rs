@@ -3,7 +3,7 @@
 use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::error_advice::refusal;
-use admin::groups::coordinator_of;
+use admin::groups::at_coordinator;
 use admin::output::Output;
 use anyhow::Result;
 use clap::Args;
@@ -33,18 +33,17 @@ impl DeleteArgs {
     pub(crate) async fn run(self) -> Result<()> {
         let (mut brokers, _) = Brokers::of(&self.connection).await?;
         for name in &self.names {
-            let coordinator = coordinator_of(&mut brokers, name).await?;
             let group = GroupId(StrBytes::from_string(name.clone()));
             let request = DeleteGroupsRequest::default().with_groups_names(vec![group]);
-            let response = brokers.call(coordinator, &request).await?;
             let what = format!("deleting group {name}");
-            let refused = response
-                .results
-                .iter()
-                .find_map(|result| refusal(&what, result.error_code, None));
-            if let Some(error) = refused {
-                return Err(error);
-            }
+            at_coordinator(&mut brokers, name, async |brokers, coordinator| {
+                let results = brokers.call(coordinator, &request).await?.results;
+                let refused = results
+                    .iter()
+                    .find_map(|result| refusal(&what, result.error_code, None));
+                refused.map_or(Ok(()), Err)
+            })
+            .await?;
         }
         let result = DeletedGroups { deleted: self.names };
         self.output

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::groups::{
-    CommittedOffset, GroupMember, LATEST, TopicPartition, age_ms, committed_offsets, leaders, listed_groups,
+    CommittedOffset, GroupMember, LATEST, TopicPartition, age_ms, committed_offsets, current_leaders, listed_groups,
     members_of, offsets_at,
 };
 use admin::output::{Output, table};
@@ -55,7 +55,7 @@ struct DescribedPartition {
 
 impl DescribeArgs {
     pub(crate) async fn run(self) -> Result<()> {
-        let (mut brokers, metadata) = Brokers::of(&self.connection).await?;
+        let mut brokers = Brokers::reach(&self.connection).await?;
         let mut groups = listed_groups(&mut brokers).await?;
         for name in &self.names {
             let known = groups.iter().any(|group| group.group == *name);
@@ -64,11 +64,11 @@ impl DescribeArgs {
                 .with_context(|| format!("no group {name}; see `klamm group list`"))?;
         }
         groups.retain(|group| self.names.is_empty() || self.names.contains(&group.group));
-        let leaders = leaders(&metadata);
+        let leaders = current_leaders(&mut brokers).await?;
         let mut described = Vec::new();
         for group in groups {
             let members = members_of(&mut brokers, &group).await?;
-            let committed = committed_offsets(&mut brokers, group.coordinator, &group.group).await?;
+            let committed = committed_offsets(&mut brokers, &group.group).await?;
             let partitions = partitions(&mut brokers, &leaders, &members, &committed).await?;
             described.push(DescribedGroup {
                 group: group.group,

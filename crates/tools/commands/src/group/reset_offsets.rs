@@ -8,8 +8,8 @@ use admin::connection::Connection;
 use admin::duration::parse_duration;
 use admin::error_advice::refusal;
 use admin::groups::{
-    CommittedOffset, EARLIEST, FoundOffsets, LATEST, TopicPartition, commit_offsets, committed_offsets, coordinator_of,
-    leaders, listed_groups, offsets_at,
+    CommittedOffset, EARLIEST, FoundOffsets, LATEST, TopicPartition, commit_offsets, committed_offsets,
+    current_leaders, listed_groups, offsets_at,
 };
 use admin::output::{Output, table};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
@@ -91,7 +91,7 @@ fn found(offsets: &FoundOffsets, place: &TopicPartition) -> Result<Option<i64>> 
 
 impl ResetOffsetsArgs {
     pub(crate) async fn run(self) -> Result<()> {
-        let (mut brokers, metadata) = Brokers::of(&self.connection).await?;
+        let mut brokers = Brokers::reach(&self.connection).await?;
         let listed = listed_groups(&mut brokers).await?;
         if let Some(group) = listed.iter().find(|group| group.group == self.name) {
             ensure!(
@@ -101,13 +101,12 @@ impl ResetOffsetsArgs {
                 group.state
             );
         }
-        let coordinator = coordinator_of(&mut brokers, &self.name).await?;
-        let before = committed_offsets(&mut brokers, coordinator, &self.name).await?;
-        let leaders = leaders(&metadata);
+        let before = committed_offsets(&mut brokers, &self.name).await?;
+        let leaders = current_leaders(&mut brokers).await?;
         let wanted = self.wanted(&leaders, &before)?;
         let after = self.targets(&mut brokers, &leaders, &wanted, &before).await?;
         if self.execute {
-            commit_offsets(&mut brokers, coordinator, &self.name, &after).await?;
+            commit_offsets(&mut brokers, &self.name, &after).await?;
         }
         let partitions = after.into_iter().map(|(place, after)| ResetPartition {
             before: before.get(&place).map(|before| before.offset),

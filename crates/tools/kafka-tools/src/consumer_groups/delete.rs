@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use admin::brokers::Brokers;
 use admin::connection::Connection;
-use admin::groups::{TopicPartition, coordinator_of, leaders, topic_name};
+use admin::groups::{TopicPartition, at_coordinator, ensure_coordinator_ready, leaders, topic_name};
 use admin::output::write_line;
 use anyhow::Result;
 use types::ErrorCode;
@@ -46,11 +46,15 @@ pub(super) async fn delete_groups(groups: &[String], brokers: &mut Brokers) -> R
 
 /// Deletes a group and returns the error code.
 async fn delete_group(group: &str, brokers: &mut Brokers) -> Result<i16> {
-    let coordinator = coordinator_of(brokers, group).await?;
     let id = GroupId(StrBytes::from_string(group.to_owned()));
     let request = DeleteGroupsRequest::default().with_groups_names(vec![id]);
-    let response = brokers.call(coordinator, &request).await?;
-    Ok(response.results.first().map_or(0, |result| result.error_code))
+    at_coordinator(brokers, group, async |brokers, coordinator| {
+        let response = brokers.call(coordinator, &request).await?;
+        let code = response.results.first().map_or(0, |result| result.error_code);
+        ensure_coordinator_ready("deleting the group", code)?;
+        Ok(code)
+    })
+    .await
 }
 
 pub(super) async fn delete_offsets(options: &Options, connection: &Connection) -> Result<()> {
@@ -80,8 +84,12 @@ pub(super) async fn delete_offsets(options: &Options, connection: &Connection) -
     let request = OffsetDeleteRequest::default()
         .with_group_id(GroupId(StrBytes::from_string(group.to_owned())))
         .with_topics(topics.collect());
-    let coordinator = coordinator_of(&mut brokers, group).await?;
-    let response = brokers.call(coordinator, &request).await?;
+    let response = at_coordinator(&mut brokers, group, async |brokers, coordinator| {
+        let response = brokers.call(coordinator, &request).await?;
+        ensure_coordinator_ready("deleting offsets", response.error_code)?;
+        Ok(response)
+    })
+    .await?;
     let whole = response.error_code;
     for topic in &response.topics {
         for partition in &topic.partitions {

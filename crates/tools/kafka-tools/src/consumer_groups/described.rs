@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use admin::brokers::Brokers;
-use admin::error_advice::refusal;
-use admin::groups::{classic_assignment, coordinator_of};
+use admin::error_advice::{Refusal, refusal};
+use admin::groups::{at_coordinator, classic_assignment};
 use admin::output::note;
 use anyhow::{Result, anyhow, bail};
 use types::ErrorCode;
@@ -54,7 +54,14 @@ impl Member {
 
 /// Describes one group. A missing group gives the same error as in Kafka's tool.
 pub(super) async fn described(brokers: &mut Brokers, group: &str) -> Result<DescribedGroup> {
-    let coordinator = coordinator_of(brokers, group).await.map_err(wrapped)?;
+    let found = at_coordinator(brokers, group, async |brokers, coordinator| {
+        by_either_protocol(brokers, coordinator, group).await
+    })
+    .await;
+    found.map_err(|error| if error.is::<Refusal>() { wrapped(error) } else { error })
+}
+
+async fn by_either_protocol(brokers: &mut Brokers, coordinator: i32, group: &str) -> Result<DescribedGroup> {
     if let Some(found) = by_consumer_protocol(brokers, coordinator, group).await? {
         return Ok(found);
     }
@@ -65,7 +72,7 @@ pub(super) async fn described(brokers: &mut Brokers, group: &str) -> Result<Desc
     let found = found.ok_or_else(|| anyhow!("nothing was said of group {group}"))?;
     let what = format!("describing group {group}");
     if let Some(error) = refusal(&what, found.error_code, found.error_message.as_deref()) {
-        return Err(wrapped(error));
+        return Err(error);
     }
     if !matches!(found.protocol_type.as_str(), "" | "consumer") {
         bail!(
@@ -111,7 +118,7 @@ async fn by_consumer_protocol(brokers: &mut Brokers, coordinator: i32, group: &s
     }
     let what = format!("describing group {group}");
     if let Some(error) = refusal(&what, code, found.error_message.as_deref()) {
-        return Err(wrapped(error));
+        return Err(error);
     }
     Ok(Some(DescribedGroup {
         group: group.to_owned(),

@@ -44,7 +44,7 @@ pub(super) async fn describe_offsets(
 
 /// The partitions of members, those with the most partitions first, then partitions without a member.
 async fn rows(group: &DescribedGroup, brokers: &mut Brokers, connection: &Connection) -> Result<Vec<Row>> {
-    let committed = committed_offsets(brokers, group.coordinator, &group.group).await?;
+    let committed = committed_offsets(brokers, &group.group).await?;
     let mut owned: Vec<(BTreeSet<TopicPartition>, [String; 3])> = Vec::new();
     let mut members: Vec<_> = group
         .members

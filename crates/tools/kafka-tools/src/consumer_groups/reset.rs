@@ -8,8 +8,7 @@ use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::error_advice::{Refusal, refusal};
 use admin::groups::{
-    EARLIEST, FoundOffsets, LATEST, TopicPartition, commit_offsets, committed_offsets, coordinator_of, leaders,
-    offsets_at,
+    EARLIEST, FoundOffsets, LATEST, TopicPartition, commit_offsets, committed_offsets, current_leaders, offsets_at,
 };
 use admin::output::{note, write_line};
 use anyhow::{Result, bail};
@@ -33,11 +32,11 @@ struct Reset<'a> {
 }
 
 pub(super) async fn reset_offsets(options: &Options, connection: &Connection) -> Result<()> {
-    let (brokers, metadata) = Brokers::of(connection).await?;
+    let brokers = Brokers::reach(connection).await?;
     let mut reset = Reset {
         options,
         brokers,
-        leaders: leaders(&metadata),
+        leaders: BTreeMap::new(),
     };
     let groups = selected_groups(options, &mut reset.brokers).await?;
     let mut plan = Plan::new();
@@ -73,14 +72,14 @@ fn is_unknown(error: &anyhow::Error) -> bool {
 impl Reset<'_> {
     /// Determines the new offsets of a group, and commits them with `--execute`.
     async fn group(&mut self, group: &str) -> Result<Offsets> {
-        let coordinator = coordinator_of(&mut self.brokers, group).await?;
-        let committed = committed_offsets(&mut self.brokers, coordinator, group).await?;
+        let committed = committed_offsets(&mut self.brokers, group).await?;
         let committed: Offsets = committed.into_iter().map(|(place, at)| (place, at.offset)).collect();
+        self.leaders = current_leaders(&mut self.brokers).await?;
         let places = self.places(&committed)?;
         self.check(&places)?;
         let offsets = self.offsets(group, &places, &committed).await?;
         if self.options.has("execute") && !offsets.is_empty() {
-            commit_offsets(&mut self.brokers, coordinator, group, &offsets).await?;
+            commit_offsets(&mut self.brokers, group, &offsets).await?;
         }
         Ok(offsets)
     }

@@ -1,0 +1,82 @@
+//! Repeats the requests of group commands while a coordinator loads, moves or is unreachable.
+
+use std::time::Duration;
+
+use anyhow::{Error, Result};
+use tokio::time::{Instant, sleep};
+use types::ErrorCode;
+use wire::ClientError;
+
+use crate::brokers::Brokers;
+use crate::error_advice::{Refusal, refusal};
+use crate::explain::io_kind;
+
+/// Kafka's default of `retry.backoff.ms`.
+const BACKOFF: Duration = Duration::from_millis(100);
+
+/// Repeats `attempt` after retriable errors. When the command's timeout has passed, it returns the last error.
+pub(super) async fn retrying<T>(
+    brokers: &mut Brokers,
+    mut attempt: impl AsyncFnMut(&mut Brokers) -> Result<T>,
+) -> Result<T> {
+    let deadline = Instant::now() + brokers.timeout();
+    loop {
+        match attempt(brokers).await {
+            Err(error) if is_retriable(&error) && Instant::now() + BACKOFF < deadline => {}
+            result => return result,
+        }
+        sleep(BACKOFF).await;
+        if let Err(error) = brokers.refresh(Some(Vec::new())).await {
+            tracing::debug!(%error, "retrying with the previous list of brokers");
+        }
+    }
+}
+
+/// Fails only if `code` asks for a retry. It serves callers that report all other codes themselves.
+pub fn ensure_coordinator_ready(what: &str, code: i16) -> Result<()> {
+    refusal(what, code, None).filter(is_retriable).map_or(Ok(()), Err)
+}
+
+fn is_retriable(error: &Error) -> bool {
+    if let Some(refusal) = error.downcast_ref::<Refusal>() {
+        return matches!(
+            ErrorCode::from_code(refusal.code()),
+            ErrorCode::CoordinatorLoadInProgress | ErrorCode::CoordinatorNotAvailable | ErrorCode::NotCoordinator
+        );
+    }
+    io_kind(error).is_some()
+        || matches!(
+            error.downcast_ref(),
+            Some(ClientError::Closed { .. } | ClientError::Read { .. })
+        )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_loading_moved_or_dead_coordinator_is_retried() {
+        for (error, expected) in [
+            (ErrorCode::CoordinatorLoadInProgress, true),
+            (ErrorCode::CoordinatorNotAvailable, true),
+            (ErrorCode::NotCoordinator, true),
+            (ErrorCode::NonEmptyGroup, false),
+            (ErrorCode::GroupIdNotFound, false),
+        ] {
+            assert_eq!(
+                ensure_coordinator_ready("deleting", error.code()).is_err(),
+                expected,
+                "{error:?}"
+            );
+        }
+        let (address, source) = ("broker:9092".to_owned(), std::io::ErrorKind::ConnectionRefused.into());
+        assert!(is_retriable(
+            &ClientError::Closed {
+                address: address.clone()
+            }
+            .into()
+        ));
+        assert!(is_retriable(&ClientError::Connect { address, source }.into()));
+    }
+}
