@@ -22,6 +22,14 @@ pub(super) fn max_files() -> Option<u64> {
     getrlimit(Resource::Nofile).current
 }
 
+pub(super) fn resident_bytes() -> Option<f64> {
+    Some(field("status", "VmRSS")? as f64 * 1024.0)
+}
+
+pub(super) fn threads() -> Option<f64> {
+    Some(field("status", "Threads")? as f64)
+}
+
 /// The number in the line `key: number` of a file in `/proc/self`.
 pub(super) fn field(file: &str, key: &str) -> Option<u64> {
     let text = fs::read_to_string(format!("/proc/self/{file}")).ok()?;

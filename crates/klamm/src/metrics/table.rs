@@ -1,6 +1,6 @@
 //! The table of the metrics that a scrape computes: those of the process, of the JMX exporter and of kafka_exporter.
 //!
-//! A name is here only if Klamm measures its value. So there are no `jvm_…` metrics.
+//! A name is here only if Klamm measures its value. So there are no metrics of garbage collection.
 
 use metadata::MetadataImage;
 
@@ -38,13 +38,13 @@ const OWN: &[Row] = &[
         "process_resident_memory_bytes",
         Gauge,
         "Resident memory",
-        Process(|_| Some(process::field("status", "VmRSS")? as f64 * 1024.0)),
+        Process(|_| process::resident_bytes()),
     ),
     Row(
         "process_threads",
         Gauge,
         "Threads of the process",
-        Process(|_| Some(process::field("status", "Threads")? as f64)),
+        Process(|_| process::threads()),
     ),
     Row(
         "process_start_time_seconds",
@@ -73,6 +73,24 @@ const OWN: &[Row] = &[
 ];
 
 const JMX: &[Row] = &[
+    Row(
+        "jvm_memory_used_bytes",
+        Gauge,
+        "Resident memory of the process, which has no JVM",
+        Process(|_| process::resident_bytes()),
+    ),
+    Row(
+        "jvm_memory_bytes_used",
+        Gauge,
+        "Resident memory, under the name of JMX exporters before 1.0",
+        Process(|_| process::resident_bytes()),
+    ),
+    Row(
+        "jvm_threads_current",
+        Gauge,
+        "Threads of the process, which has no JVM",
+        Process(|_| process::threads()),
+    ),
     Row(
         "kafka_server_replicamanager_leadercount",
         Gauge,
