@@ -137,6 +137,7 @@ metrics:
     interval: ""
     scrapeTimeout: ""
     relabelings: []
+    # These follow the chart's own rule, which gives kafka_exporter's series one instance.
     metricRelabelings: []
 
 # A job creates missing topics after each installation and upgrade.

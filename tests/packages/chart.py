@@ -30,6 +30,13 @@ class ChartTest(unittest.TestCase):
         monitored = of_kind(manifests, "ServiceMonitor")["shop-kafka"]["spec"]["selector"]["matchLabels"]
         self.assertEqual(monitored, services["shop-kafka-metrics"]["metadata"]["labels"])
 
+    def test_the_monitor_relabels_like_prometheus_yml_and_then_by_the_values(self) -> None:
+        [job] = yaml.safe_load((Path(__file__).parents[2] / "deploy/monitoring/prometheus.yml").read_text())["scrape_configs"]
+        rules = [{key.replace("_label", "Label"): value for key, value in rule.items()} for rule in job["metric_relabel_configs"]]
+        manifests = render("shop", "metrics.serviceMonitor.metricRelabelings[0].action=keep")
+        [endpoint] = of_kind(manifests, "ServiceMonitor")["shop-kafka"]["spec"]["endpoints"]
+        self.assertEqual(endpoint["metricRelabelings"], [*rules, {"action": "keep"}])
+
     def test_values_that_cant_be_honoured_are_refused(self) -> None:
         for value, message in {
             "listeners.client.protocol=SASL_PLAINTEXT": "Only PLAINTEXT works",

@@ -24,7 +24,16 @@ spec:
     matchLabels: {{ toJson $labels }}
   endpoints:
     - port: http-metrics
-      {{- range $key := list "interval" "scrapeTimeout" "relabelings" "metricRelabelings" }}
+      metricRelabelings:
+        # kafka_exporter's dashboard shows one instance, and each node reports a part of these series.
+        - sourceLabels: [__name__]
+          regex: kafka_(brokers|broker_info|topic_.+|consumergroup_.+)
+          targetLabel: instance
+          replacement: cluster
+        {{- range $monitor.metricRelabelings }}
+        - {{ toJson . }}
+        {{- end }}
+      {{- range $key := list "interval" "scrapeTimeout" "relabelings" }}
       {{- with index $monitor $key }}
       {{ $key }}: {{ toJson . }}
       {{- end }}
