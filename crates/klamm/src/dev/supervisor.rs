@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::io::{self, Write as _};
 use std::time::{Duration, Instant};
 
-use admin::brokers::Brokers;
+use admin::brokers::{Brokers, unfenced_brokers};
 use admin::connection::Connection;
 use anyhow::{Result, ensure};
 use processes::LocalCluster;
@@ -94,10 +94,12 @@ impl Supervisor {
         let mut leaderless = 0;
         for server in servers {
             let connection = Connection::to(server, ANSWER_WITHIN);
-            let (brokers, metadata) = self.runtime.block_on(Brokers::of(&connection)).ok()?;
+            let (_, metadata) = self.runtime.block_on(Brokers::of(&connection)).ok()?;
             let partitions = metadata.topics.iter().flat_map(|topic| &topic.partitions);
             let leaders: Vec<i32> = partitions.map(|partition| partition.leader_id.0).collect();
-            if brokers.ids().contains(&id) || leaders.contains(&id) {
+            // Metadata lists a dead broker for some seconds after it was fenced.
+            let unfenced = self.runtime.block_on(unfenced_brokers(&connection)).ok()?;
+            if unfenced.contains(&id) || leaders.contains(&id) {
                 return None;
             }
             leaderless = leaders.iter().filter(|leader| **leader < 0).count();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow};
 use wire::messages::metadata_request::MetadataRequestTopic;
-use wire::messages::{MetadataRequest, MetadataResponse};
+use wire::messages::{DescribeClusterRequest, MetadataRequest, MetadataResponse};
 use wire::protocol::Request;
 use wire::{ApiRange, Client};
 
@@ -159,4 +159,14 @@ fn addresses(metadata: &MetadataResponse) -> Result<BTreeMap<i32, String>> {
     Ok(brokers
         .map(|broker| (broker.node_id.0, host_port(&broker.host, broker.port)))
         .collect())
+}
+
+/// The ids of the unfenced brokers, as one bootstrap server knows them.
+pub async fn unfenced_brokers(connection: &Connection) -> Result<Vec<i32>> {
+    let cluster = connection
+        .connect()
+        .await?
+        .call(&DescribeClusterRequest::default())
+        .await?;
+    Ok(cluster.brokers.iter().map(|broker| broker.broker_id.0).collect())
 }
