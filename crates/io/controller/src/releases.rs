@@ -3,18 +3,59 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::levels::Release;
+use metadata::levels::{Level, LevelMismatch, Release};
 use metadata::proto::NodeRelease;
-use rpc::proto::PeerHeader;
-use rpc::{PeerRefusal, controller_releases};
-use types::BrokerId;
+use rpc::proto::{PeerHeader, QuorumStatusCall, QuorumStatusReply};
+use rpc::{PeerAddress, PeerRefusal, controller_releases};
+use types::{BrokerEpoch, BrokerId};
 
+use crate::raft::VoterAddress;
 use crate::service::Controller;
 
 /// Timeout of the request for the active controller's digest.
 const DIGEST_DEADLINE: Duration = Duration::from_secs(5);
+/// Timeout of a request for another controller's level.
+const LEVEL_DEADLINE: Duration = Duration::from_secs(1);
+/// Pause before the controllers are asked for the level again.
+const LEVEL_RETRY: Duration = Duration::from_millis(250);
+
+/// The level that a controller reports. Release 0.1 reports neither a level nor its release.
+fn level_of(status: &QuorumStatusReply) -> Option<Level> {
+    let first = status.release.is_none().then_some(Level::FIRST);
+    status.level.map(Level).or(first)
+}
 
 impl Controller {
+    /// Waits until the cluster's level is known, and checks this node's release against it (LEVEL-3).
+    /// It asks the `configured` controllers, because a release that is too far away receives no log.
+    ///
+    /// # Errors
+    /// This node's release is too old or too new.
+    pub async fn check_own_release(&self, configured: &[VoterAddress]) -> Result<(), LevelMismatch> {
+        let release = self.identity.release();
+        loop {
+            let mut statuses = Vec::from_iter(self.ask_active(LEVEL_DEADLINE).await.ok());
+            for voter in configured {
+                let call = QuorumStatusCall {
+                    header: Some(self.identity.header(BrokerEpoch::NONE)),
+                    digest_offset: None,
+                };
+                let address = PeerAddress::new(&voter.host, voter.port);
+                statuses.extend(self.network.quorum_status(&address, call, LEVEL_DEADLINE).await.ok());
+            }
+            // A standby's image may be behind, so its level is only a lower bound.
+            let level = statuses
+                .iter()
+                .filter_map(level_of)
+                .fold(self.image().level(), Level::max);
+            let is_current = |status: &QuorumStatusReply| status.not_active.is_none() && level_of(status).is_some();
+            if level > release.newest || statuses.iter().any(is_current) {
+                return release.check(level);
+            }
+            tokio::time::sleep(LEVEL_RETRY).await;
+        }
+    }
+
     /// Whether this controller's metadata image differs from that of the active one.
     #[must_use]
     pub fn image_differs(&self) -> bool {

@@ -230,7 +230,7 @@ impl ControllerService for Controller {
 
     async fn quorum_status(&self, call: QuorumStatusCall) -> Result<QuorumStatusReply, CallRefused> {
         self.identity
-            .check(call.header.as_ref())
+            .check_cluster(call.header.as_ref())
             .map_err(|refusal| CallRefused(refusal.to_string()))?;
         Ok(QuorumStatusReply {
             digest: self.digest_at(call.digest_offset).await,

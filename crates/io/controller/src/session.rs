@@ -144,7 +144,8 @@ impl Controller {
         };
         // Every controller checks the cluster id, active or not. A broker of another cluster needs to see how many
         // controllers refuse it.
-        let checked = self.identity.check(hello.header.as_ref());
+        // The broker's release is compared only with the cluster's level, because this controller's may be the wrong one.
+        let checked = self.identity.check_cluster(hello.header.as_ref());
         let header = match checked.and_then(|header| self.check_level(header)) {
             Ok(header) => header.clone(),
             Err(refusal) => {

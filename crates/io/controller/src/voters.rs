@@ -30,6 +30,7 @@ impl Controller {
             .map(|m| m.node_id)
             .collect();
         observers.extend(self.brokers_that_follow(&members));
+        let image = self.image();
         QuorumStatusReply {
             leader_id: status.leader.map_or(-1, |leader| leader.0),
             term: status.term,
@@ -39,6 +40,7 @@ impl Controller {
             not_active: self.active_term().is_none().then(|| self.not_active()),
             release: Some(self.identity.release().to_message()),
             digest: None,
+            level: image.cluster_id().map(|_| image.level().0),
         }
     }
 

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use broker::whenever_closed;
 use config::ServerConfig;
 use controller::Controller;
-use controller::raft::MetadataQuorum;
+use controller::raft::{MetadataQuorum, VoterAddress};
 use rpc::PeerIdentity;
 use tokio::time::sleep;
 
+use crate::addresses::voters;
 use crate::broker_role::BrokerRole;
 use crate::environment::NodeEnvironment;
 use crate::error::{NodeError, NodeFault};
@@ -20,7 +21,8 @@ use crate::{controller_role, directories};
 pub struct Node<P: Ports> {
     ports: Arc<P>,
     quorum: Option<MetadataQuorum>,
-    _controller: Option<Arc<Controller>>,
+    controller: Option<Arc<Controller>>,
+    voters: Vec<VoterAddress>,
     broker: Option<BrokerRole<P>>,
 }
 
@@ -42,13 +44,14 @@ impl<P: Ports> Node<P> {
         let mut node = Self {
             ports,
             quorum: None,
-            _controller: None,
+            controller: None,
+            voters: voters(&config),
             broker: None,
         };
         if config.roles.controller {
             let started = controller_role::start(&config, &environment, &node.ports, &identity, named).await?;
             node.quorum = Some(started.0);
-            node._controller = Some(started.1);
+            node.controller = Some(started.1);
         }
         if config.roles.broker {
             // The session's heartbeats keep away from a saturated data plane.
@@ -76,7 +79,15 @@ impl<P: Ports> Node<P> {
 
     /// Waits for a fault that this node can't go on with. The process must end then.
     pub async fn fault(&self) -> NodeFault {
-        fault(self.quorum.as_ref(), self.broker.as_ref()).await
+        let of_roles = fault(self.quorum.as_ref(), self.broker.as_ref());
+        // With a broker, the registration has checked the node's release.
+        let (Some(controller), None) = (&self.controller, &self.broker) else {
+            return of_roles.await;
+        };
+        tokio::select! {
+            fault = of_roles => fault,
+            Err(mismatch) = controller.check_own_release(&self.voters) => NodeFault::Release(mismatch.to_string()),
+        }
     }
 
     /// Ends in good order: leaderships move first, then listeners close, then logs, then the quorum's member.

@@ -128,7 +128,15 @@ impl PeerIdentity {
     /// # Errors
     /// Why the call is refused.
     pub fn check<'a>(&self, header: Option<&'a PeerHeader>) -> Result<&'a PeerHeader, PeerRefusal> {
-        let header = self.check_release(header)?;
+        self.check_cluster(Some(self.check_release(header)?))
+    }
+
+    /// Checks only the cluster id, for the calls by which a node of any release learns whether it may join.
+    ///
+    /// # Errors
+    /// Why the call is refused.
+    pub fn check_cluster<'a>(&self, header: Option<&'a PeerHeader>) -> Result<&'a PeerHeader, PeerRefusal> {
+        let header = header.ok_or(PeerRefusal::NoHeader)?;
         let node = BrokerId(header.node_id);
         match &*self.cluster_id.read() {
             Some(ours) if !header.cluster_id.is_empty() && header.cluster_id != ours.0 => {
