@@ -42,6 +42,8 @@ mod world;
 mod failover_tests;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod upgrade_tests;
 
 pub use bugs::Bug;
 pub use campaign::campaign;

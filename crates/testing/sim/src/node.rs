@@ -33,12 +33,15 @@ pub(crate) struct Boot {
     pub(crate) boot_id: u64,
     /// Whether every acknowledgement waits for the disk.
     pub(crate) synced: bool,
+    pub(crate) release: Release,
+    pub(crate) has_broker: bool,
 }
 
 /// The parts of a running node that the world looks at. Each is there as soon as its role has started.
 #[derive(Debug, Default)]
 pub(crate) struct Parts {
     pub(crate) quorum: Option<MetadataQuorum>,
+    pub(crate) controller: Option<Arc<Controller>>,
     pub(crate) context: Option<Arc<BrokerContext>>,
     /// Where clients connect.
     pub(crate) entrance: Option<Arc<Entrance>>,
@@ -51,6 +54,7 @@ pub(crate) struct Parts {
 pub(crate) struct Node {
     pub(crate) scope: Scope,
     pub(crate) parts: Arc<Mutex<Parts>>,
+    pub(crate) release: Release,
     stop: Arc<Notify>,
 }
 
@@ -80,7 +84,7 @@ impl Node {
         fabric.register(boot.node, process);
         let network = SimNetwork::new(boot.node, clock.clone(), scope.handle(), Arc::clone(fabric));
         let environment = NodeEnvironment {
-            release: Release::current(),
+            release: boot.release.clone(),
             network: Arc::new(network),
             file_system: Arc::new(disk),
             clock: Arc::new(clock.clone()),
@@ -106,7 +110,12 @@ impl Node {
             let reason = life.await;
             ended.lock().failure = Some(reason);
         });
-        Ok(Self { scope, parts, stop })
+        Ok(Self {
+            scope,
+            parts,
+            release: boot.release,
+            stop,
+        })
     }
 
     /// Begins a controlled shutdown, as SIGTERM does.
@@ -155,6 +164,7 @@ impl Ports for SimPorts {
 
     fn serve_controller(&self, (): (), controller: &Arc<Controller>, services: Services) -> io::Result<()> {
         self.parts.lock().quorum = Some(controller.quorum().clone());
+        self.parts.lock().controller = Some(Arc::clone(controller));
         self.fabric
             .update(self.node, |process| process.controller = Some(services));
         Ok(())
@@ -190,14 +200,21 @@ fn server_config(boot: &Boot) -> Result<ServerConfig, String> {
     } else {
         ""
     };
+    let roles = if boot.has_broker {
+        format!(
+            "process.roles=broker,controller\n\
+             listeners=PLAINTEXT://{host}:{BROKER_PORT},CONTROLLER://{host}:{CONTROLLER_PORT}\n\
+             advertised.listeners=PLAINTEXT://{host}:{BROKER_PORT}\n\
+             inter.broker.listener.name=PLAINTEXT"
+        )
+    } else {
+        format!("process.roles=controller\nlisteners=CONTROLLER://{host}:{CONTROLLER_PORT}")
+    };
     let text = format!(
-        "process.roles=broker,controller\n\
+        "{roles}\n\
          node.id={}\n\
          controller.quorum.voters={}\n\
-         listeners=PLAINTEXT://{host}:{BROKER_PORT},CONTROLLER://{host}:{CONTROLLER_PORT}\n\
-         advertised.listeners=PLAINTEXT://{host}:{BROKER_PORT}\n\
          controller.listener.names=CONTROLLER\n\
-         inter.broker.listener.name=PLAINTEXT\n\
          log.dirs=/data\n\
          default.replication.factor=3\n\
          min.insync.replicas=2\n\

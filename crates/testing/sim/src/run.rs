@@ -70,6 +70,7 @@ impl Scenario {
             faults,
             synced: pick(12, 3) == 0,
             churn: pick(16, 2) == 0,
+            starts_old: false,
             bug: None,
         }
     }

@@ -18,6 +18,7 @@ pub(crate) fn calm(seed: u64) -> Scenario {
         faults: FaultPlan::NONE,
         synced: false,
         churn: false,
+        starts_old: false,
         bug: None,
     }
 }

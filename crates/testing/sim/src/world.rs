@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use bugs::Bug;
+use metadata::levels::Release;
 use rand::rngs::StdRng;
 use rand::{Rng, RngCore, SeedableRng};
 use storage::testing::MemoryFileSystem;
@@ -49,6 +50,8 @@ pub struct Scenario {
     pub synced: bool,
     /// Whether other topics are created and deleted during the run.
     pub churn: bool,
+    /// Whether the cluster forms with the first release instead of the current one.
+    pub starts_old: bool,
     /// A deliberate bug.
     pub bug: Option<Bug>,
 }
@@ -57,6 +60,10 @@ pub struct Scenario {
 #[derive(Debug)]
 pub(crate) struct Host {
     pub(crate) disk: MemoryFileSystem,
+    /// The release of the next process.
+    pub(crate) release: Release,
+    /// Whether the next process has a broker beside its controller.
+    pub(crate) has_broker: bool,
     boot_id: u64,
     lives: u64,
     pub(crate) running: Option<Node>,
@@ -134,6 +141,12 @@ impl World {
             .map(|node| {
                 let host = Host {
                     disk: MemoryFileSystem::new(),
+                    release: if scenario.starts_old {
+                        Release::first()
+                    } else {
+                        Release::current()
+                    },
+                    has_broker: true,
                     gate: watch::Sender::new(true),
                     ailing: false,
                     heals_at: None,
@@ -361,6 +374,8 @@ impl World {
             seed,
             boot_id: host.boot_id,
             synced: self.scenario.synced,
+            release: host.release.clone(),
+            has_broker: host.has_broker,
         };
         host.ailing = host.heals_at.is_some();
         let gate = host.gate.subscribe();

@@ -8,6 +8,8 @@ mod member;
 mod producer;
 mod topics;
 
+#[cfg(test)]
+pub(crate) use client::Client;
 pub(crate) use producer::Writer;
 
 use std::sync::Arc;

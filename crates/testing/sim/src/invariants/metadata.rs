@@ -7,7 +7,7 @@ use metadata::MetadataImage;
 use metadata::invariants::{check_image, check_step};
 use types::MetadataOffset;
 
-use super::Violation;
+use super::{Violation, levels};
 use crate::fabric::NodeId;
 use crate::view::NodeView;
 
@@ -108,6 +108,7 @@ impl Metadata {
             self.image
                 .replay(record)
                 .map_err(|error| broken(format!("{record:?} does not replay: {error}")))?;
+            levels::check_record(record, &self.image)?;
             check_step(&before, &self.image).map_err(|error| broken(format!("{error}, by {record:?}")))?;
         }
         check_image(&self.image).map_err(|error| broken(format!("{error}, after {records:?}")))?;
@@ -116,6 +117,7 @@ impl Metadata {
     }
 
     fn compare(&self, node: NodeId, role: &str, image: &MetadataImage) -> Result<(), Violation> {
+        levels::check_image(image)?;
         let Some(known) = self.images.get(&image.offset()) else {
             return Ok(());
         };

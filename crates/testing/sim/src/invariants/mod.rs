@@ -7,6 +7,7 @@ mod committed_offsets;
 mod compacted;
 mod high_watermark;
 mod leader;
+mod levels;
 mod metadata;
 mod oracle;
 mod ownership;
@@ -29,7 +30,7 @@ pub(crate) use committed::CommittedLog;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
     /// The promise's id: ACK, COMPACT, VIS, HW-1 to HW-3, LEAD, META, IDEM, GRP-1, OWNER-1, MEMBER-1, REPLY-1, PID-7, CONN-2,
-    /// LISTEN-1, LIVE, FAULT.
+    /// LISTEN-1, UPGRADE, LIVE, FAULT.
     pub id: &'static str,
     /// The evidence.
     pub why: String,
@@ -68,6 +69,7 @@ impl Invariants {
         self.ownership.check(history)?;
         self.leader.check(views)?;
         self.metadata.check(views)?;
+        levels::check(running, self.metadata.newest())?;
         self.high_watermark.check(views, ailing)?;
         self.committed
             .check(views, running, &self.high_watermark, self.metadata.newest(), ailing)?;

@@ -1,0 +1,175 @@
+//! Promise UPGRADE: two releases in one cluster, under load.
+//!
+//! An old node runs this build's code and only names the old release. `invariants::levels` checks that it receives no newer record.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use metadata::levels::{LEVEL_FEATURE, Level, Release};
+use rand::Rng;
+use wire::messages::UpdateFeaturesRequest;
+use wire::messages::update_features_request::FeatureUpdateKey;
+use wire::protocol::StrBytes;
+
+use crate::clients::Client;
+use crate::fabric::NodeId;
+use crate::faults::{Fault, FaultPlan};
+use crate::invariants::Violation;
+use crate::run::run_with;
+use crate::tests::{assert_kept, calm, start_log};
+use crate::view::{newest_image, voters};
+use crate::world::{Scenario, World};
+
+const PATIENCE_MS: u64 = 40_000;
+/// Every node compares its digest within this time.
+const DIGEST_MS: u64 = 11_000;
+
+#[test]
+fn nodes_change_between_two_releases_under_faults_until_the_upgrade_is_finished() {
+    for seed in 1..=3 {
+        from_first_release(seed, |world| {
+            // At the next level, these two faults would mark a broker.
+            world.inflict(Fault::Unreachable(1, 100, 1_500))?;
+            world.inflict(Fault::DiskFull(2, 0, 1_500))?;
+            world.run_for(2_000)?;
+            for _ in 0..8 {
+                let node = world.dice.random_range(1..=3);
+                let is_old = world.hosts[&node].release == Release::first();
+                restart(world, node, if is_old { Release::current() } else { Release::first() })?;
+                let pause_ms = world.draw_fault()?;
+                world.run_for(pause_ms)?;
+            }
+            world.end_chaos();
+            roll(world, [Release::current(), Release::first(), Release::current()])?;
+            let refusal = finish(world)?;
+            assert!(
+                refusal.contains("controller 2 runs release 0.1.0, broker 2 is"),
+                "{refusal}"
+            );
+            assert_eq!(level(world), Level::FIRST);
+            upgrade(world)?;
+            world.run_for(DIGEST_MS)
+        });
+    }
+}
+
+#[test]
+fn a_node_without_the_clusters_level_ends_and_names_the_release_that_it_needs() {
+    from_first_release(11, |world| {
+        let between = "can't work at level 1: first upgrade all nodes to release 0.2 and";
+        assert_refused(world, &later(3), between)?;
+        // Release 0.3 has a level in common with these nodes, but it isn't the cluster's.
+        roll(world, std::array::from_fn(|_| Release::current()))?;
+        assert_refused(world, &later(3), between)?;
+        assert_refused(world, &later(4), between)?;
+        upgrade(world)?;
+        assert_refused(world, &Release::first(), "start this node with release 0.2")?;
+        assert_refused(world, &later(4), "can't work at level 2")?;
+        restart_as(world, 1, later(3), false)?;
+        world.run_for(2_000)?;
+        restart(world, 1, later(3))
+    });
+}
+
+#[test]
+fn a_controller_that_is_too_far_away_ends_no_other_node() {
+    from_first_release(21, |world| {
+        // Without an active controller, node 1 can't learn that its release is the wrong one.
+        world.kill(3, PATIENCE_MS)?;
+        restart_as(world, 1, later(3), false)?;
+        restart(world, 2, Release::first())?;
+        world.run_for(3_000)?;
+        restart(world, 1, Release::first())
+    });
+}
+
+fn from_first_release(seed: u64, middle: fn(&mut World) -> Result<(), Violation>) {
+    start_log();
+    let scenario = Scenario {
+        starts_old: true,
+        faults: FaultPlan::ALL,
+        ..calm(seed)
+    };
+    assert_kept(seed, &run_with(scenario, 30, middle));
+}
+
+/// The release that will introduce a level.
+fn later(level: u32) -> Release {
+    Release {
+        name: format!("0.{level}.0"),
+        oldest: Level(level - 1),
+        newest: Level(level),
+    }
+}
+
+fn level(world: &World) -> Level {
+    newest_image(&world.views()).unwrap().level()
+}
+
+fn restart(world: &mut World, node: NodeId, release: Release) -> Result<(), Violation> {
+    restart_as(world, node, release, true)
+}
+
+fn restart_as(world: &mut World, node: NodeId, release: Release, has_broker: bool) -> Result<(), Violation> {
+    let host = world.hosts.get_mut(&node).unwrap();
+    (host.release, host.has_broker) = (release, has_broker);
+    world.kill(node, 200)
+}
+
+/// Restarts each node with its release, and waits until all are registered, in sync and voters.
+fn roll(world: &mut World, releases: [Release; 3]) -> Result<(), Violation> {
+    for (node, release) in (1..).zip(releases) {
+        restart(world, node, release)?;
+        world.run_for(700)?;
+    }
+    let is_whole = |world: &World| {
+        let views = world.views();
+        let registered = views
+            .iter()
+            .filter(|view| view.broker_epoch.is_some_and(|epoch| epoch.0 >= 0));
+        registered.count() == 3 && voters(&views).len() == 3 && world.all_in_sync()
+    };
+    assert!(world.run_until(PATIENCE_MS, is_whole)?, "the cluster recovers");
+    Ok(())
+}
+
+fn upgrade(world: &mut World) -> Result<(), Violation> {
+    roll(world, std::array::from_fn(|_| Release::current()))?;
+    assert_eq!(level(world), Level::FIRST);
+    assert_eq!(finish(world)?, "");
+    assert_eq!(level(world), Level::NEWEST);
+    Ok(())
+}
+
+/// Requests the newest level as `klamm cluster upgrade finish` does. Returns the error's message.
+fn finish(world: &mut World) -> Result<String, Violation> {
+    let update = FeatureUpdateKey::default()
+        .with_feature(StrBytes::from_static_str(LEVEL_FEATURE))
+        .with_max_version_level(Level::NEWEST.0.try_into().unwrap());
+    let request = UpdateFeaturesRequest::default()
+        .with_feature_updates(vec![update])
+        .with_timeout_ms(5_000);
+    let mut client = Client::new(world.clients.clone(), world.seed());
+    let answer = Arc::new(OnceLock::new());
+    let slot = Arc::clone(&answer);
+    world.spawn(async move {
+        if let Ok(response) = client.call(3, 2, &request, Duration::from_secs(10)).await {
+            slot.get_or_init(|| response.error_message.as_deref().unwrap_or_default().to_owned());
+        }
+    });
+    world.run_until(PATIENCE_MS, |_| answer.get().is_some())?;
+    Ok(answer.get().expect("UpdateFeatures is answered").clone())
+}
+
+/// Node 1 must end with `sentence`, with and without a broker.
+fn assert_refused(world: &mut World, release: &Release, sentence: &str) -> Result<(), Violation> {
+    for has_broker in [true, false] {
+        restart_as(world, 1, release.clone(), has_broker)?;
+        let why = world.run_for(PATIENCE_MS).expect_err("the node ends").why;
+        assert!(
+            why.starts_with("node 1 ended by itself") && why.contains(sentence),
+            "{why}"
+        );
+    }
+    Ok(())
+}
