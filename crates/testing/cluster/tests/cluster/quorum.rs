@@ -409,3 +409,23 @@ fn stopping_a_second_node_of_three_is_unsafe_and_says_which_partitions() {
     .unwrap();
     refused(&cluster, &["cluster", "safe-to-stop", "77"], &["no node 77"]);
 }
+
+#[test]
+fn a_single_voter_is_ready_at_a_new_address() {
+    let mut cluster = Cluster::start(1).unwrap();
+    let moved = format!("127.0.0.1:{}", processes::free_ports(1).unwrap()[0]);
+    cluster.terminate(1).unwrap();
+    let node = cluster.node(1).unwrap();
+    let listeners = format!("PLAINTEXT://{},CONTROLLER://{moved}", node.address());
+    node.set_property("listeners", &listeners).unwrap();
+    node.set_property("controller.quorum.voters", &format!("1@{moved}"))
+        .unwrap();
+    node.start().unwrap();
+    node.wait_until_ready(60).unwrap();
+    wait_until("the new address in the quorum", 60, || {
+        let quorum = cluster.klamm_json(&["quorum", "describe"])?.to_string();
+        anyhow::ensure!(quorum.contains(&moved), "{quorum}");
+        Ok(Some(()))
+    })
+    .unwrap();
+}

@@ -190,6 +190,13 @@ impl Node {
         if is_member && leads || in_touch {
             return Ok(());
         }
+        // A single voter with a new address has no other leader to ask, so it commits the address itself.
+        if leads && alone && is_voter {
+            let moved = self.admission_step(&self.wire.member, true).await;
+            return moved
+                .map(drop)
+                .map_err(|error| format!("failed to store this voter's new address: {error}").into());
+        }
         if let Some(wait) = self.join_found(is_member, &answers).await {
             return Err(wait);
         }
