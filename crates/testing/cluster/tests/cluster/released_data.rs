@@ -1,0 +1,164 @@
+//! Data directories of earlier releases open whole (UPGRADE). `tests/upgrade/record_release.py` wrote them.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::ensure;
+use cluster::{Cluster, ClusterBuilder, TopicSpec, read_all, replicas, wait_until};
+
+const SECONDS: u64 = 60;
+/// The log end offset of `events-0` in the archives.
+const EVENTS_END: i64 = 80;
+
+/// Commands, each with the lines that it must print.
+type Answers = BTreeMap<String, Vec<String>>;
+
+#[test]
+fn data_of_release_0_1_is_whole_after_a_clean_stop() {
+    upgrade("0.1/clean.tar.gz");
+}
+
+#[test]
+fn data_of_release_0_1_is_whole_after_a_kill() {
+    upgrade("0.1/killed.tar.gz");
+}
+
+fn upgrade(archive: &str) {
+    let (mut cluster, mut answers) = unpack(archive);
+    start(&mut cluster);
+    repeat_last_batch(&cluster);
+    compare(&cluster, &answers);
+    write_on(&cluster, "before", EVENTS_END);
+    for (command, lines) in &mut answers {
+        *lines = run(&cluster, command);
+    }
+
+    let finished = run(&cluster, "cluster upgrade finish --yes");
+    assert!(finished[0].starts_with("The upgrade is finished"), "{finished:?}");
+    cluster.terminate(1).unwrap();
+    start(&mut cluster);
+    repeat_last_batch(&cluster);
+    compare(&cluster, &answers);
+    write_on(&cluster, "after", EVENTS_END + 1);
+}
+
+fn unpack(archive: &str) -> (Cluster, Answers) {
+    // Offsets and producers must not expire, however old the archive is.
+    let cluster = ClusterBuilder::new(1)
+        .property("offsets.retention.minutes", "2147483647")
+        .property("producer.id.expiration.check.interval.ms", "2147483647")
+        .prepare_only()
+        .unwrap();
+    let folder = cluster.nodes()[0].directory(".");
+    let archive = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../../../tests/upgrade")
+        .join(archive);
+    let output = Command::new("tar")
+        .arg("-xzf")
+        .arg(archive)
+        .arg("-C")
+        .arg(&folder)
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{output:?}");
+    // The node sees a reboot on every machine, also on the one that wrote the archive.
+    let incarnation = folder.join("data/klamm.incarnation");
+    if let Ok(text) = fs::read_to_string(&incarnation) {
+        fs::write(incarnation, text.replace("boot.id=", "boot.id=0")).unwrap();
+    }
+    let answers: Answers = serde_json::from_slice(&fs::read(folder.join("answers.json")).unwrap()).unwrap();
+    assert!(!answers.is_empty());
+    (cluster, answers)
+}
+
+/// Starts the node, and waits until it leads its partitions and has loaded the groups.
+fn start(cluster: &mut Cluster) {
+    cluster.start_all().unwrap();
+    cluster.nodes()[0].wait_until_ready(SECONDS).unwrap();
+    for topic in ["events", "table", "__consumer_offsets"] {
+        cluster.wait_for_isr(topic, 1, SECONDS).unwrap();
+    }
+    wait_until("the groups", SECONDS, || {
+        let output = cluster.klamm(&["kafka-groups", "--list", "--bootstrap-server", &cluster.bootstrap()])?;
+        let groups = String::from_utf8_lossy(&output.stdout);
+        ensure!(
+            output.status.success() && groups.contains("classic") && groups.contains("modern"),
+            "{output:?}"
+        );
+        Ok(Some(()))
+    })
+    .unwrap();
+}
+
+/// The sorted lines of a command's output, with single spaces.
+fn run(cluster: &Cluster, command: &str) -> Vec<String> {
+    let command = format!("{command} --bootstrap-server {}", cluster.bootstrap());
+    let output = cluster.klamm(&command.split(' ').collect::<Vec<_>>()).unwrap();
+    assert!(output.status.success(), "{command}: {output:?}");
+    let mut lines: Vec<String> = String::from_utf8_lossy(&output.stdout)
+        .lines()
+        .map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "))
+        .filter(|line| !line.is_empty())
+        .collect();
+    lines.sort();
+    lines
+}
+
+fn compare(cluster: &Cluster, answers: &Answers) {
+    for (command, expected) in answers {
+        assert_eq!(&run(cluster, command), expected, "{command}");
+    }
+}
+
+/// Writes a record with a new idempotent producer, commits offsets in both groups, and creates a topic.
+fn write_on(cluster: &Cluster, name: &str, offset: i64) {
+    let before = read_all(cluster, "events", SECONDS).unwrap();
+    run(
+        cluster,
+        &format!("produce events -p 0 -X enable.idempotence=true {name}"),
+    );
+    let mut added = read_all(cluster, "events", SECONDS).unwrap();
+    assert_eq!(added.len(), before.len() + 1);
+    added.retain(|record| !before.contains(record));
+    let added: Vec<_> = added.iter().map(|record| (record.offset, &record.value[..])).collect();
+    assert_eq!(added, [(offset, name.as_bytes())]);
+
+    for group in ["classic", "modern"] {
+        let tool = format!("kafka-consumer-groups --group {group}");
+        run(
+            cluster,
+            &format!("{tool} --reset-offsets --topic events:0 --to-offset {offset} --execute"),
+        );
+        let lines = run(cluster, &format!("{tool} --describe"));
+        let committed = format!("{group} events 0 {offset} ");
+        assert!(lines.iter().any(|line| line.starts_with(&committed)), "{lines:?}");
+    }
+    cluster.create_topic(&TopicSpec::new(name, 1, 1)).unwrap();
+}
+
+/// Sends the archive's last batch again, like a producer that has missed the response. The leader must recognise it.
+fn repeat_last_batch(cluster: &Cluster) {
+    let folder = cluster.nodes()[0].replica_directory("events-0");
+    let mut batch = replicas::batches_below(&folder, EVENTS_END).unwrap().pop().unwrap();
+    // A producer sends the base offset 0.
+    batch.bytes[..8].fill(0);
+    let sized = |bytes: &[u8]| [&u32::try_from(bytes.len()).unwrap().to_be_bytes(), bytes].concat();
+    let events_0: &[u8] = b"\0\0\0\x01\0\x06events\0\0\0\x01\0\0\0\0";
+    // Produce v7, correlation id 0, no client id, no transactional id, acks=all, a timeout of 30 s.
+    let head = [0_i16, 7, 0, 0, -1, -1, -1, 0, 30_000].map(i16::to_be_bytes);
+    let request = [head.as_flattened(), events_0, &sized(&batch.bytes)].concat();
+
+    let mut stream = TcpStream::connect(cluster.bootstrap()).unwrap();
+    stream.set_read_timeout(Some(Duration::from_secs(SECONDS))).unwrap();
+    stream.write_all(&sized(&request)).unwrap();
+    // After the size and the correlation id: the partition, no error, and the offset of the first attempt.
+    let expected = [events_0, &[0, 0], &batch.base_offset.to_be_bytes()].concat();
+    let mut response = vec![0; 8 + expected.len()];
+    stream.read_exact(&mut response).unwrap();
+    assert_eq!(response[8..], expected);
+}

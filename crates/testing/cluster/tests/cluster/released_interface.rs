@@ -1,0 +1,144 @@
+//! No command, option, API version, metric or setting of an earlier release is gone (UPGRADE).
+//! `tests/upgrade/record_release.py` wrote the list.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use cluster::{Cluster, TopicSpec, wait_until};
+
+/// The tests in `metrics` compare this list with the metrics that nodes serve.
+const METRICS: &str = include_str!("../../../../klamm/src/metrics/names.txt");
+
+#[test]
+fn nothing_of_release_0_1_is_gone() {
+    let list = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/upgrade/0.1/interface.txt");
+    let list = fs::read_to_string(list).unwrap();
+    let build = Build::start();
+    let gone: Vec<&str> = list.lines().filter(|line| !build.has(line)).collect();
+    assert!(gone.is_empty(), "released names must stay: {gone:#?}");
+
+    for absent in [
+        "command topic absent: --help",
+        "command kafka-topics: --absent",
+        "alias topic describe --absent",
+        "alias kafka-cluster -x",
+        "subcommands kafka-cluster absent",
+        "subcommands kafka-features absent",
+        "subcommands kafka-metadata-quorum absent",
+        "api Produce(0) 3 999",
+        "metric klamm_raft_voters gauge absent",
+        "setting topic absent",
+        "internal-setting absent",
+    ] {
+        assert!(!build.has(absent), "the check doesn't notice: {absent}");
+    }
+}
+
+/// A node of this build, and its answers.
+struct Build {
+    cluster: Cluster,
+    api_versions: String,
+    settings: BTreeMap<&'static str, String>,
+}
+
+impl Build {
+    fn start() -> Self {
+        let cluster = Cluster::start(1).unwrap();
+        // One name fits all types of resources.
+        cluster.create_topic(&TopicSpec::new("1", 1, 1)).unwrap();
+        // A broker offers the telemetry APIs only while a subscription exists.
+        ask(&cluster, "config alter client-metrics 1 -c interval.ms=70000");
+        let api_versions = wait_until("the telemetry APIs", 60, || {
+            let versions = ask(&cluster, "kafka-broker-api-versions");
+            Ok(versions.contains("PushTelemetry(72): 0").then_some(versions))
+        });
+        let describe = |resource| (resource, ask(&cluster, &format!("config describe {resource} 1 --all")));
+        Self {
+            api_versions: api_versions.unwrap(),
+            settings: ["broker", "topic", "group", "client-metrics"].map(describe).into(),
+            cluster,
+        }
+    }
+
+    fn has(&self, line: &str) -> bool {
+        let (kind, rest) = line.split_once(' ').unwrap();
+        let words: Vec<&str> = rest.split(' ').collect();
+        match (kind, &words[..]) {
+            ("command", _) => {
+                let (command, words) = rest.split_once(": ").unwrap();
+                self.help(command)
+                    .is_some_and(|help| words.split(' ').all(|word| lists(&help, word)))
+            }
+            ("alias", _) => self.help(rest).is_some(),
+            ("subcommands", [tool, names @ ..]) => names.iter().all(|name| {
+                let answer = |word: &str| ask(&self.cluster, &format!("{tool} {word}"));
+                answer(name) != answer("no-such-command").replace("no-such-command", name)
+            }),
+            ("api", [api, oldest, newest]) => self.serves(api, oldest.parse().unwrap(), newest.parse().unwrap()),
+            ("metric", _) => METRICS.lines().any(|metric| {
+                // Prometheus reserves the ending `_count`, so such gauges are served without a type.
+                let metric = metric.replace("_count untyped", "_count gauge");
+                let parts: Vec<&str> = metric.split(['{', ',', '}', ' ']).collect();
+                words.iter().all(|word| parts.contains(word))
+            }),
+            ("setting", [resource, key]) => self.settings[resource].split_whitespace().any(|word| word == *key),
+            ("internal-setting", [key]) => is_defined(key),
+            _ => panic!("unknown line: {line}"),
+        }
+    }
+
+    /// The help text of a command. `None` if the command or one of its options is unknown.
+    fn help(&self, command: &str) -> Option<String> {
+        let text = run(&self.cluster, &format!("{command} --help"));
+        (!text.starts_with("error:") && !text.contains("is not a recognized option")).then_some(text)
+    }
+
+    fn serves(&self, api: &str, oldest: i16, newest: i16) -> bool {
+        let line = self.api_versions.lines().find_map(|line| line.trim().strip_prefix(api));
+        let words = line
+            .unwrap_or_default()
+            .split(' ')
+            .take_while(|word| !word.starts_with('['));
+        let limits: Vec<i16> = words.filter_map(|word| word.parse().ok()).collect();
+        limits.first().is_some_and(|min| *min <= oldest) && limits.last().is_some_and(|max| *max >= newest)
+    }
+}
+
+/// Whether a help text lists an option or a value. A mention in another option's description doesn't count.
+fn lists(help: &str, word: &str) -> bool {
+    help.lines().map(str::trim).any(|line| {
+        let names = match line.split_once("[possible values: ") {
+            Some((before, values)) => format!("{before}{values}"),
+            None if line.starts_with('-') => line.split("  ").take(1).collect(),
+            None => return false,
+        };
+        names.split([' ', ',', ':', '[', ']']).any(|name| name == word)
+    })
+}
+
+/// Whether a table of the crate `config` has a key. A node doesn't describe its internal settings.
+fn is_defined(key: &str) -> bool {
+    let tables = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../logic/config/src");
+    let row = format!("\"{key}\":");
+    Command::new("grep")
+        .args(["-rqF", &row])
+        .arg(tables)
+        .status()
+        .unwrap()
+        .success()
+}
+
+fn ask(cluster: &Cluster, command: &str) -> String {
+    run(
+        cluster,
+        &format!("{command} --bootstrap-server {}", cluster.bootstrap()),
+    )
+}
+
+/// Both outputs of a command.
+fn run(cluster: &Cluster, command: &str) -> String {
+    let output = cluster.klamm(&command.split_whitespace().collect::<Vec<_>>()).unwrap();
+    String::from_utf8([output.stderr, output.stdout].concat()).unwrap()
+}

@@ -1,0 +1,211 @@
+#!/usr/bin/env python3
+"""Records the data and the interface of a release: record_release.py BINARY SOURCES FOLDER. Needs confluent-kafka.
+
+clean.tar.gz and killed.tar.gz hold the data directory of one node, and answers.json: commands with the lines that the
+release printed for them. interface.txt lists commands, options, API versions, metrics and settings.
+The tests released_data and released_interface in crates/testing/cluster read them. The files of a release never change.
+"""
+
+import json
+import re
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.request
+from pathlib import Path
+
+from confluent_kafka import Producer
+
+BINARY, SOURCES, FOLDER = (Path(argument).resolve() for argument in sys.argv[1:])
+FOREVER = 2**62
+# Records of the year 2100 keep their producers from expiring.
+TIMESTAMP = 4102444800000
+CONFIGS = {
+    "--topic events": "max.message.bytes=500000",
+    "--topic table": "min.cleanable.dirty.ratio=0.01",
+    "--broker 1": "message.max.bytes=700000",
+    "--broker-defaults": "log.retention.bytes=9000000000",
+    "--group modern": "consumer.session.timeout.ms=50000",
+    "--client-metrics watch": "interval.ms=70000",
+    "--client shop": "producer_byte_rate=100000",
+    "--user ada": "request_percentage=50",
+    "--user ada --client till": "consumer_byte_rate=200000",
+    "--ip 192.0.2.1": "connection_creation_rate=30",
+}
+# The help texts don't list these spellings and subcommands.
+UNLISTED = """\
+alias produce --acks=-1
+alias config describe topics
+alias config describe brokers
+alias config describe groups
+alias config describe client-metric
+alias quorum add-controller
+alias quorum remove-controller
+alias topic describe --under-replicated-partitions
+alias topic describe --unavailable-partitions
+alias verify --repeat 1
+alias kafka-cluster -b x -C x -c x -i 1
+alias kafka-metadata-quorum -i 1 -d x
+subcommands kafka-cluster cluster-id list-endpoints unregister
+subcommands kafka-features describe upgrade downgrade disable
+subcommands kafka-metadata-quorum describe""".splitlines()
+
+
+def wait_until(condition):
+    deadline = time.monotonic() + 60
+    while not condition():
+        assert time.monotonic() < deadline, "timed out"
+        time.sleep(0.2)
+
+
+class Node:
+    def __init__(self, folder):
+        sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(3)]
+        self.address, controller, self.http = (f"127.0.0.1:{each.getsockname()[1]}" for each in sockets)
+        for each in sockets:
+            each.close()
+        self.folder = folder
+        (folder / "server.properties").write_text(f"""\
+node.id=1
+process.roles=broker,controller
+listeners=PLAINTEXT://{self.address},CONTROLLER://{controller}
+controller.listener.names=CONTROLLER
+controller.quorum.voters=1@{controller}
+klamm.http.listener={self.http}
+log.dirs=data
+log.cleaner.backoff.ms=100
+log.flush.start.offset.checkpoint.interval.ms=100
+metadata.log.max.record.bytes.between.snapshots=800
+offsets.topic.replication.factor=1
+offsets.topic.num.partitions=6
+group.initial.rebalance.delay.ms=0
+""")
+        self.process = subprocess.Popen([BINARY, "server", "server.properties", "--log", "warn"], cwd=folder)
+
+    def get(self, path):
+        try:
+            return urllib.request.urlopen(f"http://{self.http}/{path}").read().decode()
+        except OSError:
+            return None
+
+    def run(self, command):
+        """The sorted lines of the output, with single spaces."""
+        arguments = [BINARY, *command.split(), "--bootstrap-server", self.address]
+        output = subprocess.check_output(arguments, text=True, cwd=self.folder, timeout=60)
+        return sorted(" ".join(line.split()) for line in output.splitlines() if line.strip())
+
+    def produce(self, topic, partition, codec, records):
+        settings = {"enable.idempotence": True, "compression.type": codec, "batch.num.messages": 4, "log_level": 4}
+        producer = Producer({"bootstrap.servers": self.address, **settings})
+        producer.list_topics(topic)
+        for number, (key, value) in enumerate(records):
+            headers = [("codec", codec), ("number", str(number))]
+            producer.produce(topic, value, key, partition, timestamp=TIMESTAMP + number, headers=headers)
+        assert producer.flush(30) == 0
+
+
+def read(topic):
+    return f"consume {topic} --from-beginning -e -X check.crcs=true -X fetch.wait.max.ms=10 -o json"
+
+
+def fill(node):
+    """Writes the data. Returns the commands that show it."""
+    common = f"--config internal.segment.bytes=1024 --config message.timestamp.after.max.ms={FOREVER}"
+    node.run(f"kafka-topics --create --topic events --partitions 2 {common} --config retention.ms=-1")
+    compacted = f"--config cleanup.policy=compact --config delete.retention.ms={FOREVER}"
+    node.run(f"kafka-topics --create --topic table {common} {compacted}")
+    node.run("kafka-topics --create --topic deleted")
+    node.run("kafka-topics --delete --topic deleted")
+    for entity, config in CONFIGS.items():
+        node.run(f"kafka-configs --alter {entity} --add-config {config}")
+
+    # After one compaction each key is unique, so another compaction changes nothing.
+    table = [(f"key-{n % 5}", "outdated") for n in range(30)] + [("key-0", None)]
+    node.produce("table", 0, "lz4", table + [(f"key-{n}", f"value-{n}") for n in range(1, 50)])
+    wait_until(lambda: len(node.run(read("table"))) == 50)
+
+    for codec in ["none", "gzip", "snappy", "lz4", "zstd"]:
+        node.produce("events", 0, codec, [(f"key-{n}", f"{codec}-{n}." * 10) for n in range(16)])
+    node.produce("events", 1, "none", [(None, "no key"), ("no value", None), ("", "")])
+    deletion = {"version": 1, "partitions": [{"topic": "events", "partition": 0, "offset": 10}]}
+    (node.folder / "deletion.json").write_text(json.dumps(deletion))
+    node.run("kafka-delete-records --offset-json-file deletion.json")
+    # As in Kafka, a log start offset survives a kill only after its checkpoint.
+    checkpoint = node.folder / "data/log-start-offset-checkpoint"
+    wait_until(lambda: "events 0 10" in checkpoint.read_text())
+    assert len(node.run(read("events"))) == 73
+    node.run("consume events --from-beginning -g classic -n 20 -X group.protocol=classic")
+    node.run("consume events --from-beginning -g modern -n 45 -X group.protocol=consumer")
+    return [
+        read("events"),
+        read("table"),
+        "kafka-cluster cluster-id",
+        "kafka-topics --list",
+        "kafka-groups --list",
+        *(f"kafka-get-offsets --topic events|table --time {at}" for at in ["earliest", "latest", TIMESTAMP + 40]),
+        *(f"kafka-consumer-groups --describe --group {group}" for group in ["classic", "modern"]),
+        *(f"kafka-configs --describe {entity}" for entity in CONFIGS),
+    ]
+
+
+def commands(path):
+    text = subprocess.run([BINARY, *path, "--help"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True).stdout
+    words = [word for pair in re.findall(r"^ {0,6}(?:(-\w), )?(--\w[\w.-]*)", text, re.M) for word in pair if word]
+    words += re.findall(r"^ +- ([\w-]+)(?::|$)", text, re.M)
+    for values in re.findall(r"\[possible values: (.*?)\]", text):
+        words += values.split(", ")
+    yield f"command {' '.join(path)}: {' '.join(words)}"
+    below = re.findall(r"^  (\w[\w-]*)", text.partition("Commands:\n")[2].partition("\n\n")[0], re.M)
+    if not path:
+        below += ["kafka" + name for name in re.findall(r"(?:kafka| )(-[\w-]+)", text.partition("They are")[2])]
+    for name in below:
+        if name != "help":
+            yield from commands([*path, name])
+
+
+def interface(node):
+    yield from commands([])
+    yield from UNLISTED
+    versions = "\n".join(node.run("kafka-broker-api-versions"))
+    for api, oldest, newest in re.findall(r"(\w+\(\d+\)): (\d+)(?: to (\d+))?", versions):
+        yield f"api {api} {oldest} {newest or oldest}"
+    metrics = node.get("metrics")
+    for name, kind in sorted(re.findall(r"^# TYPE (\w+) (\w+)", metrics, re.M)):
+        name = name.removesuffix("_total") + "_total" if kind == "counter" else name
+        sample = re.search(rf"^{name}(?:_count)?{{(.*)}}", metrics, re.M)
+        yield " ".join(["metric", name, kind, *re.findall(r'(\w+)="', sample[1] if sample else "")])
+    described = set()
+    for resource, name in [("broker", "1"), ("topic", "events"), ("group", "modern"), ("client-metrics", "watch")]:
+        lines = node.run(f"kafka-configs --describe --all --{resource} {name}")
+        keys = re.findall(r"^([\w.]+)=", "\n".join(lines), re.M)
+        assert keys, resource
+        described.update(keys)
+        yield from (f"setting {resource} {key}" for key in keys)
+    tables = "".join(file.read_text() for file in (SOURCES / "crates/logic/config/src").rglob("*.rs"))
+    defined = set(re.findall(r'^ +"([\w.]+)":\s+\w+ =', tables, re.M))
+    yield from (f"internal-setting {key}" for key in sorted(defined - described))
+
+
+def record(name, stop, folder):
+    node = Node(folder)
+    try:
+        wait_until(lambda: node.get("readyz") is not None)
+        answers = {command: node.run(command) for command in fill(node)}
+        assert all(answers.values()), answers
+        (folder / "answers.json").write_text(json.dumps(answers, indent=1))
+        (FOLDER / "interface.txt").write_text("\n".join(interface(node)) + "\n")
+    finally:
+        node.process.send_signal(stop)
+        status = node.process.wait()
+    assert status == (0 if stop == signal.SIGTERM else -stop)
+    options = ["--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner"]
+    subprocess.check_call(["tar", *options, "-czf", FOLDER / f"{name}.tar.gz", "answers.json", "data"], cwd=folder)
+
+
+FOLDER.mkdir(exist_ok=True)
+for archive, stop_signal in [("clean", signal.SIGTERM), ("killed", signal.SIGKILL)]:
+    with tempfile.TemporaryDirectory() as temporary:
+        record(archive, stop_signal, Path(temporary))
