@@ -10,6 +10,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "peer.proto",
         "replication.proto",
         "nodes.proto",
+        "transactions.proto",
         "controller.proto",
         "metadata_records.proto",
     ] {

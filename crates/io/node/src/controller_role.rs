@@ -61,7 +61,7 @@ pub(crate) async fn start<P: Ports>(
         let services = Services {
             raft: Some(Arc::clone(&controller) as _),
             controller: Some(Arc::clone(&controller) as _),
-            replication: None,
+            ..Services::default()
         };
         ports.serve_controller(bound, &controller, services)?;
         Ok(controller)

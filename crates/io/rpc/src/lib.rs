@@ -31,4 +31,4 @@ pub use link::{Link, LinkReceiver};
 pub use network::{DialOutcome, Network, NetworkError};
 pub use peer::{PeerIdentity, PeerRefusal};
 pub use releases::controller_releases;
-pub use services::{CallRefused, ControllerService, RaftService, ReplicationService, Services};
+pub use services::{CallRefused, ControllerService, RaftService, ReplicationService, Services, TransactionService};

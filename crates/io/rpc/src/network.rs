@@ -11,6 +11,7 @@ use crate::link::Link;
 use crate::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
     FollowerToLeader, Lane, LeaderToFollower, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply,
+    TransactionCall, TransactionReply,
 };
 
 /// A call without a response. The peer may have carried it out, unless the variant says otherwise.
@@ -97,6 +98,13 @@ pub trait Network: Debug + Send + Sync + 'static {
         lane: Lane,
         deadline: Duration,
     ) -> Result<Link<FollowerToLeader, LeaderToFollower>, NetworkError>;
+
+    /// Opens a stream for calls about transactions. `deadline` only applies to the opening.
+    async fn transactions(
+        &self,
+        to: &PeerAddress,
+        deadline: Duration,
+    ) -> Result<Link<TransactionCall, TransactionReply>, NetworkError>;
 
     /// Tries to open a plain connection to the address.
     async fn dial(&self, to: &PeerAddress, deadline: Duration) -> DialOutcome;

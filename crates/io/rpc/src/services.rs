@@ -9,7 +9,8 @@ use thiserror::Error;
 use crate::link::Link;
 use crate::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
-    FollowerToLeader, LeaderToFollower, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply,
+    FollowerToLeader, LeaderToFollower, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply, TransactionCall,
+    TransactionReply,
 };
 
 /// Why a call was refused. Nothing was done.
@@ -59,6 +60,13 @@ pub trait ReplicationService: Debug + Send + Sync + 'static {
     async fn stream(&self, link: Link<LeaderToFollower, FollowerToLeader>);
 }
 
+/// The calls between transaction coordinators and the leaders of partitions.
+#[async_trait]
+pub trait TransactionService: Debug + Send + Sync + 'static {
+    /// Handles another broker's stream. Returns when it ends.
+    async fn calls(&self, link: Link<TransactionReply, TransactionCall>);
+}
+
 /// The services on one port of a node.
 #[derive(Debug, Clone, Default)]
 pub struct Services {
@@ -68,4 +76,6 @@ pub struct Services {
     pub controller: Option<Arc<dyn ControllerService>>,
     /// Only on brokers.
     pub replication: Option<Arc<dyn ReplicationService>>,
+    /// Only on brokers.
+    pub transactions: Option<Arc<dyn TransactionService>>,
 }

@@ -1,5 +1,6 @@
 //! Coordinators: state machines that are replayed from one partition of an internal topic each. [`GroupShard`] holds the
 //! groups of one partition of `__consumer_offsets`, of the classic and of the consumer protocol (KIP-848).
+//! [`transaction::TransactionShard`] holds the transactional ids of one partition of `__transaction_state`.
 //!
 //! A [`CoordinatorShard`] is pure: it replays a log, decides, and returns records and replies. It never waits, never reads a
 //! clock and never touches a socket. The runtime in the broker does (`broker/coordinator`).
@@ -53,6 +54,7 @@ mod effects;
 mod encoding;
 mod group;
 mod partition_for;
+pub mod transaction;
 
 pub use coordinator_shard::{CoordinatorShard, ShardEffects};
 pub use effects::{CoordinatorRecord, CoordinatorResponse, Effects, Reply, ReplyToken, Wait, refused_replies};

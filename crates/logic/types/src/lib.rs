@@ -8,6 +8,7 @@ mod error_code;
 mod ids;
 mod offsets;
 mod topic;
+mod transaction;
 
 pub use clock::Clock;
 pub use error_code::ErrorCode;
@@ -17,4 +18,5 @@ pub use ids::{
 };
 pub use offsets::{EpochEnd, Offset, TimestampMs};
 pub use topic::{PartitionIndex, TopicIdPartition, TopicName, TopicNameError, TopicPartition};
+pub use transaction::{ProducerIdAndEpoch, TransactionMarker, TransactionVersion};
 pub use uuid::Uuid;

@@ -29,10 +29,50 @@ pub enum Bug {
     EqualBootId,
     /// A wiped node's new directory votes in addition to its old one.
     TwoVotersOfOneId,
+    /// The last stable offset is the high watermark.
+    StableAtHighWatermark,
+    /// A verified batch is appended although its transaction has ended meanwhile.
+    NoVerificationGuard,
+    /// A marker of the second protocol ends an open transaction of its own epoch.
+    EqualEpochMarker,
+    /// The coordinator aborts a transaction without raising the epoch.
+    NoRaiseAtAbort,
+    /// Markers are sent before the transaction's result is committed.
+    MarkersBeforeCommit,
+    /// A transaction is completed although one partition lacks its marker.
+    CompleteWithoutMarker,
+    /// A new coordinator sends no markers for the results that it has loaded.
+    PrepareNotResumed,
+    /// The producer id after an exhausted epoch isn't in the coordinator's log.
+    NextProducerIdNotStored,
+    /// OffsetFetch returns the offsets of an open transaction.
+    PendingOffsetsShown,
+    /// An aborted record replaces the committed value of its key in compaction.
+    AbortedKeysCompact,
+    /// Compaction removes a marker while records of its transaction remain.
+    MarkerBeforeItsData,
+    /// A log loads a producer snapshot from above its high watermark.
+    SnapshotAboveHighWatermark,
 }
 
 impl Bug {
-    /// All bugs.
+    /// The bugs of transactions.
+    pub const OF_TRANSACTIONS: [Self; 12] = [
+        Self::StableAtHighWatermark,
+        Self::NoVerificationGuard,
+        Self::EqualEpochMarker,
+        Self::NoRaiseAtAbort,
+        Self::MarkersBeforeCommit,
+        Self::CompleteWithoutMarker,
+        Self::PrepareNotResumed,
+        Self::NextProducerIdNotStored,
+        Self::PendingOffsetsShown,
+        Self::AbortedKeysCompact,
+        Self::MarkerBeforeItsData,
+        Self::SnapshotAboveHighWatermark,
+    ];
+
+    /// All bugs of replication and of the quorum.
     pub const ALL: [Self; 10] = [
         Self::TruncateByHighWatermark,
         Self::SkipEpochCheck,

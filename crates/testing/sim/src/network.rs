@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use rpc::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
     FollowerToLeader, Lane, LeaderToFollower, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply,
+    TransactionCall, TransactionReply,
 };
 use rpc::{CallRefused, DialOutcome, Link, Network, NetworkError, PeerAddress, Services};
 use tokio::sync::oneshot;
@@ -298,6 +299,19 @@ impl Network for SimNetwork {
         let opened = self.open(to, deadline, move |process, link| {
             let replication = services_at(process, port)?.replication?;
             Some(async move { replication.stream(link).await })
+        });
+        Ok(opened.await?.0)
+    }
+
+    async fn transactions(
+        &self,
+        to: &PeerAddress,
+        deadline: Duration,
+    ) -> Result<Link<TransactionCall, TransactionReply>, NetworkError> {
+        let port = to.port;
+        let opened = self.open(to, deadline, move |process, link| {
+            let transactions = services_at(process, port)?.transactions?;
+            Some(async move { transactions.calls(link).await })
         });
         Ok(opened.await?.0)
     }

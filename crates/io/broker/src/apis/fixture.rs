@@ -14,6 +14,7 @@ use config::{Properties, ServerConfig};
 use rpc::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
     FollowerToLeader, Lane, LeaderToFollower, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply,
+    TransactionCall, TransactionReply,
 };
 use rpc::{DialOutcome, Link, Network, NetworkError, PeerAddress, PeerIdentity};
 use storage::FileSystem;
@@ -288,6 +289,13 @@ impl Network for NoNetwork {
         _: Lane,
         _: Duration,
     ) -> Result<Link<FollowerToLeader, LeaderToFollower>, NetworkError> {
+        nobody(to)
+    }
+    async fn transactions(
+        &self,
+        to: &PeerAddress,
+        _: Duration,
+    ) -> Result<Link<TransactionCall, TransactionReply>, NetworkError> {
         nobody(to)
     }
     async fn dial(&self, _: &PeerAddress, _: Duration) -> DialOutcome {

@@ -21,9 +21,11 @@ use crate::link::{Link, LinkReceiver};
 use crate::network::{DialOutcome, Network, NetworkError};
 use crate::proto::controller_client::ControllerClient;
 use crate::proto::raft_client::RaftClient;
+use crate::proto::transactions_client::TransactionsClient;
 use crate::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
     FollowerToLeader, Lane, LeaderToFollower, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply,
+    TransactionCall, TransactionReply,
 };
 
 /// The purpose of a connection. There is one connection to each peer for each purpose.
@@ -207,6 +209,22 @@ impl Network for GrpcNetwork {
         };
         let channel = self.channel(to, purpose)?;
         self.within(to, purpose, deadline, open_stream(channel)).await
+    }
+
+    async fn transactions(
+        &self,
+        to: &PeerAddress,
+        deadline: Duration,
+    ) -> Result<Link<TransactionCall, TransactionReply>, NetworkError> {
+        let mut client = sized!(TransactionsClient::new(self.channel(to, Purpose::Control)?));
+        let (tx, rx) = mpsc::channel(Link::<TransactionCall, ()>::DEPTH);
+        let stream = self
+            .within(to, Purpose::Control, deadline, client.calls(ReceiverStream::new(rx)))
+            .await?;
+        Ok(Link {
+            tx,
+            rx: LinkReceiver::of_stream(stream.into_inner()),
+        })
     }
 
     async fn dial(&self, to: &PeerAddress, deadline: Duration) -> DialOutcome {

@@ -24,11 +24,12 @@ use crate::connections::ConnectionSlot;
 use crate::link::{Link, LinkReceiver};
 use crate::proto::controller_server::{Controller, ControllerServer};
 use crate::proto::raft_server::{Raft, RaftServer};
+use crate::proto::transactions_server::{Transactions, TransactionsServer};
 use crate::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
-    QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply,
+    QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply, TransactionCall, TransactionReply,
 };
-use crate::services::{CallRefused, ControllerService, RaftService, Services};
+use crate::services::{CallRefused, ControllerService, RaftService, Services, TransactionService};
 
 /// The most accepted connections that wait for the server.
 const ACCEPTED_DEPTH: usize = 128;
@@ -62,6 +63,9 @@ impl GrpcServer {
                 .max_encoding_message_size(MESSAGE_BYTES)
         });
         let replication = services.replication.map(ReplicationCalls);
+        let transactions = services
+            .transactions
+            .map(|service| TransactionsServer::new(TransactionShell(service)).max_decoding_message_size(REQUEST_BYTES));
         tokio::spawn(async move {
             let served = Server::builder()
                 .initial_stream_window_size(STREAM_WINDOW_BYTES)
@@ -76,6 +80,7 @@ impl GrpcServer {
                 .add_optional_service(raft)
                 .add_optional_service(controller)
                 .add_optional_service(replication)
+                .add_optional_service(transactions)
                 .serve_with_incoming(ReceiverStream::new(incoming))
                 .await;
             if let Err(error) = served {
@@ -188,6 +193,21 @@ impl Controller for ControllerShell {
         let (tx, stream) = outgoing();
         let service = Arc::clone(&self.0);
         tokio::spawn(async move { service.session(Link { tx, rx }).await });
+        Ok(Response::new(stream))
+    }
+}
+
+struct TransactionShell(Arc<dyn TransactionService>);
+
+#[tonic::async_trait]
+impl Transactions for TransactionShell {
+    type CallsStream = Outgoing<TransactionReply>;
+
+    async fn calls(&self, request: Request<Streaming<TransactionCall>>) -> Result<Response<Self::CallsStream>, Status> {
+        let rx = LinkReceiver::of_stream(request.into_inner());
+        let (tx, stream) = outgoing();
+        let service = Arc::clone(&self.0);
+        tokio::spawn(async move { service.calls(Link { tx, rx }).await });
         Ok(Response::new(stream))
     }
 }

@@ -18,6 +18,9 @@ pub enum RecordError {
     /// The version of the value is unknown.
     #[error("unknown value version {0}")]
     UnknownVersion(i16),
+    /// The state of a transaction is unknown.
+    #[error("unknown transaction state {0}")]
+    UnknownState(i8),
 }
 
 /// A cursor over one key or value. `flexible` switches strings, bytes and arrays to their compact forms (KIP-482).
@@ -123,19 +126,24 @@ impl<'a> Reader<'a> {
 
     /// The length of an array. It is refused if the bytes left can't hold `least_bytes` for each element.
     pub(crate) fn count(&mut self, least_bytes: usize) -> Result<usize, RecordError> {
+        self.nullable_count(least_bytes)?.ok_or(RecordError::BadLength)
+    }
+
+    /// As [`Self::count`]. `None` is null.
+    pub(crate) fn nullable_count(&mut self, least_bytes: usize) -> Result<Option<usize>, RecordError> {
         let length = if self.flexible {
             self.compact_length()?
         } else {
             Self::length(self.i32()?)
         };
-        let count = length.ok_or(RecordError::BadLength)?;
+        let Some(count) = length else { return Ok(None) };
         if count
             .checked_mul(least_bytes.max(1))
             .is_none_or(|needed| needed > self.left.len())
         {
             return Err(RecordError::BadLength);
         }
-        Ok(count)
+        Ok(Some(count))
     }
 
     /// Reads the tagged fields at the end of a flexible structure, and passes each to `field`. Other versions have none.

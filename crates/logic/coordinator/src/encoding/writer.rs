@@ -44,6 +44,16 @@ impl Writer {
         self
     }
 
+    pub(crate) fn i16(mut self, value: i16) -> Self {
+        self.bytes.put_i16(value);
+        self
+    }
+
+    /// An array that is null.
+    pub(crate) fn null_array(self) -> Self {
+        if self.flexible { self.uvarint(0) } else { self.i32(-1) }
+    }
+
     pub(crate) fn uuid(mut self, id: &[u8; 16]) -> Self {
         self.bytes.put_slice(id);
         self

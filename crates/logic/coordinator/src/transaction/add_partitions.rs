@@ -1,0 +1,51 @@
+//! Adds partitions to a transaction, or verifies that it has them. The first partition begins the transaction.
+
+use types::{ErrorCode, ProducerIdAndEpoch, TimestampMs, TopicPartition, TransactionVersion};
+
+use super::operations::Decision;
+use super::{TransactionMetadata, TransactionResponse, TransactionState};
+
+/// The request.
+#[derive(Debug, Clone)]
+pub struct AddPartitions {
+    /// The producer.
+    pub producer: ProducerIdAndEpoch,
+    /// The partitions. The caller has checked that they exist.
+    pub partitions: Vec<TopicPartition>,
+    /// The request's protocol.
+    pub version: TransactionVersion,
+}
+
+impl AddPartitions {
+    pub(super) fn add(&self, present: &TransactionMetadata, now: TimestampMs) -> Result<Decision, ErrorCode> {
+        present.check_owner(self.producer)?;
+        let is_ongoing = present.state == TransactionState::Ongoing;
+        if is_ongoing && self.missing(present).next().is_none() {
+            return Ok(Decision::Respond(TransactionResponse::Done(self.producer)));
+        }
+        let mut next = TransactionMetadata {
+            state: TransactionState::Ongoing,
+            started: if is_ongoing { present.started } else { now },
+            version: self.version,
+            ..present.clone()
+        };
+        next.partitions.extend(self.partitions.iter().cloned());
+        Ok(Decision::Write(next))
+    }
+
+    pub(super) fn verify(&self, present: &TransactionMetadata) -> Result<Decision, ErrorCode> {
+        present.check_owner(self.producer)?;
+        if present.state.is_prepared() {
+            return Err(ErrorCode::ConcurrentTransactions);
+        }
+        Ok(Decision::Respond(TransactionResponse::Missing(
+            self.missing(present).cloned().collect(),
+        )))
+    }
+
+    fn missing(&self, present: &TransactionMetadata) -> impl Iterator<Item = &TopicPartition> {
+        self.partitions
+            .iter()
+            .filter(|partition| !present.partitions.contains(partition))
+    }
+}

@@ -1,0 +1,80 @@
+//! DescribeTransactions and ListTransactions.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use regex::{Regex, RegexBuilder};
+use types::{ErrorCode, ProducerId, TimestampMs};
+
+use super::{TransactionResponse, TransactionShard, TransactionState};
+
+/// The limit for a pattern, and for its compiled form.
+const PATTERN_BYTES: usize = 1 << 20;
+
+/// The filters of ListTransactions. An empty one passes all.
+#[derive(Debug, Clone, Default)]
+pub struct ListTransactions {
+    /// Names of states.
+    pub states: Arc<BTreeSet<String>>,
+    /// Producer ids.
+    pub producer_ids: Arc<BTreeSet<ProducerId>>,
+    /// The transaction began more than this time ago.
+    pub longer_than_ms: Option<i64>,
+    /// See [`Self::compile`].
+    pub pattern: Option<Regex>,
+}
+
+/// One transactional id of a list.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TransactionListing {
+    /// The transactional id.
+    pub transactional_id: Arc<str>,
+    /// Its producer id.
+    pub producer_id: ProducerId,
+    /// Its state.
+    pub state: TransactionState,
+}
+
+impl ListTransactions {
+    /// Compiles a pattern that must match a whole transactional id.
+    ///
+    /// # Errors
+    /// INVALID_REGULAR_EXPRESSION.
+    pub fn compile(pattern: &str) -> Result<Regex, ErrorCode> {
+        let compile = |pattern: &str| RegexBuilder::new(pattern).size_limit(PATTERN_BYTES).build().ok();
+        // Compiled by itself first. A stray parenthesis would otherwise close the group around it.
+        let alone = Some(pattern)
+            .filter(|pattern| pattern.len() <= PATTERN_BYTES)
+            .and_then(compile);
+        alone
+            .and_then(|_| compile(&format!("^(?:{pattern})$")))
+            .ok_or(ErrorCode::InvalidRegularExpression)
+    }
+}
+
+impl TransactionShard {
+    pub(super) fn describe(&self, transactional_id: &str) -> TransactionResponse {
+        match self.entries.get(transactional_id) {
+            Some(entry) => TransactionResponse::Described(Box::new(entry.metadata.clone())),
+            None => TransactionResponse::Refused(ErrorCode::TransactionalIdNotFound),
+        }
+    }
+
+    pub(super) fn list(&self, filters: &ListTransactions, now: TimestampMs) -> TransactionResponse {
+        let listed = self.entries.iter().filter_map(|(id, entry)| {
+            let (state, producer_id) = (entry.metadata.state, entry.metadata.producer.id);
+            let passes = (filters.states.is_empty() || filters.states.contains(state.name()))
+                && (filters.producer_ids.is_empty() || filters.producer_ids.contains(&producer_id))
+                && filters
+                    .longer_than_ms
+                    .is_none_or(|limit| now.since(entry.metadata.started) > limit)
+                && filters.pattern.as_ref().is_none_or(|pattern| pattern.is_match(id));
+            passes.then(|| TransactionListing {
+                transactional_id: Arc::clone(id),
+                producer_id,
+                state,
+            })
+        });
+        TransactionResponse::Listed(listed.collect())
+    }
+}

@@ -1,0 +1,89 @@
+//! EndTxn: decides the result of a transaction. The response follows when the result is committed, before the markers.
+
+use types::{ErrorCode, ProducerId, ProducerIdAndEpoch, TimestampMs, TransactionVersion};
+
+use super::TransactionState::{CompleteAbort, CompleteCommit, Ongoing, PrepareAbort, PrepareCommit};
+use super::metadata::LAST_EPOCH;
+use super::operations::Decision;
+use super::{TransactionMetadata, TransactionResponse};
+
+/// The request.
+#[derive(Debug, Clone, Copy)]
+pub struct EndTransaction {
+    /// The producer.
+    pub producer: ProducerIdAndEpoch,
+    /// False for an abort.
+    pub commit: bool,
+    /// The request's protocol.
+    pub version: TransactionVersion,
+}
+
+impl EndTransaction {
+    pub(super) fn decide(
+        &self,
+        present: &TransactionMetadata,
+        unused_id: Option<ProducerId>,
+        now: TimestampMs,
+    ) -> Result<Decision, ErrorCode> {
+        let is_v2 = self.version == TransactionVersion::V2;
+        if is_v2 && self.has_epoch_before(present) {
+            return self.retry(present, unused_id);
+        }
+        present.check_owner(self.producer)?;
+        let started = match (present.state, self.commit) {
+            (Ongoing, _) => present.started,
+            // Clients of the second protocol abort after any error, to get the next epoch.
+            (_, false) if is_v2 => now,
+            (CompleteCommit, true) | (CompleteAbort, false) if !is_v2 => return Ok(done(present)),
+            _ => return Err(ErrorCode::InvalidTxnState),
+        };
+        let state = if self.commit { PrepareCommit } else { PrepareAbort };
+        let mut next = TransactionMetadata {
+            state,
+            started,
+            version: self.version,
+            ..present.clone()
+        };
+        if is_v2 {
+            next.raise_epoch();
+        }
+        if next.producer.epoch > LAST_EPOCH {
+            let Some(id) = unused_id else {
+                return Ok(Decision::NEEDS_PRODUCER_ID);
+            };
+            next.next_producer_id = Some(id);
+        }
+        Ok(Decision::Write(next))
+    }
+
+    fn has_epoch_before(&self, present: &TransactionMetadata) -> bool {
+        let (ours, stored) = (self.producer, present.producer);
+        let rotated = present.previous_producer_id == Some(ours.id) && ours.epoch == LAST_EPOCH && stored.epoch.0 == 0;
+        rotated || (ours.id == stored.id && ours.epoch.0.checked_add(1) == Some(stored.epoch.0))
+    }
+
+    /// The transaction has ended already, by an earlier copy of this request or by its timeout.
+    fn retry(&self, present: &TransactionMetadata, unused_id: Option<ProducerId>) -> Result<Decision, ErrorCode> {
+        match (present.state, self.commit) {
+            // The first protocol raises no epoch, so the stored transaction belongs to a newer instance.
+            _ if present.version == TransactionVersion::V1 => Err(ErrorCode::ProducerFenced),
+            // A timeout has exhausted the epochs.
+            (CompleteAbort, false) if present.producer.epoch > LAST_EPOCH => {
+                let Some(id) = unused_id else {
+                    return Ok(Decision::NEEDS_PRODUCER_ID);
+                };
+                let mut next = present.clone();
+                next.rotate(id);
+                Ok(Decision::Write(next))
+            }
+            (CompleteCommit, true) | (CompleteAbort, false) => Ok(done(present)),
+            (CompleteCommit, false) => Err(ErrorCode::InvalidTxnState),
+            // Also a commit after a timeout: INVALID_TXN_STATE would end the threads of Kafka Streams (KAFKA-20785).
+            _ => Err(ErrorCode::ProducerFenced),
+        }
+    }
+}
+
+fn done(present: &TransactionMetadata) -> Decision {
+    Decision::Respond(TransactionResponse::Done(present.producer))
+}

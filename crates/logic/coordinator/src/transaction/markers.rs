@@ -1,0 +1,69 @@
+//! The markers of transactions that have a result (TXCO-2).
+
+use std::sync::Arc;
+
+use types::{Offset, TopicPartition, TransactionMarker};
+
+use super::{TransactionShard, TransactionState};
+
+/// The markers of one transaction. The broker repeats each until it is written, or the leadership is over.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MarkerJob {
+    /// The transactional id.
+    pub transactional_id: Arc<str>,
+    /// The offset of the record with the result.
+    pub prepared_at: Offset,
+    /// The marker.
+    pub marker: TransactionMarker,
+    /// The partitions that need it.
+    pub partitions: Vec<TopicPartition>,
+}
+
+impl TransactionShard {
+    /// The markers whose result is committed (TXCO-1). Each job is returned once.
+    pub fn take_marker_jobs(&mut self) -> Vec<MarkerJob> {
+        let committed = self.high_watermark;
+        #[cfg(feature = "bugs")]
+        let committed = if bugs::is_planted(bugs::Bug::MarkersBeforeCommit) {
+            Offset(i64::MAX)
+        } else {
+            committed
+        };
+        let mut jobs = Vec::new();
+        while let Some(first) = self.unsent.first_entry().filter(|first| *first.key() < committed) {
+            let (prepared_at, transactional_id) = first.remove_entry();
+            let Some(entry) = self.entries.get(&transactional_id) else {
+                continue;
+            };
+            let marker = TransactionMarker {
+                producer: entry.metadata.producer,
+                committed: entry.metadata.state == TransactionState::PrepareCommit,
+                coordinator_epoch: self.coordinator_epoch.0,
+                version: entry.metadata.version,
+            };
+            let partitions = entry.metadata.partitions.iter().cloned().collect();
+            jobs.push(MarkerJob {
+                transactional_id,
+                prepared_at,
+                marker,
+                partitions,
+            });
+        }
+        jobs
+    }
+
+    /// A report about an earlier transaction, or for an earlier coordinator, has no effect (KAFKA-16352).
+    pub(super) fn on_marker_written(&mut self, job: &MarkerJob, partition: &TopicPartition) {
+        if job.marker.coordinator_epoch == self.coordinator_epoch.0
+            && let Some(entry) = self.entries.get_mut(&job.transactional_id)
+            && entry.offset == job.prepared_at
+        {
+            entry.metadata.partitions.remove(partition);
+            #[cfg(feature = "bugs")]
+            if bugs::is_planted(bugs::Bug::CompleteWithoutMarker) {
+                entry.metadata.partitions.clear();
+            }
+            self.schedule(&job.transactional_id);
+        }
+    }
+}

@@ -1,0 +1,35 @@
+//! The transaction coordinator (KIP-98, KIP-890): the transactional ids of one partition of `__transaction_state`.
+//!
+//! ```text
+//! Empty, Complete* → Empty (InitProducerId) | Ongoing (partitions added) | PrepareAbort (no partitions) | removed (expired)
+//! Ongoing          → Ongoing (more partitions) | Prepare* (EndTxn) | PrepareAbort (timeout, InitProducerId)
+//! Prepare*         → Complete* (every marker is written)
+//! ```
+//! - TXCO-1: every response, also a refusal, and every marker waits until the records before it are committed.
+//! - TXCO-2: a transaction is complete only when each of its partitions has a marker. A new coordinator sends all again.
+//! - TXCO-3: an abort that the producer didn't request raises its epoch.
+//! - TXCO-4: requests wait while markers are written, and are then decided in their order. Kafka makes clients poll.
+//! - TXCO-5: no client gets the epoch 32767. It is kept for the markers of a producer id's last transaction.
+
+mod add_partitions;
+mod describe;
+mod end_transaction;
+mod init_producer_id;
+mod markers;
+mod metadata;
+mod operations;
+mod record;
+mod shard;
+#[cfg(test)]
+mod tests;
+mod timers;
+
+pub use add_partitions::AddPartitions;
+pub use describe::{ListTransactions, TransactionListing};
+pub use end_transaction::EndTransaction;
+pub use init_producer_id::InitProducerId;
+pub use markers::MarkerJob;
+pub use metadata::{TransactionMetadata, TransactionState};
+pub use operations::{ProducerOperation, ProducerRequest, TransactionRequest, TransactionResponse};
+pub use record::decode_key;
+pub use shard::{TransactionCluster, TransactionConfig, TransactionShard};

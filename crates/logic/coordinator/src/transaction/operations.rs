@@ -1,0 +1,98 @@
+//! The requests that a transaction shard decides, and its responses.
+
+use std::sync::Arc;
+
+use types::{ErrorCode, ProducerId, ProducerIdAndEpoch, TopicPartition};
+
+use super::{
+    AddPartitions, EndTransaction, InitProducerId, ListTransactions, MarkerJob, TransactionListing, TransactionMetadata,
+};
+use crate::CoordinatorResponse;
+
+/// A request for a transaction shard.
+#[derive(Debug, Clone)]
+pub enum TransactionRequest {
+    /// A request of a producer, or of a partition's leader for it.
+    Producer(ProducerRequest),
+    /// The marker of a job is committed in a partition.
+    MarkerWritten(Arc<MarkerJob>, TopicPartition),
+    /// DescribeTransactions of one transactional id.
+    Describe(String),
+    /// ListTransactions of one shard.
+    List(ListTransactions),
+}
+
+/// A request about one transactional id.
+#[derive(Debug, Clone)]
+pub struct ProducerRequest {
+    /// The transactional id.
+    pub transactional_id: Arc<str>,
+    /// What is requested.
+    pub operation: ProducerOperation,
+    /// An unused producer id, after the response [`TransactionResponse::NeedsProducerId`].
+    pub unused_producer_id: Option<ProducerId>,
+    /// The broker may have lost the leadership without knowing it. A response then needs a new committed record as proof.
+    pub confirm_leadership: bool,
+}
+
+/// The operations on a transactional id.
+#[derive(Debug, Clone)]
+pub enum ProducerOperation {
+    /// InitProducerId.
+    Init(InitProducerId),
+    /// AddPartitionsToTxn, AddOffsetsToTxn, and a partition's first batch in the second protocol.
+    Add(AddPartitions),
+    /// Checks that the partitions were added, before their first batch in the first protocol.
+    Verify(AddPartitions),
+    /// EndTxn.
+    End(EndTransaction),
+}
+
+/// The response of a transaction shard.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TransactionResponse {
+    /// The request succeeded. The producer continues with this id and epoch.
+    Done(ProducerIdAndEpoch),
+    /// The verified partitions that the transaction doesn't have.
+    Missing(Vec<TopicPartition>),
+    /// Nothing was done. The caller repeats the request with an unused producer id.
+    NeedsProducerId,
+    /// The state of a transactional id, with the partitions that lack a marker.
+    Described(Box<TransactionMetadata>),
+    /// The transactional ids that pass the filters.
+    Listed(Vec<TransactionListing>),
+    /// The request failed.
+    Refused(ErrorCode),
+}
+
+impl CoordinatorResponse for TransactionResponse {
+    fn with_error(self, error: ErrorCode) -> Self {
+        Self::Refused(error)
+    }
+}
+
+/// The decision on a [`ProducerOperation`] that isn't refused.
+#[derive(Debug)]
+pub(super) enum Decision {
+    /// Nothing changes.
+    Respond(TransactionResponse),
+    /// The new state is written, and the response names its next producer.
+    Write(TransactionMetadata),
+    /// The open transaction is aborted first. Then the request is decided again.
+    AbortFirst,
+}
+
+impl Decision {
+    pub(super) const NEEDS_PRODUCER_ID: Self = Self::Respond(TransactionResponse::NeedsProducerId);
+}
+
+impl ProducerOperation {
+    /// The instance that sent the request. `None` for a new one.
+    pub(super) fn sender(&self) -> Option<ProducerIdAndEpoch> {
+        match self {
+            Self::Init(init) => init.expected,
+            Self::Add(add) | Self::Verify(add) => Some(add.producer),
+            Self::End(end) => Some(end.producer),
+        }
+    }
+}

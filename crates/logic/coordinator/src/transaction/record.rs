@@ -1,0 +1,138 @@
+//! The records of `__transaction_state`, in Kafka's format (`TransactionLogKey`, `TransactionLogValue`).
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use types::{
+    PartitionIndex, ProducerId, ProducerIdAndEpoch, TimestampMs, TopicName, TopicPartition, TransactionVersion,
+};
+
+use super::{TransactionMetadata, TransactionState};
+use crate::encoding::{Reader, Writer};
+use crate::{CoordinatorRecord, RecordError};
+
+const KEY_VERSION: i16 = 0;
+const PREVIOUS_PRODUCER_ID: u32 = 0;
+const NEXT_PRODUCER_ID: u32 = 1;
+const CLIENT_TRANSACTION_VERSION: u32 = 2;
+
+/// The transactional id in a key. `None` for a key of an unknown version.
+///
+/// # Errors
+/// The key is damaged.
+pub fn decode_key(key: &[u8]) -> Result<Option<&str>, RecordError> {
+    let mut reader = Reader::new(key);
+    (reader.i16()? == KEY_VERSION).then(|| reader.string()).transpose()
+}
+
+/// The record of a transactional id. Without a value it removes the id.
+pub(super) fn record(transactional_id: &str, value: Option<Bytes>) -> CoordinatorRecord {
+    CoordinatorRecord {
+        key: Writer::new(KEY_VERSION).string(transactional_id).finish(),
+        value,
+    }
+}
+
+impl TransactionMetadata {
+    /// Encodes the value. At `transaction.version` 0 it has version 0, unless it needs tagged fields.
+    pub(super) fn encode(&self, feature_level: u16) -> Bytes {
+        let id = |tag, id: Option<ProducerId>| id.map(|id| (tag, Writer::structure().i64(id.0).finish()));
+        let is_v2 = self.version == TransactionVersion::V2;
+        let next = self.next_producer_id;
+        #[cfg(feature = "bugs")]
+        let next = next.filter(|_| !bugs::is_planted(bugs::Bug::NextProducerIdNotStored));
+        let tags = [
+            id(PREVIOUS_PRODUCER_ID, self.previous_producer_id),
+            id(NEXT_PRODUCER_ID, next),
+            is_v2.then(|| (CLIENT_TRANSACTION_VERSION, Writer::structure().i16(2).finish())),
+        ];
+        let tags: Vec<_> = tags.into_iter().flatten().collect();
+        let flexible = feature_level > 0 || !tags.is_empty();
+        let end = |writer: Writer, tags| if flexible { writer.tags(tags) } else { writer };
+
+        let mut writer = if flexible { Writer::flexible(1) } else { Writer::new(0) };
+        writer = writer
+            .i64(self.producer.id.0)
+            .i16(self.producer.epoch.0)
+            .i32(self.timeout_ms)
+            .i8(self.state as i8);
+        let topics = self.topics();
+        writer = if self.state == TransactionState::Empty {
+            writer.null_array()
+        } else {
+            writer.count(topics.len())
+        };
+        for (topic, indexes) in topics {
+            writer = writer.string(topic.as_str()).count(indexes.len());
+            writer = end(indexes.into_iter().fold(writer, Writer::i32), &[]);
+        }
+        end(writer.i64(self.updated.0).i64(self.started.0), &tags).finish()
+    }
+
+    /// The transaction's partitions, by topic.
+    #[must_use]
+    pub fn topics(&self) -> Vec<(&TopicName, Vec<i32>)> {
+        let mut topics: Vec<(&TopicName, Vec<i32>)> = Vec::new();
+        for TopicPartition { topic, partition } in &self.partitions {
+            match topics.last_mut() {
+                Some((last, indexes)) if *last == topic => indexes.push(partition.0),
+                _ => topics.push((topic, vec![partition.0])),
+            }
+        }
+        topics
+    }
+
+    /// Decodes a value.
+    ///
+    /// # Errors
+    /// The value is damaged, or has an unknown version.
+    pub fn decode(value: &[u8]) -> Result<Self, RecordError> {
+        let mut reader = Reader::new(value);
+        reader.flexible = match reader.i16()? {
+            0 => false,
+            1 => true,
+            version => return Err(RecordError::UnknownVersion(version)),
+        };
+        let mut metadata = Self {
+            producer: ProducerIdAndEpoch::new(reader.i64()?, reader.i16()?),
+            timeout_ms: reader.i32()?,
+            state: state(reader.i8()?)?,
+            partitions: partitions(&mut reader)?,
+            updated: TimestampMs(reader.i64()?),
+            started: TimestampMs(reader.i64()?),
+            previous_producer_id: None,
+            next_producer_id: None,
+            version: TransactionVersion::V1,
+        };
+        let id = |field: &mut Reader<'_>| field.i64().ok().filter(|id| *id >= 0).map(ProducerId);
+        reader.tags(|tag, field| match tag {
+            PREVIOUS_PRODUCER_ID => metadata.previous_producer_id = id(field),
+            NEXT_PRODUCER_ID => metadata.next_producer_id = id(field),
+            CLIENT_TRANSACTION_VERSION => {
+                metadata.version = TransactionVersion::v2_if(field.i16().is_ok_and(|version| version >= 2))
+            }
+            _ => {}
+        })?;
+        Ok(metadata)
+    }
+}
+
+fn state(number: i8) -> Result<TransactionState, RecordError> {
+    let found = TransactionState::ALL.into_iter().find(|state| *state as i8 == number);
+    found.ok_or(RecordError::UnknownState(number))
+}
+
+fn partitions(reader: &mut Reader<'_>) -> Result<BTreeSet<TopicPartition>, RecordError> {
+    let mut partitions = BTreeSet::new();
+    for _ in 0..reader.nullable_count(3)?.unwrap_or(0) {
+        let topic = TopicName::new(reader.string()?);
+        for _ in 0..reader.count(4)? {
+            partitions.insert(TopicPartition {
+                topic: topic.clone(),
+                partition: PartitionIndex(reader.i32()?),
+            });
+        }
+        reader.tags(|_, _| {})?;
+    }
+    Ok(partitions)
+}

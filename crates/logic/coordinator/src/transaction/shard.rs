@@ -1,0 +1,319 @@
+//! The state of a transaction shard, and the way of a request through it.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use types::{ErrorCode, LeaderEpoch, Offset, ProducerIdAndEpoch, TimestampMs, TransactionVersion};
+
+use super::operations::Decision;
+use super::record::{decode_key, record};
+use super::{ProducerOperation, ProducerRequest, TransactionMetadata, TransactionRequest, TransactionResponse};
+use crate::effects::append_error_for_clients;
+use crate::{
+    CoordinatorRecord, CoordinatorShard, Effects, RecordError, Reply, ReplyToken, ShardEffects, refused_replies,
+};
+
+/// A request waits this long for markers (TXCO-4). It is far below the request timeout of clients.
+const WAIT_MS: i64 = 2_000;
+/// Waiting requests of one transactional id. A producer has one for each broker at most.
+const WAITING_MAX: usize = 1_024;
+/// The shard's own work pauses this long after a refused append.
+const APPEND_RETRY_MS: i64 = 50;
+
+/// The settings of a transaction shard.
+#[derive(Debug, Clone, Copy)]
+pub struct TransactionConfig {
+    /// `transactional.id.expiration.ms`.
+    pub id_expiration_ms: i64,
+}
+
+/// The cluster's metadata, as far as a transaction shard needs it.
+pub trait TransactionCluster {
+    /// The level of the feature `transaction.version`.
+    fn transaction_version(&self) -> u16;
+}
+
+/// The transactional ids of one partition.
+#[derive(Debug, Clone)]
+pub struct TransactionShard {
+    pub(super) config: TransactionConfig,
+    pub(super) coordinator_epoch: LeaderEpoch,
+    pub(super) entries: BTreeMap<Arc<str>, Entry>,
+    pub(super) timers: BTreeSet<(TimestampMs, Arc<str>)>,
+    /// Results whose markers aren't sent yet, by the offset of their record.
+    pub(super) unsent: BTreeMap<Offset, Arc<str>>,
+    pub(super) high_watermark: Offset,
+    last_offset: Option<Offset>,
+    paused_until: TimestampMs,
+}
+
+/// One transactional id.
+#[derive(Debug, Clone)]
+pub(super) struct Entry {
+    /// The last record, without the partitions that have their marker.
+    pub(super) metadata: TransactionMetadata,
+    pub(super) offset: Offset,
+    /// The instance that may repeat InitProducerId, and the one that it became. As in Kafka, it isn't stored.
+    pub(super) last_raise: Option<(ProducerIdAndEpoch, ProducerIdAndEpoch)>,
+    pub(super) waiting: VecDeque<Waiting>,
+    pub(super) due: Option<TimestampMs>,
+}
+
+/// A request without a decision.
+#[derive(Debug, Clone)]
+pub(super) struct Waiting {
+    pub(super) token: ReplyToken,
+    pub(super) until: TimestampMs,
+    request: ProducerRequest,
+}
+
+/// The inputs and effects of one call.
+pub(super) struct Step {
+    pub(super) now: TimestampMs,
+    pub(super) effects: ShardEffects<TransactionShard>,
+    feature_level: u16,
+}
+
+impl Step {
+    fn new(now: TimestampMs, cluster: &dyn TransactionCluster) -> Self {
+        Self {
+            now,
+            effects: Effects::default(),
+            feature_level: cluster.transaction_version(),
+        }
+    }
+
+    /// The protocol of aborts that the coordinator begins.
+    pub(super) fn version(&self) -> TransactionVersion {
+        TransactionVersion::v2_if(self.feature_level >= 2)
+    }
+
+    pub(super) fn write(&mut self, id: &str, mut metadata: TransactionMetadata) {
+        metadata.updated = self.now;
+        self.effects
+            .records
+            .push(record(id, Some(metadata.encode(self.feature_level))));
+    }
+}
+
+impl TransactionShard {
+    /// An empty shard. `coordinator_epoch` is the leader epoch of its partition.
+    #[must_use]
+    pub fn new(config: TransactionConfig, coordinator_epoch: LeaderEpoch) -> Self {
+        Self {
+            config,
+            coordinator_epoch,
+            entries: BTreeMap::new(),
+            timers: BTreeSet::new(),
+            unsent: BTreeMap::new(),
+            high_watermark: Offset::ZERO,
+            last_offset: None,
+            paused_until: TimestampMs(0),
+        }
+    }
+
+    /// Decides a request, or lets it wait behind markers and earlier requests (TXCO-4).
+    fn admit(&mut self, token: ReplyToken, request: ProducerRequest, step: &mut Step) {
+        let id = Arc::clone(&request.transactional_id);
+        // A verification that waited could pass a late batch into the next transaction.
+        let may_wait = !matches!(request.operation, ProducerOperation::Verify(_));
+        let waiting = Waiting {
+            token,
+            until: step.now.plus_ms(WAIT_MS),
+            request,
+        };
+        let is_busy =
+            |entry: &&mut Entry| may_wait && (entry.metadata.state.is_prepared() || !entry.waiting.is_empty());
+        match self.entries.get_mut(&id).filter(is_busy) {
+            Some(entry) if entry.waiting.len() < WAITING_MAX => entry.waiting.push_back(waiting),
+            Some(_) => step
+                .effects
+                .reply(token, TransactionResponse::Refused(ErrorCode::ConcurrentTransactions)),
+            None => self.execute(waiting, step),
+        }
+        self.schedule(&id);
+    }
+
+    pub(super) fn execute(&mut self, waiting: Waiting, step: &mut Step) {
+        let Waiting { token, request, .. } = &waiting;
+        let (id, sender) = (&request.transactional_id, request.operation.sender());
+        let entry = self.entries.get_mut(id);
+        match decide(request, entry.as_deref(), step.now)
+            .unwrap_or_else(|error| Decision::Respond(TransactionResponse::Refused(error)))
+        {
+            Decision::Respond(response) => {
+                if request.confirm_leadership {
+                    // The empty id doesn't exist, so its removal changes nothing.
+                    step.effects.records.push(record("", None));
+                }
+                step.effects.reply_committed(*token, response);
+            }
+            Decision::Write(next) => {
+                let producer = next.next_producer();
+                if let Some(entry) = entry {
+                    entry.last_raise = sender
+                        .filter(|sender| *sender != producer)
+                        .map(|sender| (sender, producer));
+                }
+                step.write(id, next);
+                step.effects
+                    .reply_committed(*token, TransactionResponse::Done(producer));
+            }
+            Decision::AbortFirst => {
+                let Some(entry) = entry else { return };
+                let fenced = entry.metadata.fenced(step.version());
+                entry.last_raise = sender.map(|sender| (sender, fenced.producer));
+                step.write(id, fenced);
+                entry.waiting.push_front(waiting);
+            }
+        }
+    }
+}
+
+fn decide(request: &ProducerRequest, entry: Option<&Entry>, now: TimestampMs) -> Result<Decision, ErrorCode> {
+    let present = entry
+        .map(|entry| &entry.metadata)
+        .ok_or(ErrorCode::InvalidProducerIdMapping);
+    match &request.operation {
+        ProducerOperation::Init(init) => init.decide(entry, request.unused_producer_id),
+        ProducerOperation::Add(add) => add.add(present?, now),
+        ProducerOperation::Verify(add) => add.verify(present?),
+        ProducerOperation::End(end) => end.decide(present?, request.unused_producer_id, now),
+    }
+}
+
+impl CoordinatorShard for TransactionShard {
+    type Request = TransactionRequest;
+    type Response = TransactionResponse;
+    type Undo = ();
+    type Cluster = dyn TransactionCluster;
+    /// A deleted topic needs no record: its markers count as written.
+    type Topic = ();
+
+    fn replay(&mut self, key: &[u8], value: Option<&[u8]>, offset: Offset) -> Result<(), RecordError> {
+        self.last_offset = Some(offset);
+        let Some(id) = decode_key(key)? else { return Ok(()) };
+        let metadata = value.map(TransactionMetadata::decode).transpose()?;
+        let (id, last_raise, waiting) = match self.entries.remove_entry(id) {
+            Some((id, before)) => {
+                self.unsent.remove(&before.offset);
+                if let Some(due) = before.due {
+                    self.timers.remove(&(due, Arc::clone(&id)));
+                }
+                (id, before.last_raise, before.waiting)
+            }
+            None => (id.into(), None, VecDeque::new()),
+        };
+        let Some(metadata) = metadata else { return Ok(()) };
+        if metadata.state.is_prepared() {
+            self.unsent.insert(offset, Arc::clone(&id));
+        }
+        self.entries.insert(
+            Arc::clone(&id),
+            Entry {
+                metadata,
+                offset,
+                last_raise,
+                waiting,
+                due: None,
+            },
+        );
+        self.schedule(&id);
+        Ok(())
+    }
+
+    fn on_load_finished(&mut self, now: TimestampMs, _: &Self::Cluster) -> ShardEffects<Self> {
+        #[cfg(feature = "bugs")]
+        if bugs::is_planted(bugs::Bug::PrepareNotResumed) {
+            self.unsent.clear();
+        }
+        // If the clock of the last coordinator was ahead, a transaction would outlive its timeout.
+        let mut corrected = Vec::new();
+        for (id, entry) in self
+            .entries
+            .iter_mut()
+            .filter(|(_, entry)| entry.metadata.started > now)
+        {
+            entry.metadata.started = now;
+            corrected.push(Arc::clone(id));
+        }
+        for id in &corrected {
+            self.schedule(id);
+        }
+        Effects::default()
+    }
+
+    fn decide(
+        &mut self,
+        now: TimestampMs,
+        token: ReplyToken,
+        request: TransactionRequest,
+        cluster: &Self::Cluster,
+    ) -> ShardEffects<Self> {
+        let mut step = Step::new(now, cluster);
+        match request {
+            TransactionRequest::Producer(request) => self.admit(token, request, &mut step),
+            TransactionRequest::MarkerWritten(job, partition) => {
+                self.on_marker_written(&job, &partition);
+                step.effects
+                    .reply(token, TransactionResponse::Done(job.marker.producer));
+            }
+            TransactionRequest::Describe(id) => step.effects.reply_committed(token, self.describe(&id)),
+            TransactionRequest::List(filters) => step.effects.reply_committed(token, self.list(&filters, now)),
+        }
+        step.effects
+    }
+
+    fn tick(&mut self, now: TimestampMs, cluster: &Self::Cluster) -> ShardEffects<Self> {
+        let mut step = Step::new(now, cluster);
+        self.run_timers(&mut step);
+        step.effects
+    }
+
+    fn next_deadline(&self) -> Option<TimestampMs> {
+        self.timers.first().map(|(at, _)| self.paused_until.max(*at))
+    }
+
+    fn last_offset(&self) -> Option<Offset> {
+        self.last_offset
+    }
+
+    fn on_committed(&mut self, _: TimestampMs, high_watermark: Offset) -> ShardEffects<Self> {
+        self.high_watermark = high_watermark;
+        Effects::default()
+    }
+
+    fn on_append_failed(
+        &mut self,
+        now: TimestampMs,
+        failed: ShardEffects<Self>,
+        error: ErrorCode,
+        _: &Self::Cluster,
+    ) -> ShardEffects<Self> {
+        self.paused_until = now.plus_ms(APPEND_RETRY_MS);
+        Effects {
+            replies: refused_replies(failed.replies, append_error_for_clients(error)),
+            ..Effects::default()
+        }
+    }
+
+    fn missing_topics(&self, _: &Self::Cluster) -> Vec<()> {
+        Vec::new()
+    }
+
+    fn on_topics_deleted(&self, _: &[()]) -> Vec<CoordinatorRecord> {
+        Vec::new()
+    }
+
+    fn on_unload(&mut self) -> Vec<Reply<TransactionResponse>> {
+        let mut effects = ShardEffects::<Self>::default();
+        for waiting in self.entries.values_mut().flat_map(|entry| entry.waiting.drain(..)) {
+            effects.reply(waiting.token, TransactionResponse::Refused(ErrorCode::NotCoordinator));
+        }
+        effects.replies
+    }
+
+    fn entry_count(&self) -> usize {
+        self.entries.len()
+    }
+}

@@ -1,0 +1,83 @@
+//! The shard's own work: it completes transactions, decides waiting requests, aborts at timeouts and removes unused ids.
+//!
+//! Each transactional id has at most one timer, so a timeout is exact to the millisecond.
+
+use std::sync::Arc;
+
+use types::{ErrorCode, TimestampMs};
+
+use super::record::record;
+use super::shard::{Entry, Step};
+use super::{TransactionResponse, TransactionShard, TransactionState};
+
+/// A deadline that has always passed.
+const AT_ONCE: TimestampMs = TimestampMs(0);
+/// Transactional ids in one tick. Their records form one batch.
+const IDS_A_TICK: usize = 128;
+
+impl TransactionShard {
+    /// Sets the timer of an id, after any change of its entry.
+    pub(super) fn schedule(&mut self, id: &Arc<str>) {
+        let Some(entry) = self.entries.get_mut(id) else { return };
+        let due = entry.next_work(self.config.id_expiration_ms);
+        if let Some(before) = std::mem::replace(&mut entry.due, due) {
+            self.timers.remove(&(before, Arc::clone(id)));
+        }
+        self.timers.extend(due.map(|due| (due, Arc::clone(id))));
+    }
+
+    pub(super) fn run_timers(&mut self, step: &mut Step) {
+        let due = self
+            .timers
+            .iter()
+            .take_while(|(at, _)| *at <= step.now)
+            .take(IDS_A_TICK);
+        for id in due.map(|(_, id)| Arc::clone(id)).collect::<Vec<_>>() {
+            self.work(&id, step);
+            self.schedule(&id);
+        }
+    }
+
+    /// Writes one record at most, because the next decision must see it.
+    fn work(&mut self, id: &str, step: &mut Step) {
+        let Some(entry) = self.entries.get_mut(id) else { return };
+        let (now, state, had_requests) = (step.now, entry.metadata.state, !entry.waiting.is_empty());
+        while let Some(late) = entry.waiting.pop_front_if(|waiting| waiting.until <= now) {
+            step.effects.reply(
+                late.token,
+                TransactionResponse::Refused(ErrorCode::ConcurrentTransactions),
+            );
+        }
+        if state.is_prepared() {
+            if entry.metadata.partitions.is_empty() {
+                step.write(id, entry.metadata.completed());
+            }
+        } else if had_requests {
+            if let Some(waiting) = entry.waiting.pop_front() {
+                self.execute(waiting, step);
+            }
+        } else if state == TransactionState::Ongoing {
+            let fenced = entry.metadata.fenced(step.version());
+            entry.last_raise = Some((entry.metadata.producer, fenced.producer));
+            step.write(id, fenced);
+        } else {
+            step.effects.records.push(record(id, None));
+        }
+    }
+}
+
+impl Entry {
+    fn next_work(&self, id_expiration_ms: i64) -> Option<TimestampMs> {
+        let metadata = &self.metadata;
+        if metadata.state.is_prepared() && !metadata.partitions.is_empty() {
+            self.waiting.front().map(|waiting| waiting.until)
+        } else if metadata.state.is_prepared() || !self.waiting.is_empty() {
+            Some(AT_ONCE)
+        } else if metadata.state == TransactionState::Ongoing {
+            // The highest timeout stands for a two-phase commit, which never times out (KIP-939).
+            (metadata.timeout_ms < i32::MAX).then(|| metadata.started.plus_ms(metadata.timeout_ms.into()))
+        } else {
+            Some(metadata.updated.plus_ms(id_expiration_ms))
+        }
+    }
+}
