@@ -65,6 +65,16 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: an unclean election may have lost records"
           action: "Find the partitions in the controller's log, and inform the owners of their topics."
+      - alert: KlammHangingTransaction
+        expr: klamm_partition_late_transaction_start_offset >= 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.topic }}-{{ $labels.partition }}: an open transaction blocks read_committed consumers"
+          action: >-
+            If `kafka-transactions.sh find-hanging` lists it, run `kafka-transactions.sh --bootstrap-server BROKER abort
+            --topic {{ $labels.topic }} --partition {{ $labels.partition }} --start-offset {{ $value | printf "%.0f" }}`.
       - alert: KlammLogDirectoryOffline
         expr: klamm_log_manager_offline_log_directories > 0
         labels:

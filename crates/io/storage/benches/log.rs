@@ -36,6 +36,7 @@ fn open(folder: &std::path::Path, tail_cache_bytes: usize) -> Log {
         clean_shutdown: true,
         distrusts_cache: false,
         log_start_offset: Offset(0),
+        high_watermark: Offset::ZERO,
         now: TimestampMs(1),
     };
     let config = LogConfig {

@@ -53,6 +53,12 @@ const OWN: &[Row] = &[
         Process(|scrape| Some(scrape.started_unix_seconds)),
     ),
     Row(
+        "klamm_partition_late_transaction_start_offset",
+        Gauge,
+        "First offset of a hanging transaction. Other partitions have no series",
+        Leader(|replica| Some(replica.late_transaction?.0 as f64)),
+    ),
+    Row(
         "klamm_metadata_image_differs",
         Gauge,
         "1 if this node's metadata differs from the active controller's at the same offset",
@@ -125,6 +131,20 @@ const JMX: &[Row] = &[
                     .replicas
                     .iter()
                     .filter(|replica| replica.gauges.at_min_isr)
+                    .count() as f64,
+            )
+        }),
+    ),
+    Row(
+        "kafka_server_replicamanager_partitionswithlatetransactionscount",
+        Gauge,
+        "Partitions led here with a transaction that is open 5 minutes after transaction.max.timeout.ms",
+        Broker(|_, broker| {
+            Some(
+                broker
+                    .replicas
+                    .iter()
+                    .filter_map(|replica| replica.late_transaction)
                     .count() as f64,
             )
         }),
@@ -272,6 +292,12 @@ const JMX: &[Row] = &[
         Gauge,
         "1 if the ISR has exactly min.insync.replicas",
         Leader(|replica| Some(replica.gauges.at_min_isr.into())),
+    ),
+    Row(
+        "kafka_cluster_partition_laststableoffsetlag",
+        Gauge,
+        "High watermark minus last stable offset",
+        Leader(|replica| Some(replica.gauges.last_stable_offset_lag as f64)),
     ),
     Row(
         "kafka_cluster_partition_underreplicated",

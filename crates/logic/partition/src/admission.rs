@@ -10,9 +10,9 @@
 //!   librdkafka starts a new producer epoch for all its partitions. It then writes batches of other partitions again that still
 //!   wait for their acknowledgement.
 
-use records::BatchHeader;
+use records::{BatchHeader, EndTransactionMarker};
 use thiserror::Error;
-use types::{LeaderEpoch, Offset, ProducerId, TimestampMs};
+use types::{LeaderEpoch, Offset, ProducerId, TimestampMs, TransactionMarker, TransactionVersion};
 
 use crate::epoch_check::{EpochMismatch, check_epoch};
 use crate::leader::LeaderState;
@@ -100,6 +100,41 @@ pub enum AdmissionRefusal {
 /// batches that follow would wait as long.
 const UNSETTLED_MS: i64 = 5_000;
 
+/// ADM-1 and ADM-2.
+fn check_leader(leader: &LeaderState, attempt: &ProduceAttempt<'_>) -> Result<(), AdmissionRefusal> {
+    check_epoch(leader.leader_epoch(), attempt.leader_epoch)?;
+    if attempt.acks == Acks::All && leader.is_under_min_isr() {
+        return Err(AdmissionRefusal::NotEnoughReplicas {
+            isr: leader.isr().committed().len(),
+            min: leader.effective_min_isr(),
+        });
+    }
+    Ok(())
+}
+
+/// Decides whether the leader appends a marker. One that ends no transaction is appended, too, because it fences older producer epochs.
+///
+/// # Errors
+/// See [`AdmissionRefusal`].
+pub fn admit_marker(
+    leader: &LeaderState,
+    producers: &ProducerStates,
+    attempt: &ProduceAttempt<'_>,
+    marker: &TransactionMarker,
+) -> Result<Admission, AdmissionRefusal> {
+    check_leader(leader, attempt)?;
+    let record = EndTransactionMarker {
+        committed: marker.committed,
+        coordinator_epoch: marker.coordinator_epoch,
+    };
+    let version = match marker.version {
+        TransactionVersion::V1 => 1,
+        TransactionVersion::V2 => 2,
+    };
+    producers.check_marker(attempt.header, &record, version)?;
+    Ok(Admission::Append)
+}
+
 /// Decides whether the leader appends a batch.
 ///
 /// # Errors
@@ -109,13 +144,7 @@ pub fn admit(
     producers: &ProducerStates,
     attempt: &ProduceAttempt<'_>,
 ) -> Result<Admission, AdmissionRefusal> {
-    check_epoch(leader.leader_epoch(), attempt.leader_epoch)?;
-    if attempt.acks == Acks::All && leader.is_under_min_isr() {
-        return Err(AdmissionRefusal::NotEnoughReplicas {
-            isr: leader.isr().committed().len(),
-            min: leader.effective_min_isr(),
-        });
-    }
+    check_leader(leader, attempt)?;
     let header = attempt.header;
     // `since` is 0 if the clock was set back.
     let is_recent = |then: TimestampMs| attempt.now.since(then) < UNSETTLED_MS;

@@ -10,7 +10,10 @@
 //! - `nearest_replica`: the follower that a consumer in another rack should read from.
 //! - `offset_waiters`: requests that wait for the high watermark.
 //! - `producer_state`: the sequences and epochs of idempotent producers.
+//! - `transaction_guard`: the batches that may open a transaction.
+//! - `last_stable_offset`: the limit for `read_committed` consumers.
 //! - `compaction`: the records that compaction keeps.
+//! - `transaction_compaction`: the transactional batches and markers that compaction keeps.
 
 mod admission;
 pub mod compaction;
@@ -18,18 +21,23 @@ mod epoch_check;
 mod follow;
 mod follower;
 mod isr;
+mod last_stable_offset;
 mod leader;
 mod nearest_replica;
 mod offset_waiters;
 pub mod producer_state;
+pub mod transaction_compaction;
+mod transaction_guard;
 mod visibility;
 
-pub use admission::{Acks, Admission, AdmissionRefusal, ProduceAttempt, admit};
+pub use admission::{Acks, Admission, AdmissionRefusal, ProduceAttempt, admit, admit_marker};
 pub use epoch_check::EpochMismatch;
 pub use follow::{EpochLookup, FollowAnswer, FollowRefusal, FollowRequest, truncation_target};
 pub use follower::{FollowerState, PushRefusal};
 pub use isr::Isr;
+pub use last_stable_offset::{UnreplicatedTransactions, is_snapshot_usable};
 pub use leader::{FollowerAck, IsrProposal, LeaderEffects, LeaderState, LeadershipStart, ReplicaProgress};
 pub use nearest_replica::Redirects;
 pub use offset_waiters::OffsetWaiters;
-pub use visibility::{FetchPosition, ReadRefusal, ReadRole, ReadView, Readable, ReplicaStanding};
+pub use transaction_guard::{TransactionGuards, VerificationGuard};
+pub use visibility::{FetchPosition, IsolationLevel, ReadRefusal, ReadRole, ReadView, Readable, ReplicaStanding};

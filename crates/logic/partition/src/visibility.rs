@@ -32,6 +32,27 @@ pub trait ReplicaStanding {
     fn is_in_sync(&self) -> bool;
 }
 
+/// A consumer's `isolation.level`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum IsolationLevel {
+    /// It reads up to the high watermark.
+    ReadUncommitted,
+    /// It reads up to the last stable offset, and skips aborted transactions.
+    ReadCommitted,
+}
+
+impl IsolationLevel {
+    /// Converts the field of a request.
+    #[must_use]
+    pub fn from_wire(level: i8) -> Self {
+        if level == 1 {
+            Self::ReadCommitted
+        } else {
+            Self::ReadUncommitted
+        }
+    }
+}
+
 /// The role of the replica that answers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReadRole {
@@ -53,7 +74,7 @@ pub struct ReadView {
     pub leader_epoch: LeaderEpoch,
     /// First offset kept.
     pub log_start_offset: Offset,
-    /// The limit for `read_committed` consumers. Equals the high watermark, because no transaction can be open.
+    /// The limit for `read_committed` consumers. The constructors set the high watermark, which is right without transactions.
     pub last_stable_offset: Offset,
     /// The limit for all consumers.
     pub high_watermark: Offset,
@@ -126,6 +147,15 @@ impl ReadView {
             last_stable_offset: follower.high_watermark,
             high_watermark: follower.high_watermark,
             log_end_offset: log.log_end_offset(),
+        }
+    }
+
+    /// The first offset that is hidden from such a consumer.
+    #[must_use]
+    pub fn visible_end(&self, isolation: IsolationLevel) -> Offset {
+        match isolation {
+            IsolationLevel::ReadUncommitted => self.high_watermark,
+            IsolationLevel::ReadCommitted => self.last_stable_offset,
         }
     }
 

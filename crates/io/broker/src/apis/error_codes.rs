@@ -46,7 +46,8 @@ impl KafkaError for SequenceError {
         match self {
             Self::OutOfOrderSequence { .. } => ErrorCode::OutOfOrderSequenceNumber,
             Self::InvalidProducerEpoch { .. } => ErrorCode::InvalidProducerEpoch,
-            Self::InvalidTxnState { .. } => ErrorCode::InvalidTxnState,
+            Self::VerificationOutdated { .. } => ErrorCode::NotLeaderOrFollower,
+            Self::InvalidTxnState { .. } | Self::NotInTransaction { .. } => ErrorCode::InvalidTxnState,
             Self::TransactionCoordinatorFenced { .. } => ErrorCode::TransactionCoordinatorFenced,
         }
     }

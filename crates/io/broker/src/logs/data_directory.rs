@@ -181,7 +181,7 @@ pub(crate) fn load(
             loaded.unopened.push((id, remembered));
             continue;
         };
-        let high_watermark = remembered.high_watermark;
+        let high_watermark = remembered.input.high_watermark;
         recovered.push(CheckpointEntry {
             partition: place.partition.clone(),
             offset: log.recovery_point(),
@@ -277,9 +277,10 @@ impl Checkpoints {
                 clean_shutdown: last_end.clean,
                 distrusts_cache: last_end.unmarked,
                 log_start_offset: offset_in(&self.log_starts, partition),
+                high_watermark: offset_in(&self.high_watermarks, partition),
                 now,
             },
-            high_watermark: offset_in(&self.high_watermarks, partition),
+
             cleaned: self.cleaned.get(partition).copied(),
             is_open: false,
         }

@@ -19,8 +19,7 @@ pub(crate) struct UnopenedLog {
     pub(crate) partition: TopicPartition,
     /// The input for opening it.
     pub(crate) input: OpenInput,
-    /// Checkpointed high watermark.
-    pub(crate) high_watermark: Offset,
+
     /// The cleaner checkpoint.
     pub(crate) cleaned: Option<Offset>,
     /// The log is open by now, but the checkpoints weren't written since.
@@ -32,7 +31,7 @@ impl UnopenedLog {
     pub(crate) fn entry(&self, checkpoint: Checkpoint) -> Option<CheckpointEntry> {
         let offset = match checkpoint {
             Checkpoint::RecoveryPoint => self.input.recovery_point,
-            Checkpoint::HighWatermark => self.high_watermark,
+            Checkpoint::HighWatermark => self.input.high_watermark,
             Checkpoint::LogStartOffset => Some(self.input.log_start_offset).filter(|start| *start > Offset::ZERO)?,
             Checkpoint::Cleaner => self.cleaned?,
         };
@@ -68,6 +67,7 @@ impl LogManager {
             clean_shutdown: false,
             distrusts_cache: false,
             log_start_offset: Offset::ZERO,
+            high_watermark: Offset::ZERO,
             now,
         };
         (new, None)

@@ -10,7 +10,7 @@ use std::time::Duration;
 use metadata::{MetadataImage, PartitionRegistration};
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{Instant, timeout_at};
-use types::{BrokerId, PartitionIndex, TopicName};
+use types::{BrokerId, Offset, PartitionIndex, TopicName};
 
 use super::group_lag::group_lags;
 use super::{ApiLabels, BrokerMetrics, GroupLag, TimeCounts, TopicTraffic};
@@ -34,6 +34,8 @@ pub struct ReplicaSnapshot {
     pub registration: Arc<PartitionRegistration>,
     /// Its offsets and role.
     pub gauges: ReplicaGauges,
+    /// On the leader: the first offset of a hanging transaction.
+    pub late_transaction: Option<Offset>,
 }
 
 /// The volume of a data directory.
@@ -86,6 +88,7 @@ impl BrokerScraper {
         partitions.sort_by_cached_key(|partition| partition.id());
         let mut replicas = Vec::with_capacity(partitions.len());
         let mut topics: Vec<(TopicName, Arc<TopicTraffic>)> = Vec::new();
+        let now = broker.host.clock.now();
         for partition in partitions {
             // The replica of a deleted topic may still be here.
             let Some(registration) = image.partition(partition.id()) else {
@@ -94,11 +97,13 @@ impl BrokerScraper {
             if topics.last().is_none_or(|(topic, _)| topic != partition.topic()) {
                 topics.push((partition.topic().clone(), Arc::clone(partition.traffic())));
             }
+            let gauges = partition.gauges();
             replicas.push(ReplicaSnapshot {
                 topic: partition.topic().clone(),
                 index: partition.id().partition,
                 registration: Arc::clone(registration),
-                gauges: partition.gauges(),
+                late_transaction: gauges.late_transaction(now, broker.config.transactions.max_timeout),
+                gauges,
             });
         }
         let listeners = broker.config.listeners.broker.iter();

@@ -7,12 +7,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use bytes::Bytes;
-use partition::{Acks, Admission, AdmissionRefusal, ProduceAttempt, admit};
+use partition::{Acks, Admission, AdmissionRefusal, ProduceAttempt, VerificationGuard, admit, admit_marker};
 use records::{Batch, BatchError, stamp, stamp_log_append_time};
 use storage::LogError;
 use thiserror::Error;
 use tokio::sync::oneshot;
-use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs};
+use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TransactionMarker};
 
 use super::leader_side::FollowSlot;
 use super::partition::{Partition, Role, State};
@@ -75,6 +75,14 @@ struct Decided {
     log_start_offset: Offset,
 }
 
+/// The kind of a batch, which decides its checks.
+#[derive(Clone, Copy)]
+pub(super) enum BatchKind<'a> {
+    /// Records. The first batch of a transaction needs a guard.
+    Records(Option<VerificationGuard>),
+    Marker(&'a TransactionMarker),
+}
+
 enum Decision {
     /// The log holds the batch already.
     Duplicate(Appended),
@@ -88,10 +96,21 @@ impl Partition {
     /// # Errors
     /// Nothing was written.
     pub fn append(&self, batch: Batch, acks: Acks, leader_epoch: Option<LeaderEpoch>) -> Result<Appended, AppendError> {
+        self.append_as(BatchKind::Records(None), batch, acks, leader_epoch)
+    }
+
+    pub(super) fn append_as(
+        &self,
+        kind: BatchKind<'_>,
+        batch: Batch,
+        acks: Acks,
+        leader_epoch: Option<LeaderEpoch>,
+    ) -> Result<Appended, AppendError> {
+        let header = batch.header;
         let now = self.host.clock.now();
         let _writer = self.writer_or_offline().map_err(AppendError::Log)?;
         let mut state = self.lock();
-        let decision = state.decide_append(batch, acks, leader_epoch, now);
+        let decision = state.decide_append(kind, batch, acks, leader_epoch, now);
         if let Err(AppendError::Refused(AdmissionRefusal::NotEnoughReplicas { .. })) = &decision {
             state.refused_at = Some(now);
         }
@@ -111,6 +130,12 @@ impl Partition {
             Ok(Written::Deposed) => return Err(AppendError::NotLeader),
             Err(error) => return Err(self.on_not_written(error, now)),
         };
+        // After the write, so that a marker also revokes the guards that were taken during it.
+        match kind {
+            BatchKind::Records(None) => {}
+            BatchKind::Records(Some(_)) => state.guards.on_append(&header),
+            BatchKind::Marker(marker) => state.guards.on_marker(marker),
+        }
         let (appended, wakes, flush) = state.on_appended(acks, &decided).ok_or(AppendError::NotLeader)?;
         drop(state);
         self.run(wakes);
@@ -136,6 +161,7 @@ impl Partition {
 impl State {
     fn decide_append(
         &mut self,
+        kind: BatchKind<'_>,
         batch: Batch,
         acks: Acks,
         leader_epoch: Option<LeaderEpoch>,
@@ -164,11 +190,23 @@ impl State {
         } else {
             producers
         };
+        let admission = match kind {
+            BatchKind::Records(guard) => {
+                let admission = admit(leader, producers, &attempt)?;
+                if batch.header.is_transactional() && admission == Admission::Append {
+                    self.guards
+                        .check(producers, &batch.header, guard)
+                        .map_err(AdmissionRefusal::from)?;
+                }
+                admission
+            }
+            BatchKind::Marker(marker) => admit_marker(leader, producers, &attempt, marker)?,
+        };
         if let Admission::Duplicate {
             base_offset,
             last_offset,
             timestamp,
-        } = admit(leader, producers, &attempt)?
+        } = admission
         {
             let append_time = self.settings.log_append_time.then_some(timestamp);
             let wait = self.wait_if(acks, last_offset.next());

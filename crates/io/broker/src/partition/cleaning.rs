@@ -80,7 +80,13 @@ impl Partition {
         if state.retired {
             return Ok(None);
         }
+        let image = self.host.image.load();
+        let is_isr_full = image
+            .partition(self.id)
+            .is_some_and(|partition| partition.replicas.iter().all(|id| partition.isr.contains(id)));
         let input = CleaningInput {
+            // Without a lease the image may be outdated.
+            all_in_sync: is_isr_full && !self.host.lease.is_over(),
             now,
             high_watermark: state.high_watermark(),
             checkpointed,

@@ -111,6 +111,7 @@ impl Partition {
         let mut state = self.lock();
         if !state.retired {
             state.log.producers_mut().expire(now, expiration_ms);
+            state.guards.expire(now, expiration_ms);
         }
     }
 

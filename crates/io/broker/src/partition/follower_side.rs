@@ -282,6 +282,7 @@ impl State {
         };
         let mut wakes = Wakes::default();
         if follower.on_high_watermark(Offset(push.high_watermark), log_end) {
+            self.log.on_high_watermark(follower.high_watermark);
             wakes.readers = std::mem::take(&mut self.readers);
         }
         let flush = if push.records.is_empty() { None } else { self.sync_due() };

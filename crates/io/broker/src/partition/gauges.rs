@@ -5,9 +5,10 @@
 use std::ops::{Deref, DerefMut};
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicU64};
+use std::time::Duration;
 
 use parking_lot::MutexGuard;
-use types::Offset;
+use types::{Offset, TimestampMs};
 
 use super::partition::{Role, State};
 
@@ -24,6 +25,10 @@ pub struct ReplicaGauges {
     pub log_start_offset: Offset,
     /// Offset after the last committed record, as far as this replica knows.
     pub high_watermark: Offset,
+    /// Offsets between the last stable offset and the high watermark.
+    pub last_stable_offset_lag: i64,
+    /// First offset of the earliest open transaction, and the time of its last batch.
+    pub oldest_transaction: Option<(Offset, TimestampMs)>,
     /// The latest offset of ListOffsets. `None` on a follower, and on a new leader that doesn't know it yet (KIP-207).
     pub latest_offset: Option<Offset>,
     /// Offset of the next record.
@@ -32,6 +37,18 @@ pub struct ReplicaGauges {
     pub size_bytes: u64,
     /// Requests that wait for the high watermark.
     pub waiting: u32,
+}
+
+/// Time for a coordinator to abort a transaction after its timeout, as in Kafka.
+const LATE_AFTER: Duration = Duration::from_secs(5 * 60);
+
+impl ReplicaGauges {
+    /// On the leader: the first offset of a transaction that is open long after `transaction.max.timeout.ms`.
+    pub(crate) fn late_transaction(&self, now: TimestampMs, max_timeout: Duration) -> Option<Offset> {
+        let (start, written) = self.oldest_transaction.filter(|_| self.is_leader)?;
+        let idle = Duration::from_millis(now.since(written).unsigned_abs());
+        (idle > max_timeout + LATE_AFTER).then_some(start)
+    }
 }
 
 /// The shared form of [`ReplicaGauges`].
@@ -44,6 +61,10 @@ pub(super) struct SharedGauges {
     high_watermark: AtomicI64,
     /// -1 for none.
     latest_offset: AtomicI64,
+    last_stable_offset_lag: AtomicI64,
+    /// -1 for none.
+    transaction_start: AtomicI64,
+    transaction_written: AtomicI64,
     log_end_offset: AtomicI64,
     size_bytes: AtomicU64,
     waiting: AtomicU32,
@@ -62,7 +83,16 @@ impl SharedGauges {
             Role::Leader(_) | Role::Follower(_) => None,
         };
         let isr = leader.map(|leader| leader.isr().committed().len().cmp(&leader.effective_min_isr()));
-        let latest = leader.and_then(|_| state.view().latest_offset().ok());
+        let view = state.view();
+        let latest = leader.and_then(|_| view.latest_offset().ok());
+        let oldest = state.log.producers().oldest_transaction();
+        if let Some((_, written)) = oldest {
+            self.transaction_written.store(written.0, Relaxed);
+        }
+        self.transaction_start
+            .store(oldest.map_or(-1, |(start, _)| start.0), Release);
+        self.last_stable_offset_lag
+            .store(view.high_watermark.0 - view.last_stable_offset.0, Relaxed);
         self.is_leader.store(leader.is_some(), Relaxed);
         self.under_min_isr.store(isr.is_some_and(|isr| isr.is_lt()), Relaxed);
         self.at_min_isr.store(isr.is_some_and(|isr| isr.is_eq()), Relaxed);
@@ -77,6 +107,7 @@ impl SharedGauges {
 
     pub(super) fn load(&self) -> ReplicaGauges {
         let latest = self.latest_offset.load(Acquire);
+        let start = self.transaction_start.load(Acquire);
         ReplicaGauges {
             is_leader: self.is_leader.load(Relaxed),
             under_min_isr: self.under_min_isr.load(Relaxed),
@@ -84,6 +115,9 @@ impl SharedGauges {
             log_start_offset: Offset(self.log_start_offset.load(Relaxed)),
             high_watermark: Offset(self.high_watermark.load(Relaxed)),
             latest_offset: (latest >= 0).then_some(Offset(latest)),
+            last_stable_offset_lag: self.last_stable_offset_lag.load(Relaxed),
+            oldest_transaction: (start >= 0)
+                .then(|| (Offset(start), TimestampMs(self.transaction_written.load(Relaxed)))),
             log_end_offset: Offset(self.log_end_offset.load(Relaxed)),
             size_bytes: self.size_bytes.load(Relaxed),
             waiting: self.waiting.load(Relaxed),

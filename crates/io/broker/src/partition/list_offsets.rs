@@ -2,7 +2,7 @@
 //!
 //! LOOKUP-1: a look-up by timestamp reads on the pool, without the partition's lock. Writes and acknowledgements go on.
 
-use partition::ReadRefusal;
+use partition::{IsolationLevel, ReadRefusal};
 use storage::TimeLookup;
 use types::{LeaderEpoch, Offset, TimestampMs};
 
@@ -18,7 +18,7 @@ const LOOKUPS_MAX: usize = 5;
 pub enum ListOffsetsTarget {
     /// The log start offset.
     Earliest,
-    /// The high watermark.
+    /// The high watermark, or the last stable offset for `read_committed`.
     Latest,
     /// The record with the largest timestamp (KIP-734).
     MaxTimestamp,
@@ -42,11 +42,12 @@ impl Partition {
     pub async fn list_offset(
         &self,
         target: ListOffsetsTarget,
+        isolation: IsolationLevel,
         leader_epoch: Option<LeaderEpoch>,
         pool: &BlockingPool,
     ) -> Result<ListedOffset, ReadError> {
         for _ in 0..LOOKUPS_MAX {
-            let lookup = match self.begin_listing(target, leader_epoch)? {
+            let lookup = match self.begin_listing(target, isolation, leader_epoch)? {
                 Step::Answer(answer) => return Ok(answer),
                 Step::Lookup(lookup) => lookup,
             };
@@ -65,6 +66,7 @@ impl Partition {
             let view = state.view();
             view.check_leader(leader_epoch)?;
             let found = found.map_err(ReadError::Log)?;
+            let found = found.filter(|(_, offset)| *offset < view.visible_end(isolation));
             let visible = view.offset_for_time(found.map(|(_, offset)| offset))?;
             return Ok(found
                 .filter(|_| visible.is_some())
@@ -73,7 +75,12 @@ impl Partition {
         Err(ReadRefusal::OffsetNotAvailable.into())
     }
 
-    fn begin_listing(&self, target: ListOffsetsTarget, leader_epoch: Option<LeaderEpoch>) -> Result<Step, ReadError> {
+    fn begin_listing(
+        &self,
+        target: ListOffsetsTarget,
+        isolation: IsolationLevel,
+        leader_epoch: Option<LeaderEpoch>,
+    ) -> Result<Step, ReadError> {
         let state = self.lock();
         let view = state.view();
         view.check_leader(leader_epoch)?;
@@ -83,7 +90,10 @@ impl Partition {
                 let start = view.log_start_offset;
                 Step::Answer(Some((none, start, state.epoch_at(start))))
             }
-            ListOffsetsTarget::Latest => Step::Answer(Some((none, view.latest_offset()?, view.leader_epoch))),
+            ListOffsetsTarget::Latest => {
+                let latest = view.latest_offset()?.min(view.visible_end(isolation));
+                Step::Answer(Some((none, latest, view.leader_epoch)))
+            }
             ListOffsetsTarget::MaxTimestamp | ListOffsetsTarget::At(_) => {
                 Step::Lookup(Box::new(state.log.time_lookup()))
             }

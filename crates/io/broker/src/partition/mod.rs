@@ -26,6 +26,9 @@ mod relocation;
 mod role;
 #[cfg(test)]
 mod slow_disk_tests;
+mod transactions;
+#[cfg(test)]
+mod transactions_tests;
 mod wakes;
 mod writer;
 

@@ -10,7 +10,9 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use partition::producer_state::ProducerEntry;
-use partition::{EpochLookup, FollowerState, IsrProposal, LeaderEffects, LeaderState, OffsetWaiters, Redirects};
+use partition::{
+    EpochLookup, FollowerState, IsrProposal, LeaderEffects, LeaderState, OffsetWaiters, Redirects, TransactionGuards,
+};
 use storage::{DirectoryHealth, Log};
 use tokio::sync::Notify;
 use types::{BrokerId, EpochEnd, LeaderEpoch, Offset, PartitionEpoch, TimestampMs, TopicIdPartition, TopicName};
@@ -90,6 +92,8 @@ pub(super) struct State {
     pub(super) readers: Vec<Weak<Notify>>,
     /// On the leader: consumers that were redirected to a follower (KIP-392).
     pub(super) redirects: Redirects,
+    /// On the leader: transactions whose first batch waits for the coordinator.
+    pub(super) guards: TransactionGuards,
     pub(super) slots: Vec<FollowSlot>,
     /// On a follower: acknowledgements that wait to be sent.
     pub(super) acks: Option<Arc<AckQueue>>,
@@ -199,6 +203,7 @@ impl Partition {
             waiters: OffsetWaiters::default(),
             readers: Vec::new(),
             redirects: Redirects::default(),
+            guards: TransactionGuards::default(),
             slots: Vec::new(),
             acks: None,
             proposal: None,
@@ -402,6 +407,7 @@ impl State {
     pub(super) fn settle(&mut self, effects: LeaderEffects) -> Wakes {
         let mut wakes = Wakes::default();
         if let Some(high_watermark) = effects.high_watermark {
+            self.log.on_high_watermark(high_watermark);
             wakes.released = self.waiters.take_reached(high_watermark);
             wakes.readers = std::mem::take(&mut self.readers);
             wakes.marks = self.followers();

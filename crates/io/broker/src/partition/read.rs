@@ -6,8 +6,8 @@
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
-use partition::{FetchPosition, ReadRefusal, ReadView, Readable, ReplicaStanding};
-use storage::{LogError, PreparedRead};
+use partition::{FetchPosition, IsolationLevel, ReadRefusal, ReadView, Readable, ReplicaStanding};
+use storage::{AbortedTransaction, LogError, PreparedRead};
 use thiserror::Error;
 use tokio::sync::Notify;
 use types::{BrokerId, EpochEnd, LeaderEpoch, Offset};
@@ -30,6 +30,8 @@ pub struct ReadRequest {
     pub last_fetched_epoch: Option<LeaderEpoch>,
     /// Whether a follower may answer (KIP-392).
     pub from_follower: bool,
+    /// The consumer's `isolation.level`.
+    pub isolation: IsolationLevel,
 }
 
 /// One partition of a Fetch response.
@@ -37,6 +39,8 @@ pub struct ReadRequest {
 pub struct ReadResult {
     /// Whole batches, as slices of the buffers that hold them.
     pub records: Vec<Bytes>,
+    /// For `read_committed` consumers: the aborted transactions that overlap the batches.
+    pub aborted: Vec<AbortedTransaction>,
     /// High watermark.
     pub high_watermark: Offset,
     /// Last stable offset, the limit for `read_committed` consumers.
@@ -86,7 +90,36 @@ impl Partition {
     /// # Errors
     /// See [`ReadError`].
     pub async fn read(&self, request: &ReadRequest, pool: &BlockingPool) -> Result<ReadResult, ReadError> {
-        let (mut result, mut read) = self.prepare_read(request)?;
+        loop {
+            let ((mut result, read), aborted_version) = {
+                let state = self.lock();
+                let aborted_version = match request.isolation {
+                    IsolationLevel::ReadUncommitted => None,
+                    IsolationLevel::ReadCommitted => state.log.aborted_version(request.from),
+                };
+                (self.prepare_read(&state, request)?, aborted_version)
+            };
+            let Some(outcome) = self.run_read(read, pool).await? else {
+                return Ok(result);
+            };
+            if aborted_version.is_some() && !outcome.is_empty() {
+                let state = self.lock();
+                if state.log.aborted_version(request.from) != aborted_version {
+                    // The batches may belong to an aborted transaction that the log has removed during the read.
+                    continue;
+                }
+                result.aborted = state.log.aborted_transactions(request.from, outcome.next_offset);
+            }
+            result.records = outcome.slices;
+            return Ok(result);
+        }
+    }
+
+    async fn run_read(
+        &self,
+        mut read: Option<PlannedRead>,
+        pool: &BlockingPool,
+    ) -> Result<Option<storage::ReadOutcome>, ReadError> {
         while let Some(PlannedRead { prepared, wanted }) = read {
             let outcome = match prepared {
                 PreparedRead::Ready(outcome) => outcome,
@@ -103,11 +136,10 @@ impl Partition {
                 .filter(|next| *next > wanted.from && *next < wanted.up_to)
             {
                 Some(next) => Some(self.plan(storage::ReadRequest { from: next, ..wanted })?),
-                None => None,
+                None => return Ok(Some(outcome)),
             };
-            result.records = outcome.slices;
         }
-        Ok(result)
+        Ok(None)
     }
 
     fn plan(&self, wanted: storage::ReadRequest) -> Result<PlannedRead, ReadError> {
@@ -115,8 +147,11 @@ impl Partition {
         Ok(PlannedRead { prepared, wanted })
     }
 
-    fn prepare_read(&self, request: &ReadRequest) -> Result<(ReadResult, Option<PlannedRead>), ReadError> {
-        let state = self.lock();
+    fn prepare_read(
+        &self,
+        state: &State,
+        request: &ReadRequest,
+    ) -> Result<(ReadResult, Option<PlannedRead>), ReadError> {
         let view = state.view();
         let position = FetchPosition {
             offset: request.from,
@@ -126,7 +161,7 @@ impl Partition {
         };
         let mut result = ReadResult::empty(&view);
         let readable = match view.fetch(&position, &LogEpochs(&state.log), self)? {
-            Readable::Records(readable) => readable,
+            Readable::Records(readable) => readable.start..readable.end.min(view.visible_end(request.isolation)),
             Readable::Diverging(end) => {
                 result.diverging = Some(end);
                 return Ok((result, None));
@@ -276,6 +311,7 @@ impl ReadResult {
     fn empty(view: &ReadView) -> Self {
         Self {
             records: Vec::new(),
+            aborted: Vec::new(),
             high_watermark: view.high_watermark,
             last_stable_offset: view.last_stable_offset,
             log_start_offset: view.log_start_offset,
@@ -288,9 +324,13 @@ impl State {
     /// The offsets that the read rules need.
     pub(super) fn view(&self) -> ReadView {
         let log = LogEpochs(&self.log);
-        match &self.role {
+        let view = match &self.role {
             Role::Leader(leader) => ReadView::of_leader(leader, &log),
             Role::Follower(follower) => ReadView::of_follower(follower, &log),
+        };
+        ReadView {
+            last_stable_offset: self.log.last_stable_offset(view.high_watermark),
+            ..view
         }
     }
 

@@ -249,6 +249,7 @@ impl State {
     /// PART-1: drops the state of the old role.
     fn leave_role(&mut self) -> Wakes {
         self.slots.clear();
+        self.guards.clear();
         self.acks = None;
         self.proposal = None;
         Wakes {

@@ -49,6 +49,7 @@ fn stored() -> MemoryFileSystem {
         clean_shutdown: false,
         distrusts_cache: false,
         log_start_offset: Offset(0),
+        high_watermark: Offset::ZERO,
         now: TimestampMs(2000),
     };
     let files = Arc::new(disk.clone());
@@ -67,7 +68,10 @@ type Reader = fn(Arc<Partition>, BlockingPool) -> BoxFuture<'static, ()>;
 
 fn look_up(partition: Arc<Partition>, pool: BlockingPool, target: ListOffsetsTarget) -> BoxFuture<'static, ()> {
     async move {
-        let found = partition.list_offset(target, None, &pool).await.unwrap();
+        let found = partition
+            .list_offset(target, partition::IsolationLevel::ReadUncommitted, None, &pool)
+            .await
+            .unwrap();
         assert!(found.is_some());
     }
     .boxed()
@@ -83,6 +87,7 @@ const READERS: [(&str, Reader); 6] = [
     ("a fetch", |partition, pool| {
         async move {
             let request = ReadRequest {
+                isolation: partition::IsolationLevel::ReadUncommitted,
                 from: Offset(4),
                 max_bytes: 1,
                 min_one: true,

@@ -127,6 +127,7 @@ fn retired_partitions_are_removed_later() {
         clean_shutdown: false,
         distrusts_cache: false,
         log_start_offset: Offset(0),
+        high_watermark: Offset::ZERO,
         now: types::TimestampMs(0),
     };
     for partition in [partition("orders", 0), partition("orders", 1)] {

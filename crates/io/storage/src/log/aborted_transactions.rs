@@ -1,44 +1,89 @@
-//! Reads the aborted transactions that a `read_committed` consumer has to skip.
+//! The aborted transactions that a `read_committed` consumer has to skip.
+//!
+//! The entries of all `.txnindex` files of a log are in memory, 32 bytes each. So a fetch reads no index from the disk.
+
+use std::ops::Range;
 
 use types::Offset;
 
-use crate::file_names::TXN_INDEX;
+use crate::file_names::{TXN_INDEX, parse_segment_file};
 use crate::log::Log;
 use crate::log_error::LogError;
 use crate::segment::{AbortedTransaction, aborted_transactions};
 
+/// The aborted transactions of a log, in the order of their markers.
+#[derive(Debug, Default)]
+pub(crate) struct AbortedIndex {
+    entries: Vec<AbortedTransaction>,
+    version: u64,
+}
+
+impl AbortedIndex {
+    pub(crate) fn push(&mut self, aborted: AbortedTransaction) {
+        self.entries.push(aborted);
+    }
+
+    /// Replaces the entries whose markers are in this range.
+    pub(crate) fn replace(&mut self, markers: Range<Offset>, kept: &[AbortedTransaction]) {
+        let range = self.position(markers.start)..self.position(markers.end);
+        if !range.is_empty() {
+            self.entries.splice(range, kept.iter().copied());
+            self.version += 1;
+        }
+    }
+
+    /// The entries whose markers are at this offset or above.
+    pub(crate) fn since(&self, offset: Offset) -> &[AbortedTransaction] {
+        self.entries.get(self.position(offset)..).unwrap_or_default()
+    }
+
+    fn position(&self, offset: Offset) -> usize {
+        self.entries.partition_point(|entry| entry.last_offset < offset)
+    }
+}
+
 impl Log {
-    /// The aborted transactions that overlap `from..up_to`, by their first offset.
-    ///
-    /// # Errors
-    /// `Storage`.
-    pub fn aborted_transactions(&self, from: Offset, up_to: Offset) -> Result<Vec<AbortedTransaction>, LogError> {
-        let mut found: Vec<AbortedTransaction> = Vec::new();
-        // Returns whether later markers can reach below `up_to`. They can't once a marker's last stable offset was at `up_to` or above:
-        // every transaction below it had ended by then.
-        let mut collect = |entries: &[AbortedTransaction]| {
-            let overlapping = entries
-                .iter()
-                .filter(|entry| entry.last_offset >= from && entry.first_offset < up_to);
-            found.extend(overlapping.copied());
-            !entries.iter().any(|entry| entry.last_stable_offset >= up_to)
-        };
-        let closed = self.segments.closed();
-        let first = closed
-            .partition_point(|segment| segment.base_offset <= from)
-            .saturating_sub(1);
-        let mut go_on = true;
-        for segment in closed.get(first..).unwrap_or_default() {
-            let path = self.files.path(segment.base_offset, TXN_INDEX);
-            go_on = collect(&aborted_transactions::read(self.files.fs(), &path)?);
-            if !go_on {
+    /// The aborted transactions that overlap `from..up_to`, in the order of their markers.
+    #[must_use]
+    pub fn aborted_transactions(&self, from: Offset, up_to: Offset) -> Vec<AbortedTransaction> {
+        let mut found = Vec::new();
+        for entry in self.aborted.since(from) {
+            if entry.first_offset < up_to {
+                found.push(*entry);
+            }
+            if entry.last_stable_offset >= up_to {
+                // Every transaction below `up_to` had ended by then.
                 break;
             }
         }
-        if go_on {
-            collect(&self.segments.active().aborted);
+        found
+    }
+
+    /// Changes when compaction, retention or a truncation removes aborted transactions. `None` if none ends at `from` or above.
+    #[must_use]
+    pub fn aborted_version(&self, from: Offset) -> Option<u64> {
+        (!self.aborted.since(from).is_empty()).then_some(self.aborted.version)
+    }
+
+    /// Reads the indexes of all segments.
+    pub(super) fn load_aborted(&mut self) -> Result<(), LogError> {
+        let active = self.segments.active();
+        let mut entries = Vec::new();
+        if !self.segments.closed().is_empty() {
+            for name in self.files.names()? {
+                if let Some(base) = parse_segment_file(&name, TXN_INDEX).filter(|base| *base < active.base_offset) {
+                    entries.extend(aborted_transactions::read(
+                        self.files.fs(),
+                        &self.files.path(base, TXN_INDEX),
+                    )?);
+                }
+            }
         }
-        found.sort_by_key(|entry| entry.first_offset);
-        Ok(found)
+        entries.extend(&active.aborted);
+        entries.sort_by_key(|entry| entry.last_offset);
+        // Kafka's cleaner may list a transaction in several segments.
+        entries.dedup();
+        self.aborted.entries = entries;
+        Ok(())
     }
 }

@@ -300,9 +300,12 @@ impl Log {
         self.epochs.assign(header.leader_epoch, self.log_end_offset);
         let completed = self.producers.on_append(header, bytes, now);
         if let Some(aborted) = completed.and_then(|ended| self.producers.index_entry(&ended)) {
-            let noted = active.note_aborted(&self.files, aborted);
-            // The segment and the producers count the batch already, so not even lack of room can be undone.
-            self.poisoning(noted)?;
+            if active.aborted.is_empty() {
+                // The next flush creates the index file. Its name must be durable before the recovery point passes the marker.
+                self.durability.on_names_changed();
+            }
+            self.aborted.push(aborted);
+            active.aborted.push(aborted);
         }
         self.tail.push(header.base_offset, header.next_offset(), bytes);
         self.log_end_offset = header.next_offset();

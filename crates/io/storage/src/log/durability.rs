@@ -26,6 +26,8 @@ pub(crate) struct FlushProgress {
     truncations: u64,
     /// The newest version of the epochs that is in the file.
     pub(crate) epochs_written: u64,
+    /// Flushes have written the aborted transactions below this offset.
+    pub(crate) aborted_written: Offset,
 }
 
 impl FlushState {
@@ -131,6 +133,7 @@ impl Durability {
     /// Outdates the flushes and reads that were planned before. `progress` is the lock that keeps flushes out meanwhile.
     pub(crate) fn begin_truncation(&mut self, progress: &mut FlushProgress) {
         progress.truncations += 1;
+        progress.aborted_written = Offset::ZERO;
         self.version.truncations = progress.truncations;
     }
 
@@ -167,7 +170,7 @@ impl Durability {
         self.version.flushes = Arc::new(FlushState {
             exclusive: Mutex::new(FlushProgress {
                 truncations,
-                epochs_written: 0,
+                ..FlushProgress::default()
             }),
             ..FlushState::default()
         });

@@ -7,7 +7,8 @@
 //!   same name may own the path.
 //!
 //! A flush syncs the segments from the recovery point on, by the handles that wrote them. It also syncs the indexes of segments that were
-//! closed since, new epochs, and directories. It doesn't sync the active segment's indexes: recovery rebuilds them.
+//! closed since, new epochs, and directories. Of the active segment's indexes it syncs only new aborted transactions:
+//! recovery rebuilds the others.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -22,6 +23,7 @@ use crate::log::durability::{FlushProgress, FlushState, LogVersion};
 use crate::log::producers::{prune_snapshots, write_snapshot};
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
+use crate::segment::{AbortedTransaction, aborted_transactions};
 
 /// Ends the flushes of a log whose directory is about to be given up.
 #[derive(Debug)]
@@ -50,6 +52,9 @@ pub struct FlushTask {
     indexes: Vec<PathBuf>,
     epochs: Option<(u64, String)>,
     snapshot: Option<Vec<u8>>,
+    high_watermark: Offset,
+    /// The active segment's `.txnindex`, the number of its synced entries, and the entries after them.
+    aborted: Option<(PathBuf, usize, Vec<AbortedTransaction>)>,
     sync_names: bool,
     sync_directory: bool,
 }
@@ -105,9 +110,17 @@ impl FlushTask {
         for (path, file) in &self.segments {
             file.sync_data().during("sync", path)?;
         }
+        // After a later flush, compaction may have replaced the file.
+        if let Some((path, existing, entries)) = &self.aborted
+            && self.up_to > progress.aborted_written
+        {
+            aborted_transactions::write(self.files.fs(), path, *existing, entries)?;
+            self.sync_if_present(path)?;
+        }
         for path in &self.indexes {
             self.sync_if_present(path)?;
         }
+        progress.aborted_written = progress.aborted_written.max(self.up_to);
         let directory = self.files.directory();
         if let Some((version, text)) = &self.epochs
             && *version > progress.epochs_written
@@ -118,7 +131,7 @@ impl FlushTask {
         }
         if let Some(content) = &self.snapshot {
             write_snapshot(&self.files, self.up_to, content)?;
-            prune_snapshots(&self.files)?;
+            prune_snapshots(&self.files, self.high_watermark)?;
         }
         if self.sync_names {
             self.sync_if_present(&directory.join(PARTITION_METADATA))?;
@@ -159,9 +172,12 @@ impl Log {
         if let Some(file) = active.opened_file() {
             segments.push((active.path().to_owned(), Arc::clone(file)));
         }
-        if !active.aborted.is_empty() {
-            indexes.push(self.files.path(active.base_offset, TXN_INDEX));
-        }
+        let synced = active
+            .aborted
+            .partition_point(|entry| entry.last_offset < durability.recovery_point());
+        let unsynced = active.aborted.get(synced..).filter(|entries| !entries.is_empty());
+        let aborted =
+            unsynced.map(|entries| (self.files.path(active.base_offset, TXN_INDEX), synced, entries.to_vec()));
         let epochs_version = self.epochs.version();
         let are_epochs_new = epochs_version > durability.flushes().epochs_written();
         Some(FlushTask {
@@ -173,6 +189,8 @@ impl Log {
             indexes,
             epochs: are_epochs_new.then(|| (epochs_version, self.epochs.encode())),
             snapshot: self.producers.snapshot_for_flush(),
+            high_watermark: self.producers.high_watermark(),
+            aborted,
             sync_names,
             sync_directory: sync_names && !durability.is_directory_synced(),
         })

@@ -13,6 +13,7 @@ use crate::file_names::{
     CLEANED, DELETED, INDEX, LEADER_EPOCH_CHECKPOINT, LOG, TIME_INDEX, TXN_INDEX, parse_segment_file,
 };
 use crate::file_system::FileSystem;
+use crate::log::aborted_transactions::AbortedIndex;
 use crate::log::compaction::cleaned_group::finish_swaps;
 use crate::log::compaction::cleaner_progress::CleanerProgress;
 use crate::log::durability::Durability;
@@ -39,6 +40,8 @@ pub struct OpenInput {
     pub distrusts_cache: bool,
     /// `log-start-offset-checkpoint`. Zero when it is unknown.
     pub log_start_offset: Offset,
+    /// `replication-offset-checkpoint`. Zero when it is unknown.
+    pub high_watermark: Offset,
     /// The current time.
     pub now: TimestampMs,
 }
@@ -91,6 +94,7 @@ impl Log {
             segments: Segments::new(first),
             epochs: epochs.clone().unwrap_or_default(),
             producers: LogProducers::default(),
+            aborted: AbortedIndex::default(),
             durability: Durability::new(input.recovery_point, found && input.clean_shutdown),
             tail: TailCache::new(config.tail_cache_bytes, TailBudget::default(), start),
             reads: ReadCache::default(),
@@ -129,8 +133,19 @@ impl Log {
         self.tail.clear(self.log_end_offset);
         self.epochs.truncate_from_end(self.log_end_offset);
         self.epochs.truncate_from_start(self.log_start_offset);
+        let active = self.segments.active_mut();
+        if active
+            .aborted
+            .last()
+            .is_some_and(|last| last.last_offset >= self.log_end_offset)
+        {
+            // Damage or an interrupted truncation has removed these markers.
+            active.reopen_aborted(self.files.fs(), Some(self.log_end_offset))?;
+        }
+        self.on_high_watermark(input.high_watermark);
         let reindex_from = (!input.clean_shutdown).then_some(recovery_point);
         self.reload_producers(recovery_point, reindex_from, input.now)?;
+        self.load_aborted()?;
         if recovery_point >= self.log_end_offset {
             self.segments.active_mut().release_file();
         }

@@ -8,6 +8,7 @@
 //! - LOG-2: everything below the recovery point survives a power cut. Everything below the log end survives `kill -9`.
 //! - LOG-3: after a failed write or sync the log takes no more changes (promise DISK). Lack of room alone is undone.
 //! - LOG-4: indexes, epochs and producer states are derived from the batches. A wrong file of theirs costs time only.
+//!   The exception is `.txnindex`, which is trusted below the recovery point, as in Kafka.
 //!
 //! [`Log`] has no lock: the owner holds a mutex per partition. Work that may take long is a value to be run outside that mutex:
 //! [`PreparedRead`](crate::PreparedRead), [`FlushTask`](crate::FlushTask), [`DeletionTask`](crate::DeletionTask).
@@ -20,6 +21,7 @@
 //! | `segments` | closed segments and the active one |
 //! | `epochs` | the first offset of each leader epoch |
 //! | `producers` | sequences and open transactions, and when to write a snapshot of them |
+//! | `aborted` | the aborted transactions |
 //! | `durability` | the recovery point, what flushes have to sync, whether the log is poisoned |
 //! | `tail` | the newest batches in memory |
 //! | `reads` | positions that reads have found |
@@ -27,9 +29,10 @@
 
 use std::path::Path;
 
-use partition::producer_state::{CompletedTransaction, ProducerStates};
+use partition::producer_state::ProducerStates;
 use types::{EpochEnd, LeaderEpoch, Offset, TopicId};
 
+use crate::log::aborted_transactions::AbortedIndex;
 use crate::log::compaction::cleaner_progress::CleanerProgress;
 use crate::log::durability::Durability;
 use crate::log::epoch_cache::EpochCache;
@@ -53,6 +56,7 @@ pub struct Log {
     pub(super) segments: Segments,
     pub(super) epochs: EpochCache,
     pub(super) producers: LogProducers,
+    pub(super) aborted: AbortedIndex,
     pub(super) durability: Durability,
     pub(super) tail: TailCache,
     pub(super) reads: ReadCache,
@@ -170,12 +174,6 @@ impl Log {
     /// The states of producers, for their expiration.
     pub fn producers_mut(&mut self) -> &mut ProducerStates {
         self.producers.states_mut()
-    }
-
-    /// Transactions that ended in the part of the log that was replayed, at open or after a truncation. Returns each of them once.
-    /// Those that end at or above the high watermark hold the last stable offset back.
-    pub fn take_replayed_transactions(&mut self) -> Vec<CompletedTransaction> {
-        self.producers.take_replayed()
     }
 
     /// Bytes of all segments.

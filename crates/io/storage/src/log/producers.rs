@@ -1,10 +1,11 @@
 //! The states of a log's producers, Kafka's `<offset>.snapshot` files of them, and the replay of the batches after a snapshot.
 //!
-//! A snapshot is written when a segment is rolled, with some flushes, and at a clean shutdown. The newest three are kept. A damaged one
-//! is removed, and the one before it is loaded: snapshots only shorten the replay.
+//! A snapshot is written when a segment is rolled, with some flushes, and at a clean shutdown. The newest three are kept, and the
+//! newest one at or below the high watermark (LSO-2). A damaged one is removed, and the one before it is loaded.
 
 use bytes::Bytes;
 use partition::producer_state::{CompletedTransaction, ProducerStates, decode_snapshot, encode_snapshot};
+use partition::{UnreplicatedTransactions, is_snapshot_usable};
 use records::{Batch, BatchHeader};
 use types::{Offset, ProducerId, TimestampMs};
 
@@ -28,22 +29,23 @@ const SNAPSHOT_INTERVAL_BYTES: u64 = 16 << 20;
 #[derive(Debug, Default)]
 pub(crate) struct LogProducers {
     states: ProducerStates,
-    /// Transactions that ended in the replayed part of the log.
-    replayed: Vec<CompletedTransaction>,
+    unreplicated: UnreplicatedTransactions,
+    /// The owner's high watermark, or an earlier one.
+    high_watermark: Offset,
     bytes_since_snapshot: u64,
 }
 
 impl LogProducers {
+    pub(crate) fn high_watermark(&self) -> Offset {
+        self.high_watermark
+    }
+
     pub(crate) fn states(&self) -> &ProducerStates {
         &self.states
     }
 
     pub(crate) fn states_mut(&mut self) -> &mut ProducerStates {
         &mut self.states
-    }
-
-    pub(crate) fn take_replayed(&mut self) -> Vec<CompletedTransaction> {
-        std::mem::take(&mut self.replayed)
     }
 
     /// Updates the states after an append. Returns the transaction that the batch ended, if it is a marker.
@@ -73,7 +75,9 @@ impl LogProducers {
         .end_transaction_marker()
         .ok()
         .flatten()?;
-        self.states.on_marker(header, &marker, now)
+        let ended = self.states.on_marker(header, &marker, now)?;
+        self.unreplicated.on_marker(&ended);
+        Some(ended)
     }
 
     /// The `.txnindex` entry for a transaction that has just ended. `None` when it was committed.
@@ -104,35 +108,44 @@ impl LogProducers {
     fn write(&mut self, files: &LogFiles, log_end_offset: Offset) -> Result<(), LogError> {
         write_snapshot(files, log_end_offset, &encode_snapshot(&self.states))?;
         self.bytes_since_snapshot = 0;
-        prune_snapshots(files)
+        prune_snapshots(files, self.high_watermark)
     }
 
     /// Removes all states and snapshots.
     pub(crate) fn clear(&mut self, files: &LogFiles) -> Result<(), LogError> {
         self.states.clear();
-        self.replayed = Vec::new();
-        for offset in snapshot_offsets(&files.names()?) {
-            files.remove(&files.path(offset, SNAPSHOT))?;
-        }
-        Ok(())
+        self.unreplicated = UnreplicatedTransactions::default();
+        self.high_watermark = Offset::ZERO;
+        remove_snapshots_below(files, Offset(i64::MAX))
     }
 
-    /// Loads the newest valid snapshot at or below `at_most` and returns its offset. Removes damaged snapshots, and those above `end`.
+    /// Loads the newest usable snapshot at or below `at_most` and returns its offset. Removes damaged snapshots. Also removes those above
+    /// `at_most`: a power cut may have brought them back after their batches were replaced.
     fn load(
         &mut self,
         files: &LogFiles,
-        (at_most, end): (Offset, Offset),
+        (first_base_offset, at_most): (Offset, Offset),
         now: TimestampMs,
     ) -> Result<Option<Offset>, LogError> {
         self.states.clear();
-        self.replayed = Vec::new();
+        self.unreplicated = UnreplicatedTransactions::default();
         self.bytes_since_snapshot = 0;
+        // Only committed segments are deleted.
+        let committed = self.high_watermark.max(first_base_offset);
         for offset in snapshot_offsets(&files.names()?).into_iter().rev() {
             let path = files.path(offset, SNAPSHOT);
             if offset <= at_most {
                 let content = read_file(files.fs(), &path).during("read", &path)?.unwrap_or_default();
                 match decode_snapshot(&content) {
-                    Ok(entries) => {
+                    Ok(entries) if !is_snapshot_usable(&entries, offset, committed) => continue,
+                    Ok(mut entries) => {
+                        if offset < first_base_offset {
+                            // Their markers may have been deleted. The replay opens the transactions that still have records.
+                            for entry in &mut entries {
+                                entry.current_txn_first_offset = None;
+                            }
+                        }
+
                         self.states.load(entries, now);
                         return Ok(Some(offset));
                     }
@@ -141,9 +154,7 @@ impl LogProducers {
                     }
                 }
             }
-            if offset <= at_most || offset > end {
-                files.remove(&path)?;
-            }
+            files.remove(&path)?;
         }
         Ok(None)
     }
@@ -159,13 +170,25 @@ fn snapshot_offsets(names: &[String]) -> Vec<Offset> {
     offsets
 }
 
-/// Removes all snapshots but the newest few.
-pub(crate) fn prune_snapshots(files: &LogFiles) -> Result<(), LogError> {
+/// Removes all snapshots but the newest few and the newest committed one.
+pub(crate) fn prune_snapshots(files: &LogFiles, high_watermark: Offset) -> Result<(), LogError> {
     let offsets = snapshot_offsets(&files.names()?);
+    let committed = offsets.iter().rfind(|offset| **offset <= high_watermark);
     for offset in offsets.iter().take(offsets.len().saturating_sub(SNAPSHOTS_KEPT)) {
-        files.remove(&files.path(*offset, SNAPSHOT))?;
+        if Some(offset) != committed {
+            files.remove(&files.path(*offset, SNAPSHOT))?;
+        }
     }
     Ok(())
+}
+
+/// Removes the snapshots below `end`.
+pub(crate) fn remove_snapshots_below(files: &LogFiles, end: Offset) -> Result<(), LogError> {
+    let offsets = snapshot_offsets(&files.names()?);
+    offsets
+        .into_iter()
+        .filter(|offset| *offset < end)
+        .try_for_each(|offset| files.remove(&files.path(offset, SNAPSHOT)))
 }
 
 /// Writes a snapshot without a sync: its CRC shows whether all of it has reached the disk.
@@ -182,6 +205,20 @@ impl Log {
         self.producers.states.may_have_forgotten_below(next);
     }
 
+    /// The limit for `read_committed` consumers at this high watermark.
+    #[must_use]
+    pub fn last_stable_offset(&self, high_watermark: Offset) -> Offset {
+        self.producers
+            .unreplicated
+            .last_stable_offset(&self.producers.states, self.log_start_offset, high_watermark)
+    }
+
+    /// Notes that the records below `high_watermark` are committed.
+    pub fn on_high_watermark(&mut self, high_watermark: Offset) {
+        self.producers.high_watermark = high_watermark;
+        self.producers.unreplicated.on_high_watermark(high_watermark);
+    }
+
     /// Writes the snapshot of the log end.
     pub(super) fn write_producer_snapshot(&mut self) -> Result<(), LogError> {
         self.producers.write(&self.files, self.log_end_offset)
@@ -195,7 +232,10 @@ impl Log {
         reindex_from: Option<Offset>,
         now: TimestampMs,
     ) -> Result<(), LogError> {
-        let loaded = self.producers.load(&self.files, (at_most, self.log_end_offset), now)?;
+        self.on_high_watermark(self.producers.high_watermark.min(self.log_end_offset));
+        let loaded = self
+            .producers
+            .load(&self.files, (self.segments.first_base_offset(), at_most), now)?;
         let mut from = loaded.unwrap_or(Offset::ZERO).max(self.segments.first_base_offset());
         while from < self.log_end_offset {
             from = self.replay_segment(from, reindex_from, now)?;
@@ -236,7 +276,8 @@ impl Log {
             let Some(ended) = self.producers.on_batch(header, &bytes, now) else {
                 continue;
             };
-            self.producers.replayed.push(ended);
+
+            self.on_high_watermark(self.producers.high_watermark);
             let reindexed = reindex_from.is_some_and(|reindex_from| ended.last_offset >= reindex_from);
             if let Some(aborted) = self.producers.index_entry(&ended).filter(|_| reindexed) {
                 self.reindex_aborted(read.segment(), aborted)?;
@@ -248,10 +289,10 @@ impl Log {
     fn reindex_aborted(&mut self, segment: Offset, aborted: AbortedTransaction) -> Result<(), LogError> {
         let active = self.segments.active_mut();
         if segment == active.base_offset {
-            return active.note_aborted(&self.files, aborted);
+            active.aborted.push(aborted);
+            return Ok(());
         }
         let path = self.files.path(segment, TXN_INDEX);
-        let existing = aborted_transactions::read(self.files.fs(), &path)?.len();
-        aborted_transactions::append(self.files.fs(), &path, existing, &aborted)
+        aborted_transactions::append(self.files.fs(), &path, aborted)
     }
 }

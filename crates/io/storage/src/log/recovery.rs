@@ -96,6 +96,7 @@ impl Log {
             let path = self.files.path(*base_offset, LOG);
             let changed = self.files.fs().file_stat(&path).during("stat", &path)?.changed;
             let mut active = ActiveSegment::reopen(&self.files, *base_offset, trusted, now)?;
+            active.reopen_aborted(self.files.fs(), (!input.clean_shutdown).then_some(trusted))?;
             active.last_append = changed.unwrap_or(now);
             self.segments.replace_active(active);
             if derive_epochs && at == first {

@@ -131,6 +131,8 @@ impl Log {
             self.log_start_offset = self.log_start_offset.max(self.segments.first_base_offset());
             self.epochs.truncate_from_start(self.log_start_offset);
             self.reads.clear();
+            self.aborted
+                .replace(Offset::ZERO..self.segments.first_base_offset(), &[]);
         }
         Ok(Retired {
             segments: segments.len(),

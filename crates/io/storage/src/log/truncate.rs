@@ -96,6 +96,7 @@ impl Log {
         self.cleaner.on_truncated(log_end_offset);
         self.tail.clear(log_end_offset);
         self.epochs.truncate_from_end(log_end_offset);
+
         self.reload_producers(log_end_offset, None, now)?;
         self.write_epochs_durably(&mut progress.epochs_written)?;
         self.forget_pending_truncation()?;
@@ -150,6 +151,14 @@ impl Log {
             }
         }
         let mut active = ActiveSegment::reopen(&self.files, base_offset, log_end_offset, created)?;
+        active.reopen_aborted(self.files.fs(), Some(log_end_offset))?;
+        self.aborted.replace(log_end_offset..Offset(i64::MAX), &[]);
+        // On a full disk the file may lack the newest entries.
+        let unwritten = active
+            .aborted
+            .last()
+            .map_or(base_offset, |last| last.last_offset.next());
+        active.aborted.extend(self.aborted.since(unwritten));
         let file = active.file(self.files.fs())?;
         let length = file.len().during("stat", active.path())?;
         let mut scan = SegmentScan::new(file, active.path().to_owned(), active.size_bytes, length, base_offset);
@@ -208,6 +217,7 @@ impl Log {
         self.cleaner.set_first_dirty(offset);
         self.tail.clear(offset);
         self.epochs.clear();
+        self.aborted.replace(Offset::ZERO..Offset(i64::MAX), &[]);
         self.producers.clear(&self.files)?;
         self.write_epochs_durably(&mut progress.epochs_written)?;
         self.forget_pending_truncation()?;

@@ -1,7 +1,7 @@
 //! `.txnindex`: the aborted transactions whose markers are in the segment, in Kafka's 34-byte entries.
 //!
 //! A fetch response lists those that overlap its records, for `read_committed` consumers. Few segments have any, so the file is created
-//! with the first entry. Past the recovery point recovery rebuilds it, like the other indexes.
+//! with the first entry. An append writes nothing here: the next flush or roll does. Past the recovery point recovery rebuilds the file.
 
 use std::path::Path;
 
@@ -55,6 +55,8 @@ impl AbortedTransaction {
             last_offset: Offset(fields.next()?),
             last_stable_offset: Offset(fields.next()?),
         })
+        // A power cut may leave zeros.
+        .filter(|entry| entry.first_offset < entry.last_offset)
     }
 }
 
@@ -67,15 +69,27 @@ pub(crate) fn read(file_system: &dyn FileSystem, path: &Path) -> Result<Vec<Abor
         .collect())
 }
 
-/// Writes an entry after `existing` others.
-pub(crate) fn append(
+/// Writes entries after `existing` others. Skips the bytes that the file has already, because a torn write could damage synced ones.
+pub(crate) fn write(
     file_system: &dyn FileSystem,
     path: &Path,
     existing: usize,
-    entry: &AbortedTransaction,
+    entries: &[AbortedTransaction],
 ) -> Result<(), LogError> {
+    let bytes: Vec<u8> = entries.iter().flat_map(AbortedTransaction::encode).collect();
     let file = file_system.open(path, OpenMode::CREATE).during("open", path)?;
-    file.write_all_at(&entry.encode(), (existing * ENTRY_BYTES) as u64)
+    let start = (existing * ENTRY_BYTES) as u64;
+    let present = file.len().during("stat", path)?.saturating_sub(start);
+    match usize::try_from(present).ok().and_then(|present| bytes.get(present..)) {
+        None | Some([]) => Ok(()),
+        Some(rest) => file.write_all_at(rest, start + present).during("write", path),
+    }
+}
+
+/// Writes an entry at the end of a file that has only valid ones.
+pub(crate) fn append(file_system: &dyn FileSystem, path: &Path, entry: AbortedTransaction) -> Result<(), LogError> {
+    let file = file_system.open(path, OpenMode::CREATE).during("open", path)?;
+    file.write_all_at(&entry.encode(), file.len().during("stat", path)?)
         .during("write", path)
 }
 
@@ -86,11 +100,20 @@ pub(crate) fn truncate(
     end: Offset,
 ) -> Result<Vec<AbortedTransaction>, LogError> {
     let mut entries = read(file_system, path)?;
-    let kept = entries.iter().take_while(|entry| entry.last_offset < end).count();
+    // The marker offset of a torn entry may be too low.
+    let mut previous = Offset::ZERO;
+    let kept = entries
+        .iter()
+        .take_while(|entry| {
+            std::mem::replace(&mut previous, entry.last_offset) < entry.last_offset && entry.last_offset < end
+        })
+        .count();
     entries.truncate(kept);
     if file_system.exists(path).during("stat", path)? {
         let file = file_system.open(path, OpenMode::READ_WRITE).during("open", path)?;
         file.set_len((kept * ENTRY_BYTES) as u64).during("truncate", path)?;
+        // An entry that a power cut brought back would hide committed records at its offsets.
+        file.sync_data().during("sync", path)?;
     }
     Ok(entries)
 }

@@ -54,6 +54,9 @@ pub(crate) struct ActiveSegment {
     pub(crate) offset_index: SparseIndex<OffsetEntry>,
     pub(crate) time_index: SparseIndex<TimeEntry>,
     pub(crate) aborted: Vec<AbortedTransaction>,
+    /// At least this many of them are in the file.
+    aborted_written: usize,
+    txn_index: PathBuf,
 }
 
 impl ActiveSegment {
@@ -95,7 +98,7 @@ impl ActiveSegment {
         base_offset: Offset,
         created: TimestampMs,
     ) -> Result<Self, LogError> {
-        for suffix in [INDEX, TIME_INDEX, LOG] {
+        for suffix in [INDEX, TIME_INDEX, TXN_INDEX, LOG] {
             files.remove(&files.cleaned_path(base_offset, suffix))?;
         }
         let segment = Self::named(base_offset, created, |suffix| files.cleaned_path(base_offset, suffix));
@@ -121,6 +124,8 @@ impl ActiveSegment {
             offset_index: SparseIndex::empty(name(INDEX)),
             time_index: SparseIndex::empty(name(TIME_INDEX)),
             aborted: Vec::new(),
+            aborted_written: 0,
+            txn_index: name(TXN_INDEX),
         }
     }
 
@@ -179,8 +184,7 @@ impl ActiveSegment {
                 .map(|first| first.header.largest_timestamp())
                 .filter(|first| first.0 >= 0);
         }
-        let txn_index = files.path(base_offset, TXN_INDEX);
-        segment.aborted = aborted_transactions::truncate(file_system, &txn_index, trusted_below)?;
+
         Ok(segment)
     }
 
@@ -215,6 +219,7 @@ impl ActiveSegment {
     /// The segment continues in these files, which hold the same bytes.
     pub(crate) fn relocate(&mut self, files: &LogFiles) {
         self.path = files.path(self.base_offset, LOG);
+        self.txn_index = files.path(self.base_offset, TXN_INDEX);
         self.offset_index.relocate(files.path(self.base_offset, INDEX));
         self.time_index.relocate(files.path(self.base_offset, TIME_INDEX));
         self.file.take();
@@ -293,11 +298,13 @@ impl ActiveSegment {
         i32::try_from(offset.0.saturating_sub(self.base_offset.0)).unwrap_or(i32::MAX)
     }
 
-    /// Adds an aborted transaction, in memory and in `.txnindex`.
-    pub(crate) fn note_aborted(&mut self, files: &LogFiles, transaction: AbortedTransaction) -> Result<(), LogError> {
-        let path = files.path(self.base_offset, TXN_INDEX);
-        aborted_transactions::append(files.fs(), &path, self.aborted.len(), &transaction)?;
-        self.aborted.push(transaction);
+    /// Reads `.txnindex`, and removes its entries from `end` on.
+    pub(crate) fn reopen_aborted(&mut self, file_system: &dyn FileSystem, end: Option<Offset>) -> Result<(), LogError> {
+        self.aborted = match end {
+            Some(end) => aborted_transactions::truncate(file_system, &self.txn_index, end)?,
+            None => aborted_transactions::read(file_system, &self.txn_index)?,
+        };
+        self.aborted_written = self.aborted.len();
         Ok(())
     }
 
@@ -338,6 +345,10 @@ impl ActiveSegment {
     /// Writes the index entries that are in memory, and one for the largest timestamp.
     pub(crate) fn write_indexes(&mut self, file_system: &dyn FileSystem) -> Result<(), LogError> {
         self.note_max_timestamp(file_system)?;
+        if let Some(unwritten @ [_, ..]) = self.aborted.get(self.aborted_written..) {
+            aborted_transactions::write(file_system, &self.txn_index, self.aborted_written, unwritten)?;
+            self.aborted_written = self.aborted.len();
+        }
         self.offset_index.write_pending(file_system)?;
         self.time_index.write_pending(file_system)
     }

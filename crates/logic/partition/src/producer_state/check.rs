@@ -65,6 +65,18 @@ pub enum SequenceError {
         /// The producer.
         producer_id: ProducerId,
     },
+    /// The batch's transaction has ended, or one of an older producer epoch is still open. `INVALID_TXN_STATE`.
+    #[error("the batch of producer {producer_id} is not part of an ongoing transaction")]
+    NotInTransaction {
+        /// The producer.
+        producer_id: ProducerId,
+    },
+    /// The leader epoch changed while the batch waited for the coordinator. The producer retries.
+    #[error("the transaction of producer {producer_id} has to be verified again")]
+    VerificationOutdated {
+        /// The producer.
+        producer_id: ProducerId,
+    },
     /// A marker from a fenced transaction coordinator. `TRANSACTION_COORDINATOR_FENCED`.
     #[error("coordinator epoch for producer {producer_id} is {epoch} (zombie), {current} (current)")]
     TransactionCoordinatorFenced {
@@ -120,6 +132,12 @@ impl ProducerStates {
                 producer_id: header.producer_id,
             });
         }
+        if entry.current_txn_first_offset.is_some() && header.producer_epoch != entry.producer_epoch {
+            // The open transaction has lost its marker. The commit of the new one would commit its records, too.
+            return Err(SequenceError::NotInTransaction {
+                producer_id: header.producer_id,
+            });
+        }
         Ok(SequenceCheck::Append)
     }
 
@@ -138,7 +156,10 @@ impl ProducerStates {
             return Ok(());
         };
         check_epoch(entry, header.producer_epoch)?;
-        let same_epoch = header.producer_epoch == entry.producer_epoch;
+        // The last epoch can't be raised.
+        let same_epoch = header.producer_epoch == entry.producer_epoch && header.producer_epoch.0 != i16::MAX;
+        #[cfg(feature = "bugs")]
+        let same_epoch = same_epoch && !bugs::is_planted(bugs::Bug::EqualEpochMarker);
         if transaction_version >= EPOCH_BUMP_TRANSACTION_VERSION
             && same_epoch
             && entry.current_txn_first_offset.is_some()

@@ -101,6 +101,13 @@ impl ProducerStates {
         self.open.first_key_value().map(|(&offset, _)| offset)
     }
 
+    /// First offset of the earliest open transaction, and the time of its last batch by this replica's clock.
+    #[must_use]
+    pub fn oldest_transaction(&self) -> Option<(Offset, TimestampMs)> {
+        let (first_offset, producer_id) = self.open.first_key_value()?;
+        Some((*first_offset, self.producers.get(producer_id)?.seen))
+    }
+
     /// First offset of the earliest open transaction of another producer than `producer_id`. The transaction index needs it as the last
     /// stable offset at a marker.
     #[must_use]

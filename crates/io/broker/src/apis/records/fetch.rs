@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use access::{Operation, Resource};
 use metadata::MetadataImage;
+use partition::IsolationLevel;
 use tokio::time::{Instant, timeout_at};
 use types::{ErrorCode, Offset, PartitionIndex, TopicId, TopicIdPartition, TopicName};
 use wire::messages::FetchRequest;
@@ -33,7 +34,7 @@ const SESSIONS_SINCE: i16 = 7;
 const REPLICA_STATE_SINCE: i16 = 15;
 /// From this version on, consumers may read from followers (KIP-392).
 const FOLLOWERS_SINCE: i16 = 11;
-const READ_COMMITTED: i8 = 1;
+
 /// Maximum wait of a fetch.
 const WAIT_MAX: Duration = Duration::from_secs(10 * 60);
 
@@ -63,7 +64,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     // A response above the quota would be throttled each time.
     let most = allowed.unwrap_or(usize::MAX);
     let limits = Limits::new(&body, most.min(broker.config.network.fetch_max_bytes as usize));
-    let read_committed = body.isolation_level == READ_COMMITTED;
+    let isolation = IsolationLevel::from_wire(body.isolation_level);
     let rack = body.rack_id.clone();
     let context = match broker
         .apis
@@ -77,7 +78,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         broker: &broker,
         access,
         limits,
-        read_committed,
+        isolation,
         from_follower: version >= FOLLOWERS_SINCE,
         rack: (broker.config.replication.rack_aware_reads && version >= FOLLOWERS_SINCE && !rack.is_empty())
             .then_some((rack.as_str(), request.client.listener.as_str())),
@@ -216,7 +217,7 @@ struct Reader<'a> {
     broker: &'a BrokerContext,
     access: RequestAccess<'a>,
     limits: Limits,
-    read_committed: bool,
+    isolation: IsolationLevel,
     from_follower: bool,
     /// The client's rack and listener, if the response may name a nearer replica.
     rack: Option<(&'a str, &'a str)>,
@@ -281,6 +282,7 @@ impl Reader<'_> {
                 leader_epoch: wanted.leader_epoch,
                 last_fetched_epoch: wanted.last_fetched_epoch,
                 from_follower: self.from_follower,
+                isolation: self.isolation,
             };
             let answer = match self.find(target) {
                 Ok((_, partition)) => self.read_one(target.partition, &partition, &request).await,
@@ -320,7 +322,11 @@ impl Reader<'_> {
         answer.high_watermark = read.high_watermark;
         answer.last_stable_offset = read.last_stable_offset;
         answer.log_start_offset = read.log_start_offset;
-        answer.aborted_transactions = self.read_committed.then(Vec::new);
+        let aborted = read.aborted.iter().map(|aborted| wire::FetchAbortedTransaction {
+            producer_id: aborted.producer_id,
+            first_offset: aborted.first_offset,
+        });
+        answer.aborted_transactions = (self.isolation == IsolationLevel::ReadCommitted).then(|| aborted.collect());
         answer.diverging_epoch = read.diverging;
         answer.records = read.records;
         answer

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use access::{Operation, Resource};
 use futures::future::join_all;
+use partition::IsolationLevel;
 use types::{ErrorCode, LeaderEpoch, PartitionIndex, TimestampMs};
 use wire::messages::list_offsets_request::ListOffsetsPartition;
 use wire::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
@@ -41,6 +42,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let version = header.api_version;
     let body: ListOffsetsRequest = decode(&header, request.body)?;
+    let isolation = IsolationLevel::from_wire(body.isolation_level);
     let mut seen = HashSet::new();
     let mut twice = HashSet::new();
     for topic in &body.topics {
@@ -62,7 +64,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
                 let broker = &broker;
                 async move {
                     match permitted {
-                        Ok(()) => answer(broker, name, asked, version, once).await,
+                        Ok(()) => answer(broker, name, asked, version, isolation, once).await,
                         Err(error) => failed(asked, error),
                     }
                 }
@@ -82,12 +84,13 @@ async fn answer(
     topic: &str,
     asked: &ListOffsetsPartition,
     version: i16,
+    isolation: IsolationLevel,
     once: bool,
 ) -> ListOffsetsPartitionResponse {
     if !once {
         return failed(asked, ErrorCode::InvalidRequest);
     }
-    match find(broker, topic, asked, version).await {
+    match find(broker, topic, asked, version, isolation).await {
         Ok(Some((timestamp, offset, epoch))) => {
             let answer = ListOffsetsPartitionResponse::default()
                 .with_partition_index(asked.partition_index)
@@ -112,12 +115,14 @@ async fn find(
     topic: &str,
     asked: &ListOffsetsPartition,
     version: i16,
+    isolation: IsolationLevel,
 ) -> Result<ListedOffset, ErrorCode> {
     let replicas = &broker.replicas;
     let partition = replicas.partition_by_name(topic, PartitionIndex(asked.partition_index))?;
     // These versions have no leader epochs, so the answer needs no lock. The lag metrics of other brokers rely on that (SCRAPE-1).
     if version < 4
         && asked.timestamp == LATEST
+        && isolation == IsolationLevel::ReadUncommitted
         && let Some(offset) = partition.gauges().latest_offset
     {
         return Ok(Some((TimestampMs(-1), offset, LeaderEpoch::NONE)));
@@ -129,7 +134,7 @@ async fn find(
         RequestedOffset::Tiered => (ListOffsetsTarget::Earliest, true),
     };
     let pool = replicas.reads_of(partition.directory());
-    let listed = partition.list_offset(target, epoch, pool).await;
+    let listed = partition.list_offset(target, isolation, epoch, pool).await;
     listed
         .map(|listed| listed.filter(|_| !is_tiered))
         .map_err(|error| error.code())

@@ -8,21 +8,25 @@
 //! ```
 //! SWAP-1: after a crash at any moment a start finds the old segments or the new one, never both and never some. It finishes the steps
 //! after a `.swap`. This relies on the file system's journal: names become durable in the order in which they were changed.
+//!
+//! SWAP-2: `.txnindex` can't be rebuilt from one segment. So the new one is synced in step 1, and a start installs it with the `.swap`.
 
 use std::path::PathBuf;
 
 use types::{Offset, TimestampMs};
 
+use crate::atomic_file::ignore_not_found;
 use crate::file_names::{INDEX, LOG, LOG_SWAP, TIME_INDEX, TXN_INDEX, parse_segment_file};
 use crate::file_system::OpenMode;
 use crate::log::Log;
 use crate::log::durability::LogVersion;
+use crate::log::producers::remove_snapshots_below;
 use crate::log::retention::DeletionTask;
 use crate::log_config::LogConfig;
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
 use crate::segment::scan::SegmentScan;
-use crate::segment::{ActiveSegment, ClosedSegment};
+use crate::segment::{AbortedTransaction, ActiveSegment, ClosedSegment};
 
 /// A segment that compaction has read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,6 +44,9 @@ pub struct CleanedGroup {
     /// Oldest first; never empty.
     pub(crate) replaced: Vec<Replaced>,
     pub(crate) closed: ClosedSegment,
+    /// The entries of its `.txnindex`.
+    pub(crate) aborted: Vec<AbortedTransaction>,
+    pub(crate) removes_markers: bool,
 }
 
 impl CleanedGroup {
@@ -56,7 +63,11 @@ impl CleanedGroup {
     }
 
     pub(crate) fn remove_files(files: &LogFiles, base_offset: Offset) {
-        for suffix in [INDEX, TIME_INDEX, LOG] {
+        // After a failed replacement the next start needs the `.txnindex` (SWAP-2).
+        if files.fs().exists(&files.path(base_offset, LOG_SWAP)).unwrap_or(true) {
+            return;
+        }
+        for suffix in [INDEX, TIME_INDEX, TXN_INDEX, LOG] {
             if let Err(error) = files.remove(&files.cleaned_path(base_offset, suffix)) {
                 tracing::debug!(%error, "unfinished compaction output stays until the next start");
             }
@@ -64,9 +75,9 @@ impl CleanedGroup {
     }
 
     /// Makes the content durable, before the segment is installed.
-    pub(crate) fn sync_files(files: &LogFiles, output: &ActiveSegment) -> Result<(), LogError> {
+    pub(crate) fn sync_files(files: &LogFiles, output: &ActiveSegment, with_aborted: bool) -> Result<(), LogError> {
         output.file(files.fs())?.sync_data().during("sync", output.path())?;
-        for suffix in [INDEX, TIME_INDEX] {
+        for suffix in [INDEX, TIME_INDEX].into_iter().chain(with_aborted.then_some(TXN_INDEX)) {
             let path = files.cleaned_path(output.base_offset, suffix);
             let file = files.fs().open(&path, OpenMode::READ_WRITE).during("open", &path)?;
             file.sync_data().during("sync", &path)?;
@@ -88,11 +99,16 @@ impl Log {
             return Ok((false, None));
         };
         let base_offset = group.closed.base_offset;
+        let end = self.segments.end_of_closed(first + group.replaced.len() - 1);
+        if group.removes_markers {
+            // A replay from an older snapshot would never end the transactions that are open in it.
+            remove_snapshots_below(&self.files, end)?;
+        }
         let cleaned = self.files.cleaned_path(base_offset, LOG);
         let swap = self.files.path(base_offset, LOG_SWAP);
         // A failure here changes nothing, so the caller may try again.
         self.files.fs().rename(&cleaned, &swap).during("rename", &cleaned)?;
-        let installed = self.swap(group, first);
+        let installed = self.swap(group, first, end);
         self.poisoning(installed).map(|deletion| (true, deletion))
     }
 
@@ -110,7 +126,7 @@ impl Log {
         found.eq(group.replaced.iter().copied()).then_some(first)
     }
 
-    fn swap(&mut self, group: &CleanedGroup, first: usize) -> Result<Option<DeletionTask>, LogError> {
+    fn swap(&mut self, group: &CleanedGroup, first: usize, end: Offset) -> Result<Option<DeletionTask>, LogError> {
         // Positions in the old files are invalid in the new one, which running reads may open from here on (READ-3).
         self.reads.replace();
         let (files, base_offset) = (self.files.clone(), group.closed.base_offset);
@@ -118,7 +134,7 @@ impl Log {
         for suffix in [INDEX, TIME_INDEX] {
             rename(files.cleaned_path(base_offset, suffix), files.path(base_offset, suffix))?;
         }
-        files.remove(&files.path(base_offset, TXN_INDEX))?;
+        install_txn_index(&files, base_offset)?;
         let others: Vec<Offset> = group
             .replaced
             .iter()
@@ -133,9 +149,16 @@ impl Log {
         };
         self.segments.replace_closed(first, group.replaced.len(), installed);
         self.durability.on_names_changed();
+        self.aborted.replace(base_offset..end, &group.aborted);
         self.cleaner.on_installed();
         Ok(deletion)
     }
+}
+
+/// SWAP-2. The file is missing if the group has no aborted transactions, or if it is installed already.
+fn install_txn_index(files: &LogFiles, base_offset: Offset) -> Result<(), LogError> {
+    let cleaned = files.cleaned_path(base_offset, TXN_INDEX);
+    ignore_not_found(files.fs().rename(&cleaned, &files.path(base_offset, TXN_INDEX))).during("rename", &cleaned)
 }
 
 /// Finishes interrupted replacements (SWAP-1). Returns the names in the directory.
@@ -149,6 +172,7 @@ pub(crate) fn finish_swaps(files: &LogFiles) -> Result<Vec<String>, LogError> {
         return Ok(found);
     }
     for base_offset in swaps {
+        install_txn_index(files, base_offset)?;
         let end = rebuild_indexes(files, base_offset)?;
         let replaced = found.iter().filter_map(|name| parse_segment_file(name, LOG));
         for old in replaced.filter(|old| *old > base_offset && *old < end) {
@@ -165,7 +189,7 @@ pub(crate) fn finish_swaps(files: &LogFiles) -> Result<Vec<String>, LogError> {
 
 /// Rebuilds the indexes of a `.swap`. Returns the offset after its last batch.
 fn rebuild_indexes(files: &LogFiles, base_offset: Offset) -> Result<Offset, LogError> {
-    for suffix in [INDEX, TIME_INDEX, TXN_INDEX] {
+    for suffix in [INDEX, TIME_INDEX] {
         files.remove(&files.path(base_offset, suffix))?;
     }
     let (fs, path) = (files.fs(), files.path(base_offset, LOG_SWAP));

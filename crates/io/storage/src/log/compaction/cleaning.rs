@@ -3,11 +3,11 @@
 //! A pass ([`Cleaning`]) is planned under the owner's lock and runs outside it, in steps. It rewrites each group of neighbouring segments
 //! into one ([`CleanedGroup`]), which the owner installs under the lock.
 //!
-//! - CLEAN-1: a pass only rewrites closed segments below the high watermark and the checkpointed recovery point. Batches that a start has
-//!   to scan, above all for their epochs, stay as they were appended.
+//! - CLEAN-1: a pass only rewrites closed segments below the last stable offset and the checkpointed recovery point. Batches that a start
+//!   has to scan, above all for their epochs, stay as they were appended.
 //! - CLEAN-2: a rewritten segment keeps the base offset of its group, and the end offset. So segments still join (REC-2).
 //! - CLEAN-3: a pass that fails, or whose segments retention or a truncation removes, has replaced whole groups only.
-//! - CLEAN-4: a damaged batch, or one of a transaction, ends the pass and is kept.
+//! - CLEAN-4: a damaged batch ends the pass and is kept.
 //! - CLEAN-5: a pass leaves room on the disk for records.
 //! - CLEAN-6: the progress is checkpointed only when no power cut can bring the old segments back. Otherwise a later pass would take their
 //!   records for compacted ones, and remove the tombstones that hide them.
@@ -17,18 +17,19 @@ use std::hash::RandomState;
 use std::io;
 
 use partition::compaction::{Compacted, CompactionPass};
+use partition::transaction_compaction::TransactionCompaction;
 use records::Batch;
 use types::{Offset, ProducerId, TimestampMs};
 
 use crate::directory_health::RESUME_BYTES;
-use crate::file_names::LOG;
+use crate::file_names::{LOG, TXN_INDEX};
 use crate::log::compaction::cleaned_group::{CleanedGroup, Replaced};
 use crate::log::durability::LogVersion;
 use crate::log_config::LogConfig;
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
 use crate::segment::scan::{Located, SegmentScan};
-use crate::segment::{ActiveSegment, ClosedSegment};
+use crate::segment::{AbortedTransaction, ActiveSegment, ClosedSegment, aborted_transactions};
 
 /// Bytes of one write.
 const WRITE_BYTES: usize = 256 << 10;
@@ -44,6 +45,9 @@ pub struct Cleaning {
     pub(crate) config: LogConfig,
     pub(crate) first_dirty: Offset,
     pub(crate) pass: CompactionPass<RandomState>,
+    pub(crate) transactions: TransactionCompaction,
+    /// The aborted transactions that begin below the pass's end, in the order of their markers.
+    pub(crate) aborted: Vec<AbortedTransaction>,
     /// The last offset of each producer's newest batch. These batches keep their headers, which have the producers' last sequences.
     pub(crate) last_of_producers: HashMap<ProducerId, Offset>,
     /// All segments below the pass's end, oldest first.
@@ -83,6 +87,9 @@ pub(crate) struct Writing {
     unwritten: Vec<u8>,
     unsynced: u64,
     changed: bool,
+    /// Whether the old segments have markers of aborted transactions.
+    had_aborted: bool,
+    removes_markers: bool,
 }
 
 /// The result of a step.
@@ -161,8 +168,8 @@ impl Cleaning {
 
     /// Returns false when there is no room for its keys.
     fn note_batch(&mut self, batch: &Batch) -> Result<bool, LogError> {
-        if batch.header.is_control() || batch.header.is_transactional() {
-            return Err(self.uncleanable("it holds a transaction"));
+        if !self.transactions.supersedes(&batch.header) {
+            return Ok(true);
         }
         for record in batch.records()? {
             let record = record?;
@@ -215,6 +222,8 @@ impl Cleaning {
             unwritten: Vec::new(),
             unsynced: 0,
             changed: false,
+            had_aborted: false,
+            removes_markers: false,
         }))
     }
 
@@ -254,7 +263,7 @@ impl Cleaning {
     }
 
     /// Returns the bytes read and written when the step has had enough of them. `None` at the end of the group.
-    fn write_group(&self, writing: &mut Writing, bytes: u64) -> Result<Option<u64>, LogError> {
+    fn write_group(&mut self, writing: &mut Writing, bytes: u64) -> Result<Option<u64>, LogError> {
         let mut read = 0;
         loop {
             while let Some(batch) = next_batch(&mut writing.scan)? {
@@ -273,17 +282,28 @@ impl Cleaning {
     }
 
     /// Returns the bytes of the compacted batch.
-    fn write_batch(&self, writing: &mut Writing, batch: &Batch) -> Result<u64, LogError> {
+    fn write_batch(&mut self, writing: &mut Writing, batch: &Batch) -> Result<u64, LogError> {
         let header = &batch.header;
-        if header.is_control() || header.is_transactional() {
-            return Err(self.uncleanable("it holds a transaction"));
+        if header.is_control()
+            && let Ok(at) = self
+                .aborted
+                .binary_search_by_key(&header.base_offset, |entry| entry.last_offset)
+        {
+            writing.had_aborted = true;
+            if self.transactions.has_batches(header.producer_id) {
+                writing.output.aborted.extend(self.aborted.get(at));
+            }
         }
         let ends_group = writing.at + 1 == writing.count && writing.scan.is_at_end();
         let ends_sequence = self.last_of_producers.get(&header.producer_id) == Some(&header.last_offset());
-        let kept = match self.pass.compact(batch, ends_group || ends_sequence)? {
+        let kept = match self
+            .transactions
+            .compact(&self.pass, batch, ends_group || ends_sequence)?
+        {
             Compacted::Kept => batch.clone(),
             Compacted::Gone => {
                 writing.changed = true;
+                writing.removes_markers |= header.is_control();
                 return Ok(0);
             }
             Compacted::Rewritten(bytes) => {
@@ -338,13 +358,23 @@ impl Cleaning {
             let file = output.file(self.files.fs())?;
             file.set_changed(output.last_append)
                 .during("set the time of", output.path())?;
+            if writing.had_aborted {
+                // Even an empty index has to replace the old one (SWAP-2).
+                aborted_transactions::write(
+                    self.files.fs(),
+                    &self.files.cleaned_path(base_offset, TXN_INDEX),
+                    0,
+                    &[],
+                )?;
+            }
             writing.output.write_indexes(self.files.fs())?;
-            CleanedGroup::sync_files(&self.files, &writing.output)
+            CleanedGroup::sync_files(&self.files, &writing.output, writing.had_aborted)
         });
         if let Err(error) = finished {
             CleanedGroup::remove_files(&self.files, base_offset);
             return Err(error);
         }
+        let aborted = std::mem::take(&mut writing.output.aborted);
         let closed = ClosedSegment {
             unsynced: None,
             ..writing.output.into_closed()
@@ -354,6 +384,8 @@ impl Cleaning {
             version: self.version.clone(),
             replaced,
             closed,
+            aborted,
+            removes_markers: writing.removes_markers,
         }))
     }
 }

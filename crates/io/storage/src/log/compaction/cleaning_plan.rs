@@ -3,6 +3,7 @@
 use std::hash::RandomState;
 
 use partition::compaction::{CompactionPass, LastOffsets};
+use partition::transaction_compaction::TransactionCompaction;
 use types::{Offset, TimestampMs};
 
 use crate::log::Log;
@@ -20,6 +21,8 @@ pub struct CleaningInput {
     pub now: TimestampMs,
     /// Records at or above it aren't compacted.
     pub high_watermark: Offset,
+    /// Whether all replicas of the partition are in the ISR. Otherwise transaction markers are kept.
+    pub all_in_sync: bool,
     /// The recovery point in the directory's checkpoint: a start scans from there on.
     pub checkpointed: Offset,
     /// The most memory for keys.
@@ -82,7 +85,13 @@ impl Log {
             let last = entry.last_batch()?;
             Some((entry.producer_id, last.last_offset))
         });
+        let aborted = self.aborted_transactions(self.segments.first_base_offset(), end);
+        let spans = aborted
+            .iter()
+            .map(|entry| (entry.producer_id, entry.first_offset..entry.last_offset));
         Some(Cleaning {
+            transactions: TransactionCompaction::new(spans, self.producers.states(), input.all_in_sync),
+            aborted,
             files: self.files.clone(),
             version: self.durability.version().clone(),
             config: self.config.clone(),
@@ -116,16 +125,10 @@ impl Log {
 
     /// The closed segments that may be compacted (CLEAN-1).
     fn cleanable_segments(&self, rules: &CompactionConfig, input: CleaningInput) -> Vec<Source> {
-        let undecided = self
-            .producers
-            .states()
-            .first_undecided_offset()
-            .unwrap_or(Offset(i64::MAX));
-        let bound = input
-            .high_watermark
+        let bound = self
+            .last_stable_offset(input.high_watermark)
             .min(input.checkpointed)
-            .min(self.recovery_point())
-            .min(undecided);
+            .min(self.recovery_point());
         let old = cleanable_before(rules, input.now);
         let mut segments = Vec::new();
         for (at, segment) in self.segments.closed().iter().enumerate() {

@@ -23,7 +23,7 @@ fn rules() -> CompactionConfig {
     }
 }
 
-fn config() -> LogConfig {
+pub(super) fn config() -> LogConfig {
     LogConfig {
         compaction: Some(rules()),
         delete: false,
@@ -31,12 +31,13 @@ fn config() -> LogConfig {
     }
 }
 
-fn input(log: &Log) -> CleaningInput {
+pub(super) fn input(log: &Log) -> CleaningInput {
     CleaningInput {
         now: NOW,
         high_watermark: log.log_end_offset(),
         checkpointed: log.recovery_point(),
         key_bytes_max: 1 << 20,
+        all_in_sync: true,
     }
 }
 
@@ -63,7 +64,7 @@ fn append(log: &mut Log, epoch: i32, records: &[(u8, Option<u8>)]) -> Result<Byt
 }
 
 /// Runs the pass to its end. Returns the number of installed groups.
-fn run(log: &mut Log, mut cleaning: Cleaning, bytes: u64) -> Result<usize, LogError> {
+pub(super) fn run(log: &mut Log, mut cleaning: Cleaning, bytes: u64) -> Result<usize, LogError> {
     let mut installed = 0;
     loop {
         match cleaning.step(bytes)? {
@@ -459,42 +460,7 @@ fn the_last_sequence_of_a_producer_survives_compaction() {
 }
 
 #[test]
-fn transactions_and_damage_end_a_pass_and_nothing_is_lost() {
-    let disk = MemoryFileSystem::new();
-    let (mut log, mut all) = filled(&disk);
-    let transactional = BatchBuilder::new()
-        .base_offset(log.log_end_offset())
-        .producer(ProducerId(7), ProducerEpoch(2), 0)
-        .transactional(true)
-        .with(NewRecord::new(NOW, Bytes::from_static(&[1]), Bytes::from_static(b"v")));
-    let transactional = transactional.finish().unwrap();
-    log.append(std::slice::from_ref(&transactional), NOW).unwrap();
-    all.push(transactional);
-    let marker = BatchBuilder::end_transaction(
-        ProducerId(7),
-        ProducerEpoch(2),
-        records::EndTransactionMarker {
-            committed: true,
-            coordinator_epoch: 0,
-        },
-        NOW,
-    );
-    let marker = marker.base_offset(log.log_end_offset()).finish().unwrap();
-    log.append(std::slice::from_ref(&marker), NOW).unwrap();
-    log.roll(NOW).unwrap();
-    log.flush_now().unwrap();
-    let mut cleaning = log.plan_cleaning(input(&log)).unwrap();
-    let refused = loop {
-        match cleaning.step(1000) {
-            Ok(CleaningStep::More(_)) => {}
-            other => break other,
-        }
-    };
-    assert!(matches!(refused, Err(LogError::Uncleanable { .. })), "{refused:?}");
-    cleaning.abandon();
-    assert_eq!(read_all(&log, Offset(0), 500).len(), all.len() + 1);
-
-    // A damaged batch.
+fn damage_ends_a_pass_and_nothing_is_lost() {
     let (mut log, all) = {
         let disk = MemoryFileSystem::new();
         let (log, all) = filled(&disk);

@@ -44,6 +44,7 @@ pub(super) fn unclean(recovery_point: Offset) -> OpenInput {
         clean_shutdown: false,
         distrusts_cache: false,
         log_start_offset: Offset(0),
+        high_watermark: Offset::ZERO,
         now: NOW,
     }
 }

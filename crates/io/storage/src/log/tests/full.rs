@@ -95,6 +95,8 @@ fn a_log_opens_on_a_full_disk_after_a_kill() {
         disk.kill();
         let mut log = open(&disk, &small_segments(), unclean(Offset(0)));
         assert_eq!(read_all(&log, Offset(0), 5000), taken);
+        // The start has freed the producer snapshots above the recovery point.
+        disk.set_capacity(Some(disk.size_bytes()));
         assert_eq!(fill_up(&mut log), Vec::<Bytes>::new(), "it is still full");
     }
 }

@@ -8,4 +8,5 @@ mod model;
 mod operations;
 mod relocation;
 mod times;
+mod transactions;
 mod two_steps;

@@ -127,6 +127,7 @@ impl Model {
                     clean_shutdown: clean,
                     distrusts_cache: false,
                     log_start_offset: self.log_start,
+                    high_watermark: Offset::ZERO,
                     now: NOW,
                 };
                 self.log = Some(open(&self.disk, &self.config, input));

@@ -574,7 +574,7 @@ fn producers_and_aborted_transactions_survive_restarts() {
         }
     }
     log.append(&[produced(at, 24, true)], NOW).unwrap();
-    let aborted = log.aborted_transactions(Offset(0), Offset(100)).unwrap();
+    let aborted = log.aborted_transactions(Offset(0), Offset(100));
     assert_eq!(aborted.len(), 6);
     let second = AbortedTransaction {
         producer_id: ProducerId(9),
@@ -583,26 +583,26 @@ fn producers_and_aborted_transactions_survive_restarts() {
         last_stable_offset: Offset(6),
     };
     assert_eq!(aborted[0], second);
-    assert_eq!(log.aborted_transactions(Offset(6), Offset(9)).unwrap(), []);
-    assert_eq!(log.aborted_transactions(Offset(4), Offset(9)).unwrap(), [second]);
+    assert_eq!(log.aborted_transactions(Offset(6), Offset(9)), []);
+    assert_eq!(log.aborted_transactions(Offset(4), Offset(9)), [second]);
     let recovery_point = log.recovery_point();
     let sequence = log.producers().entry(ProducerId(9)).unwrap().last_sequence();
     drop(log);
     for recovery_point in [recovery_point, Offset(0)] {
         disk.kill();
         let log = open(&disk, &small_segments(), unclean(recovery_point));
-        assert_eq!(log.aborted_transactions(Offset(0), Offset(100)).unwrap(), aborted);
+        assert_eq!(log.aborted_transactions(Offset(0), Offset(100)), aborted);
         assert_eq!(log.producers().entry(ProducerId(9)).unwrap().last_sequence(), sequence);
         assert_eq!(log.producers().first_undecided_offset(), Some(Offset(36)));
     }
     let mut log = open(&disk, &small_segments(), unclean(recovery_point));
     let _ = log.truncate_to(Offset(20), NOW).unwrap();
     assert_eq!(log.producers().first_undecided_offset(), Some(Offset(18)));
-    assert_eq!(log.aborted_transactions(Offset(0), Offset(100)).unwrap(), aborted[..3]);
+    assert_eq!(log.aborted_transactions(Offset(0), Offset(100)), aborted[..3]);
     log.close_clean().unwrap();
     let log = open(&disk, &small_segments(), clean());
     assert_eq!(log.producers().first_undecided_offset(), Some(Offset(18)));
-    assert_eq!(log.aborted_transactions(Offset(0), Offset(100)).unwrap(), aborted[..3]);
+    assert_eq!(log.aborted_transactions(Offset(0), Offset(100)), aborted[..3]);
 }
 
 #[test]

@@ -1,0 +1,192 @@
+//! Guards, markers and `read_committed` requests on a leader.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use partition::{Acks, VerificationGuard};
+use records::{Batch, BatchBuilder, NewRecord};
+use types::TransactionVersion::{self, V1, V2};
+use types::{ErrorCode, Offset, PartitionIndex, ProducerIdAndEpoch, TimestampMs, TransactionMarker};
+use wire::messages::fetch_request::{FetchPartition, FetchTopic};
+use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use wire::messages::{FetchRequest, ListOffsetsRequest, TopicName};
+
+use super::Partition;
+use crate::apis::KafkaError;
+use crate::apis::fixture::LoneBroker;
+
+struct Leader {
+    lone: LoneBroker,
+    partition: Arc<Partition>,
+    version: TransactionVersion,
+}
+
+fn producer(epoch: i16) -> ProducerIdAndEpoch {
+    ProducerIdAndEpoch::new(7, epoch)
+}
+
+impl Leader {
+    async fn new(version: TransactionVersion) -> Self {
+        let lone = LoneBroker::with_topics(&["a"]).await;
+        let partition = lone
+            .context()
+            .replicas
+            .partition_by_name("a", PartitionIndex(0))
+            .unwrap();
+        Self {
+            lone,
+            partition,
+            version,
+        }
+    }
+
+    fn guard(&self, epoch: i16, sequence: i32) -> Option<VerificationGuard> {
+        self.partition
+            .begin_verification(producer(epoch), sequence, self.version)
+            .unwrap()
+    }
+
+    fn append(&self, epoch: i16, sequence: i32, guard: Option<VerificationGuard>) -> Result<i64, ErrorCode> {
+        let ProducerIdAndEpoch { id, epoch } = producer(epoch);
+        let builder = BatchBuilder::new()
+            .producer(id, epoch, sequence)
+            .transactional(true)
+            .with(NewRecord::new(TimestampMs(5), "k", "v"));
+        let batch = Batch::parse(&builder.finish().unwrap()).unwrap();
+        let appended = self.partition.append_in_transaction(batch, Acks::All, None, guard);
+        appended
+            .map(|appended| appended.base_offset.0)
+            .map_err(|error| error.code())
+    }
+
+    fn send(&self, epoch: i16, sequence: i32) -> Result<i64, ErrorCode> {
+        self.append(epoch, sequence, self.guard(epoch, sequence))
+    }
+
+    fn abort(&self, epoch: i16) -> Result<(), ErrorCode> {
+        let marker = TransactionMarker {
+            producer: producer(epoch),
+            committed: false,
+            coordinator_epoch: 0,
+            version: self.version,
+        };
+        self.partition
+            .append_marker(&marker, None)
+            .map(drop)
+            .map_err(|error| error.code())
+    }
+}
+
+#[tokio::test]
+async fn after_the_marker_a_late_batch_is_refused_and_a_retry_is_a_duplicate() {
+    let leader = Leader::new(V1).await;
+    let late = leader.guard(0, 0);
+    leader.abort(0).unwrap();
+    let next = leader.guard(0, 0);
+    assert_eq!(leader.append(0, 0, late), Err(ErrorCode::InvalidTxnState));
+    assert_eq!(leader.append(0, 0, next), Ok(1));
+    assert_eq!(leader.guard(0, 1), None);
+    leader.abort(0).unwrap();
+    assert_eq!(leader.append(0, 1, None), Err(ErrorCode::InvalidTxnState));
+    assert_eq!(leader.guard(0, 0), None);
+    assert_eq!(leader.send(0, 0), Ok(1));
+}
+
+#[tokio::test]
+async fn a_marker_of_the_second_protocol_leaves_the_next_transaction_alone() {
+    let leader = Leader::new(V2).await;
+    leader.send(0, 0).unwrap();
+    let next = leader.guard(1, 0);
+    assert_eq!(leader.append(1, 0, next), Err(ErrorCode::InvalidTxnState));
+    leader.abort(1).unwrap();
+    leader.abort(1).unwrap();
+    assert!(leader.partition.begin_verification(producer(0), 1, V2).is_err());
+    assert_eq!(leader.append(1, 0, next), Ok(3));
+    assert_eq!(leader.abort(1), Err(ErrorCode::InvalidProducerEpoch));
+}
+
+#[tokio::test]
+async fn a_forgotten_producer_starts_with_its_first_waiting_batch() {
+    for (version, accepted) in [(V1, [true, false]), (V2, [false, false])] {
+        let leader = Leader::new(version).await;
+        let guard = leader.guard(0, 4);
+        assert_eq!(leader.guard(0, 5), guard);
+        let state = leader.partition.lock();
+        let accepts = |sequence| {
+            let builder = BatchBuilder::new()
+                .producer(producer(0).id, producer(0).epoch, sequence)
+                .with(NewRecord::new(TimestampMs(5), "k", "v"));
+            let header = Batch::parse(&builder.finish().unwrap()).unwrap().header;
+            state.guards.check(state.log.producers(), &header, guard).is_ok()
+        };
+        assert_eq!([4, 5].map(accepts), accepted);
+    }
+}
+
+#[tokio::test]
+async fn a_guard_of_an_earlier_leadership_causes_a_retry() {
+    let leader = Leader::new(V1).await;
+    let old = leader.guard(0, 0);
+    let image = leader.lone.context().host.image.load();
+    let mut registration = (**image.partition(leader.partition.id()).unwrap()).clone();
+    registration.leader_epoch.0 += 1;
+    registration.partition_epoch.0 += 1;
+    leader.partition.apply_registration(&registration);
+    assert_eq!(leader.append(0, 0, old), Err(ErrorCode::NotLeaderOrFollower));
+    assert_eq!(leader.send(0, 0), Ok(0));
+}
+
+#[tokio::test]
+async fn an_open_transaction_holds_back_only_read_committed_until_its_marker() {
+    let leader = Leader::new(V1).await;
+    leader.send(0, 0).unwrap();
+    leader.partition.expire_producers(0);
+    for (isolation, timestamp, offset) in [(0, -1, 1), (1, -1, 0), (0, 5, 0), (1, 5, -1)] {
+        let topic = ListOffsetsTopic::default()
+            .with_name(TopicName("a".into()))
+            .with_partitions(vec![ListOffsetsPartition::default().with_timestamp(timestamp)]);
+        let request = ListOffsetsRequest::default()
+            .with_isolation_level(isolation)
+            .with_topics(vec![topic]);
+        assert_eq!(
+            leader.lone.ask(2, &request).await.topics[0].partitions[0].offset,
+            offset
+        );
+    }
+    let gauges = leader.partition.gauges();
+    let (_, written) = gauges.oldest_transaction.unwrap();
+    let late = |ms| gauges.late_transaction(written.plus_ms(ms), Duration::from_secs(60));
+    assert_eq!(
+        (gauges.last_stable_offset_lag, late(360_000), late(360_001)),
+        (1, None, Some(Offset(0)))
+    );
+
+    let fetch = async |isolation| {
+        let topic = FetchTopic::default()
+            .with_topic(TopicName("a".into()))
+            .with_partitions(vec![FetchPartition::default().with_partition_max_bytes(1000)]);
+        let request = FetchRequest::default()
+            .with_isolation_level(isolation)
+            .with_min_bytes(1)
+            .with_max_wait_ms(60_000)
+            .with_topics(vec![topic]);
+        let answer = leader
+            .lone
+            .ask(11, &request)
+            .await
+            .responses
+            .remove(0)
+            .partitions
+            .remove(0);
+        let aborted = answer
+            .aborted_transactions
+            .map(|all| all.iter().map(|one| (one.producer_id.0, one.first_offset)).collect());
+        (answer.last_stable_offset, aborted)
+    };
+    assert_eq!(fetch(0).await, (0, None));
+    let mut parked = std::pin::pin!(fetch(1));
+    assert!(futures::poll!(&mut parked).is_pending());
+    leader.abort(0).unwrap();
+    assert_eq!(parked.await, (2, Some(vec![(7, 0)])));
+    assert_eq!(fetch(0).await, (2, None));
+}

@@ -1,0 +1,63 @@
+//! The last stable offset (LSO), below which every transaction is decided (KIP-98).
+//!
+//! LSO-1: a transaction holds the LSO back until the high watermark has passed its marker. Until then a failover may lose the marker.
+//!
+//! LSO-2: a producer snapshot has no ended transactions. So one above the high watermark is loaded only if it knows of no marker.
+
+use std::collections::VecDeque;
+
+use types::Offset;
+
+use crate::producer_state::{CompletedTransaction, ProducerEntry, ProducerStates};
+
+/// Whether the LSO can be derived from the snapshot at `offset` and the batches after it (LSO-2).
+#[must_use]
+pub fn is_snapshot_usable(entries: &[ProducerEntry], offset: Offset, high_watermark: Offset) -> bool {
+    #[cfg(feature = "bugs")]
+    if bugs::is_planted(bugs::Bug::SnapshotAboveHighWatermark) {
+        return true;
+    }
+    offset <= high_watermark || entries.iter().all(|entry| entry.coordinator_epoch < 0)
+}
+
+/// Ended transactions whose markers may not be committed yet. Every replica keeps them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub struct UnreplicatedTransactions {
+    /// First offset and marker offset, both ascending. A transaction that lies within another one is left out.
+    spans: VecDeque<(Offset, Offset)>,
+}
+
+impl UnreplicatedTransactions {
+    /// Adds the transaction of the newest marker.
+    pub fn on_marker(&mut self, ended: &CompletedTransaction) {
+        while self.spans.back().is_some_and(|(first, _)| *first >= ended.first_offset) {
+            self.spans.pop_back();
+        }
+        self.spans.push_back((ended.first_offset, ended.last_offset));
+    }
+
+    /// Frees the transactions whose markers are committed.
+    pub fn on_high_watermark(&mut self, high_watermark: Offset) {
+        while self.spans.front().is_some_and(|(_, marker)| *marker < high_watermark) {
+            self.spans.pop_front();
+        }
+    }
+
+    /// The LSO. It is exclusive, like the high watermark. Retention may pass an open transaction: the LSO is then the log start offset.
+    #[must_use]
+    pub fn last_stable_offset(
+        &self,
+        producers: &ProducerStates,
+        log_start_offset: Offset,
+        high_watermark: Offset,
+    ) -> Offset {
+        #[cfg(feature = "bugs")]
+        if bugs::is_planted(bugs::Bug::StableAtHighWatermark) {
+            return high_watermark;
+        }
+        let committed = self.spans.partition_point(|(_, marker)| *marker < high_watermark);
+        let ended = self.spans.get(committed).map_or(high_watermark, |(first, _)| *first);
+        let open = producers.first_undecided_offset().unwrap_or(high_watermark);
+        ended.min(open).max(log_start_offset).min(high_watermark)
+    }
+}

@@ -1,0 +1,138 @@
+//! Compaction of transactional batches and markers (KIP-98, KIP-534). A pass ends at or below the last stable offset.
+//!
+//! - COMPACT-4: the records of an aborted transaction are removed at once, and replace no other record.
+//! - COMPACT-5: a marker gets its delete horizon from the first pass that finds no batch of its transaction, not even an empty one.
+//! - COMPACT-6: after its horizon, a marker is removed only while all replicas are in sync. Another replica may have the records without it.
+//! - COMPACT-7: a marker stays while it is the last batch of a known producer, because it has the epoch that fences older instances.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::BuildHasher;
+use std::ops::Range;
+
+use records::{Batch, BatchBuilder, BatchError, BatchHeader};
+use types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
+
+use crate::compaction::{Compacted, CompactionPass};
+use crate::producer_state::ProducerStates;
+
+/// The transactions of one pass.
+#[derive(Debug)]
+pub struct TransactionCompaction {
+    /// The first offset of each aborted transaction, by its producer and the offset of its marker.
+    aborted: BTreeMap<(ProducerId, Offset), Offset>,
+    /// Identifies the last batches of transactional producers. The producer state doesn't have the offsets of markers.
+    last_written: BTreeSet<(ProducerId, ProducerEpoch, TimestampMs)>,
+    /// Producers with a batch since their last marker.
+    with_batches: BTreeSet<ProducerId>,
+    all_in_sync: bool,
+}
+
+impl TransactionCompaction {
+    /// `aborted` has the offsets from the first record to the marker, for every aborted transaction that begins below the pass's end.
+    pub fn new(
+        aborted: impl Iterator<Item = (ProducerId, Range<Offset>)>,
+        producers: &ProducerStates,
+        all_in_sync: bool,
+    ) -> Self {
+        let transactional = producers.entries().filter(|entry| entry.coordinator_epoch >= 0);
+        Self {
+            aborted: aborted
+                .map(|(producer_id, span)| ((producer_id, span.end), span.start))
+                .collect(),
+            last_written: transactional
+                .map(|entry| (entry.producer_id, entry.producer_epoch, entry.last_timestamp))
+                .collect(),
+            with_batches: BTreeSet::new(),
+            all_in_sync,
+        }
+    }
+
+    /// Whether the batch's records replace earlier ones of their keys.
+    #[must_use]
+    pub fn supersedes(&self, header: &BatchHeader) -> bool {
+        #[cfg(feature = "bugs")]
+        if bugs::is_planted(bugs::Bug::AbortedKeysCompact) {
+            return !header.is_control();
+        }
+        !header.is_control() && !self.is_aborted(header)
+    }
+
+    /// Whether the pass has read a batch of the producer since its last marker.
+    #[must_use]
+    pub fn has_batches(&self, producer_id: ProducerId) -> bool {
+        self.with_batches.contains(&producer_id)
+    }
+
+    /// As [`CompactionPass::compact`], for any batch. Call it for all batches in order, from the first segment on.
+    ///
+    /// # Errors
+    /// The batch can't be decoded.
+    pub fn compact<S: BuildHasher + Clone>(
+        &mut self,
+        pass: &CompactionPass<S>,
+        batch: &Batch,
+        header_needed: bool,
+    ) -> Result<Compacted, BatchError> {
+        let header = &batch.header;
+        if header.is_control() {
+            return self.compact_marker(pass, batch, header_needed);
+        }
+        if header.is_transactional() {
+            self.with_batches.insert(header.producer_id);
+        }
+        if !self.is_aborted(header) {
+            return pass.compact(batch, header_needed);
+        }
+        Ok(match (header_needed, header.record_count) {
+            (false, _) => Compacted::Gone,
+            (true, 0) => Compacted::Kept,
+            (true, _) => Compacted::Rewritten(BatchBuilder::retaining(header)?.finish()?),
+        })
+    }
+
+    fn compact_marker<S>(
+        &mut self,
+        pass: &CompactionPass<S>,
+        batch: &Batch,
+        header_needed: bool,
+    ) -> Result<Compacted, BatchError> {
+        let header = &batch.header;
+        let has_batches = self.with_batches.remove(&header.producer_id);
+        #[cfg(feature = "bugs")]
+        if has_batches && !header_needed && bugs::is_planted(bugs::Bug::MarkerBeforeItsData) {
+            return Ok(Compacted::Gone);
+        }
+        if has_batches || header.base_offset >= pass.end {
+            return Ok(Compacted::Kept);
+        }
+        // Kafka's cleaner leaves control batches without a record.
+        if header.delete_horizon().is_none() && header.record_count > 0 {
+            let horizon = TimestampMs(pass.now.0.saturating_add(pass.delete_retention_ms));
+            let mut rewritten = BatchBuilder::retaining(header)?.delete_horizon(horizon);
+            for record in batch.records()? {
+                rewritten.retain(&record?);
+            }
+            return Ok(Compacted::Rewritten(rewritten.finish()?));
+        }
+        let is_due = header.delete_horizon().is_none_or(|horizon| pass.now >= horizon);
+        let fences =
+            self.last_written
+                .contains(&(header.producer_id, header.producer_epoch, header.largest_timestamp()));
+        Ok(if is_due && self.all_in_sync && !fences && !header_needed {
+            Compacted::Gone
+        } else {
+            Compacted::Kept
+        })
+    }
+
+    fn is_aborted(&self, header: &BatchHeader) -> bool {
+        header.is_transactional()
+            && self
+                .aborted
+                .range((header.producer_id, header.base_offset)..)
+                .next()
+                .is_some_and(|((producer_id, _), first)| {
+                    *producer_id == header.producer_id && *first <= header.base_offset
+                })
+    }
+}

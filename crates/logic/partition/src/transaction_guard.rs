@@ -1,0 +1,162 @@
+//! Keeps a late batch from opening a transaction that no marker will end (KIP-890, KAFKA-12671).
+//!
+//! The leader takes a guard before it asks the coordinator about a transaction's first batch.
+//!
+//! - GUARD-1: a transactional batch needs an open transaction of its producer epoch, or a guard that no marker has revoked.
+//! - GUARD-2: a guard is valid for one leadership.
+//! - GUARD-3: an unknown producer starts with the lowest sequence that has waited (KAFKA-14920). With the second protocol it starts at 0.
+
+use std::collections::BTreeMap;
+
+use records::{BatchHeader, NO_SEQUENCE};
+use types::{ProducerIdAndEpoch, TimestampMs, TransactionMarker, TransactionVersion};
+
+use crate::producer_state::{MAX_PRODUCERS, ProducerStates, SequenceError};
+
+/// Shows that a producer's transaction hasn't ended in this partition since the leader asked the coordinator.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct VerificationGuard(u64);
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+struct Verification {
+    guard: VerificationGuard,
+    version: TransactionVersion,
+    lowest_sequence: i32,
+    asked_at: TimestampMs,
+}
+
+/// The guards of one partition's leader.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub struct TransactionGuards {
+    waiting: BTreeMap<ProducerIdAndEpoch, Verification>,
+    next: u64,
+    /// Lower guards were removed by [`Self::clear`].
+    first_valid: u64,
+}
+
+impl TransactionGuards {
+    /// Takes a guard. `None` if the coordinator needn't be asked: the transaction is open here, or the batch is a retry.
+    ///
+    /// # Errors
+    /// The producer epoch is fenced.
+    pub fn begin(
+        &mut self,
+        producers: &ProducerStates,
+        producer: ProducerIdAndEpoch,
+        base_sequence: i32,
+        version: TransactionVersion,
+        now: TimestampMs,
+    ) -> Result<Option<VerificationGuard>, SequenceError> {
+        if let Some(entry) = producers.entry(producer.id) {
+            if producer.epoch < entry.producer_epoch {
+                return Err(SequenceError::InvalidProducerEpoch {
+                    producer_id: producer.id,
+                    epoch: producer.epoch,
+                    current: entry.producer_epoch,
+                });
+            }
+            let is_retry =
+                || base_sequence >= 0 && entry.batches().any(|batch| batch.first_sequence() == base_sequence);
+            if producer.epoch == entry.producer_epoch && (entry.current_txn_first_offset.is_some() || is_retry()) {
+                return Ok(None);
+            }
+        }
+        if self.waiting.len() >= MAX_PRODUCERS {
+            // Producers that the coordinator refuses must not fill the memory. The others retry.
+            self.clear();
+        }
+        let guard = VerificationGuard(self.next);
+        self.next += 1;
+        let waiting = self.waiting.entry(producer).or_insert(Verification {
+            guard,
+            version,
+            lowest_sequence: base_sequence,
+            asked_at: now,
+        });
+        waiting.version = version;
+        waiting.lowest_sequence = waiting.lowest_sequence.min(base_sequence);
+        waiting.asked_at = now;
+        Ok(Some(waiting.guard))
+    }
+
+    /// Checks a transactional batch that [`ProducerStates::check`] has accepted as new.
+    ///
+    /// # Errors
+    /// The batch violates GUARD-1, GUARD-2 or GUARD-3.
+    pub fn check(
+        &self,
+        producers: &ProducerStates,
+        header: &BatchHeader,
+        guard: Option<VerificationGuard>,
+    ) -> Result<(), SequenceError> {
+        let producer_id = header.producer_id;
+        let entry = producers.entry(producer_id);
+        if entry.is_some_and(|entry| {
+            entry.producer_epoch == header.producer_epoch && entry.current_txn_first_offset.is_some()
+        }) {
+            return Ok(());
+        }
+        let Some(waiting) = self
+            .waiting
+            .get(&producer_of(header))
+            .filter(|waiting| Some(waiting.guard) == guard)
+        else {
+            #[cfg(feature = "bugs")]
+            if bugs::is_planted(bugs::Bug::NoVerificationGuard) {
+                return Ok(());
+            }
+            return Err(if guard.is_some_and(|guard| guard.0 < self.first_valid) {
+                SequenceError::VerificationOutdated { producer_id }
+            } else {
+                SequenceError::NotInTransaction { producer_id }
+            });
+        };
+        let first_sequence = match waiting.version {
+            TransactionVersion::V1 => waiting.lowest_sequence,
+            TransactionVersion::V2 => 0,
+        };
+        if entry.is_none() && header.base_sequence > first_sequence {
+            return Err(SequenceError::OutOfOrderSequence {
+                producer_id,
+                sequence: header.base_sequence,
+                last_sequence: NO_SEQUENCE,
+            });
+        }
+        Ok(())
+    }
+
+    /// A transactional batch is in the log, so its transaction is open.
+    pub fn on_append(&mut self, header: &BatchHeader) {
+        self.waiting.remove(&producer_of(header));
+    }
+
+    /// A marker is in the log. With the second protocol, a guard of the marker's epoch belongs to the next transaction (KAFKA-18654).
+    pub fn on_marker(&mut self, marker: &TransactionMarker) {
+        let oldest = ProducerIdAndEpoch::new(marker.producer.id.0, i16::MIN);
+        while let Some((&older, _)) = self.waiting.range(oldest..marker.producer).next() {
+            self.waiting.remove(&older);
+        }
+        if marker.version == TransactionVersion::V1 {
+            self.waiting.remove(&marker.producer);
+        }
+    }
+
+    /// Removes all guards, because the leadership has ended.
+    pub fn clear(&mut self) {
+        self.waiting.clear();
+        self.first_valid = self.next;
+    }
+
+    /// Removes the guards that were last taken `expiration_ms` ago.
+    pub fn expire(&mut self, now: TimestampMs, expiration_ms: i64) {
+        self.waiting
+            .retain(|_, waiting| now.since(waiting.asked_at) < expiration_ms);
+    }
+}
+
+fn producer_of(header: &BatchHeader) -> ProducerIdAndEpoch {
+    ProducerIdAndEpoch {
+        id: header.producer_id,
+        epoch: header.producer_epoch,
+    }
+}
