@@ -41,8 +41,10 @@ impl TransactionMetadata {
         let next = self.next_producer_id;
         #[cfg(feature = "bugs")]
         let next = next.filter(|_| !bugs::is_planted(bugs::Bug::NextProducerIdNotStored));
+        // Kafka stores the first producer id of a transactional id as its own predecessor.
+        let first = (feature_level > 0).then_some(self.producer.id);
         let tags = [
-            id(PREVIOUS_PRODUCER_ID, self.previous_producer_id),
+            id(PREVIOUS_PRODUCER_ID, self.previous_producer_id.or(first)),
             id(NEXT_PRODUCER_ID, next),
             is_v2.then(|| (CLIENT_TRANSACTION_VERSION, Writer::structure().i16(2).finish())),
         ];
@@ -106,7 +108,7 @@ impl TransactionMetadata {
         };
         let id = |field: &mut Reader<'_>| field.i64().ok().filter(|id| *id >= 0).map(ProducerId);
         reader.tags(|tag, field| match tag {
-            PREVIOUS_PRODUCER_ID => metadata.previous_producer_id = id(field),
+            PREVIOUS_PRODUCER_ID => metadata.previous_producer_id = id(field).filter(|id| *id != metadata.producer.id),
             NEXT_PRODUCER_ID => metadata.next_producer_id = id(field),
             CLIENT_TRANSACTION_VERSION => {
                 metadata.version = TransactionVersion::v2_if(field.i16().is_ok_and(|version| version >= 2))

@@ -238,6 +238,7 @@ fn values_of_both_versions_are_read_back_and_cut_ones_are_refused() {
             ..stored(state, 1)
         };
         for metadata in [plain, tagged] {
+            assert_eq!(TransactionMetadata::decode(&metadata.encode(2)).as_ref(), Ok(&metadata));
             let bytes = metadata.encode(0);
             assert_eq!(TransactionMetadata::decode(&bytes), Ok(metadata));
             assert!((0..bytes.len()).all(|end| TransactionMetadata::decode(&bytes[..end]).is_err()));
