@@ -110,7 +110,10 @@ final class Codec {
         return ByteBuffer.wrap(text.getBytes(StandardCharsets.UTF_8));
     }
 
-    /** `{values:[a, b], times:3, codec:gzip, pid:5, epoch:0, sequence:0, magic:2, break:crc}`: one batch, with each value repeated. */
+    /**
+     * `{values:[a, b], times:3, codec:gzip, pid:5, epoch:0, sequence:0, transactional:true, magic:2, break:crc}`: one batch,
+     * with each value repeated.
+     */
     private static MemoryRecords records(Map<String, Object> tree) {
         List<SimpleRecord> records = new ArrayList<>();
         long time = (Long) tree.getOrDefault("time", 1_700_000_000_000L);
@@ -123,9 +126,9 @@ final class Codec {
         byte magic = ((Long) tree.getOrDefault("magic", 2L)).byteValue();
         Compression codec = Compression.of(tree.getOrDefault("codec", "none").toString()).build();
         MemoryRecords batch = tree.containsKey("pid")
-            ? MemoryRecords.withIdempotentRecords(magic, 0L, codec, Long.parseLong(tree.get("pid").toString()),
+            ? MemoryRecords.withRecords(magic, 0L, codec, TimestampType.CREATE_TIME, Long.parseLong(tree.get("pid").toString()),
                 ((Long) tree.getOrDefault("epoch", 0L)).shortValue(), ((Long) tree.getOrDefault("sequence", 0L)).intValue(), -1,
-                records.toArray(new SimpleRecord[0]))
+                Boolean.TRUE.equals(tree.get("transactional")), records.toArray(new SimpleRecord[0]))
             : MemoryRecords.withRecords(magic, 0L, codec, TimestampType.CREATE_TIME, records.toArray(new SimpleRecord[0]));
         ByteBuffer bytes = batch.buffer();
         switch (tree.getOrDefault("break", "").toString()) {
@@ -204,7 +207,11 @@ final class Codec {
             shown.put("timestamp_type", batch.timestampType().toString());
             shown.put("max_timestamp", batch.maxTimestamp());
             shown.put("leader_epoch", (long) batch.partitionLeaderEpoch());
-            shown.put("producer", batch.producerId() + "/" + batch.producerEpoch() + "/" + batch.baseSequence());
+            // Scenarios choose the ids of idempotent producers. Those of transactional producers come from the cluster.
+            shown.put(batch.isTransactional() ? "producer_id" : "chosen_producer_id", batch.producerId());
+            shown.put("producer_epoch", (long) batch.producerEpoch());
+            shown.put("base_sequence", (long) batch.baseSequence());
+            TransactionBytes.of(batch).ifPresent(bytes -> shown.put("bytes", bytes));
             batches.add(shown);
         }
         return batches;

@@ -90,8 +90,8 @@ public final class Differ {
     private record Difference(String where, String kafka, String klamm) { }
 
     private void tell(String[] args) throws Exception {
-        kafka.makeOffsetsTopic();
-        klamm.makeOffsetsTopic();
+        kafka.makeInternalTopics();
+        klamm.makeInternalTopics();
         String only = System.getProperty("only", "");
         for (int file = 3; file < args.length; file++) {
             for (Scenario scenario : Scenario.read(Path.of(args[file]))) {

@@ -2,7 +2,9 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import org.apache.kafka.common.protocol.ApiKeys;
 
 /**
@@ -12,9 +14,12 @@ import org.apache.kafka.common.protocol.ApiKeys;
  * topic NAME 0:1,2 1:2,3    creates a topic with these replicas, and waits until all brokers know it
  * NODE API[@V] BODY [WORD..]   a request. $v is the subject's version, $x the value that `let x=PATH` took from an earlier response
  * await NODE [WORD..]       the response to an earlier `async` request
+ * define NAME PARAMETER..   gives a name to the indented lines below it, for the rest of the file
+ * NAME ARGUMENT..           stands for these lines, with an argument in place of each parameter
  * </pre>
  * The client id is `differ-$v`.
- * NODE: a broker's number, `leader(TOPIC,PARTITION)`, `coordinator(GROUP)` or `controller`, with `#x` for another connection.
+ * NODE: a broker's number, `leader(TOPIC,PARTITION)`, `coordinator(GROUP)`, `transaction(ID)` for the coordinator of a transactional id,
+ * or `controller`, with `#x` for another connection.
  * WORD: `quiet` (not compared), `async`, `silent` (has no response), `let x=PATH`, `until PATH=VALUE` (repeated until then),
  * `vary` (sent unchanged, and once for each field with an extreme value), `leave PATH` (except for this field),
  * `settings TYPE:NAME` or `settings KEY,KEY` (sent for each configuration of the resource, as $key, with each of many values, as $value).
@@ -40,8 +45,25 @@ record Scenario(String name, ApiKeys subject, List<Step> steps) {
         }
     }
 
+    /** Lines that have a name. */
+    private record Definition(List<String> parameters, List<String> lines) {
+        List<String> with(List<String> arguments) {
+            if (arguments.size() != parameters.size()) {
+                throw new IllegalArgumentException("wanted arguments for " + parameters);
+            }
+            return lines.stream().map(line -> {
+                for (int i = 0; i < parameters.size(); i++) {
+                    line = line.replace(parameters.get(i), arguments.get(i));
+                }
+                return line;
+            }).toList();
+        }
+    }
+
     static List<Scenario> read(Path file) throws IOException {
         List<Scenario> scenarios = new ArrayList<>();
+        Map<String, Definition> definitions = new HashMap<>();
+        Definition last = null;
         int number = 0;
         for (String line : Files.readAllLines(file)) {
             number++;
@@ -52,16 +74,30 @@ record Scenario(String name, ApiKeys subject, List<Step> steps) {
                 String[] words = line.trim().split(" +");
                 if (words[0].equals("==")) {
                     scenarios.add(new Scenario(words[1], words[2].equals("-") ? null : api(words[2]), new ArrayList<>()));
-                } else if (words[0].equals("topic")) {
-                    topic(number, words, scenarios.get(scenarios.size() - 1).steps());
+                } else if (words[0].equals("define")) {
+                    last = new Definition(List.of(words).subList(2, words.length), new ArrayList<>());
+                    definitions.put(words[1], last);
+                } else if (line.startsWith(" ")) {
+                    last.lines().add(line.trim());
                 } else {
-                    scenarios.get(scenarios.size() - 1).steps().add(step(number, line.trim()));
+                    add(number, line.trim(), definitions, scenarios.get(scenarios.size() - 1).steps());
                 }
             } catch (RuntimeException wrong) {
                 throw new IllegalArgumentException(file + ":" + number + ": " + wrong.getMessage(), wrong);
             }
         }
         return scenarios;
+    }
+
+    private static void add(int number, String line, Map<String, Definition> definitions, List<Step> steps) {
+        String[] words = line.split(" +");
+        if (definitions.containsKey(words[0])) {
+            definitions.get(words[0]).with(List.of(words).subList(1, words.length)).forEach(part -> add(number, part, definitions, steps));
+        } else if (words[0].equals("topic")) {
+            topic(number, words, steps);
+        } else {
+            steps.add(step(number, line));
+        }
     }
 
     private static Step step(int number, String line) {

@@ -8,11 +8,15 @@ import java.util.Set;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.apache.kafka.common.protocol.ApiKeys;
+import org.apache.kafka.common.protocol.Errors;
 
 /** One of the two clusters, with the state of the scenario that runs on it. */
 final class Side {
     private static final Pattern UUID = Pattern.compile("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|(?<=^uuid:).{22}$");
     private static final long PATIENCE_NS = 30_000_000_000L;
+    /** The key types of FindCoordinator. */
+    private static final int GROUP = 0;
+    private static final int TRANSACTION = 1;
     /** The requests that change the cluster's metadata. */
     private static final Set<ApiKeys> CHANGES = Set.of(ApiKeys.CREATE_TOPICS, ApiKeys.DELETE_TOPICS, ApiKeys.CREATE_PARTITIONS,
         ApiKeys.ALTER_CONFIGS, ApiKeys.INCREMENTAL_ALTER_CONFIGS, ApiKeys.ALTER_CLIENT_QUOTAS, ApiKeys.UPDATE_FEATURES,
@@ -27,6 +31,8 @@ final class Side {
     private Map<String, String> variables = new HashMap<>();
     private String subject = "";
     private Map<String, String> uuids = new LinkedHashMap<>();
+    /** The producer ids that `let` has taken, with the names of their variables. */
+    private final Map<Object, String> producers = new HashMap<>();
     private Map<String, Object> waiting = new HashMap<>();
     private final Map<Integer, Node> settling = new HashMap<>();
     private final Settings settings;
@@ -57,8 +63,13 @@ final class Side {
         }
     }
 
-    /** Creates the offsets topic with the same replicas in both clusters, so that groups have the same coordinators. */
-    void makeOffsetsTopic() throws IOException {
+    /** Creates the internal topics with the same replicas in both clusters, so that groups and transactions have the same coordinators. */
+    void makeInternalTopics() throws IOException {
+        makeInternalTopic("__consumer_offsets", "producer");
+        makeInternalTopic("__transaction_state", "uncompressed");
+    }
+
+    private void makeInternalTopic(String topic, String compression) throws IOException {
         StringBuilder assignments = new StringBuilder();
         for (int partition = 0; partition < 50; partition++) {
             int first = partition % 3;
@@ -66,12 +77,12 @@ final class Side {
                 .append((first + 1) % 3 + 1).append(",").append((first + 2) % 3 + 1).append("]},");
         }
         try (Node node = connect(bootstrap[0])) {
-            Object answer = node.call(ApiKeys.CREATE_TOPICS, (short) 7, Tree.parse("{topics:[{name:__consumer_offsets,num_partitions:-1,"
+            Object answer = node.call(ApiKeys.CREATE_TOPICS, (short) 7, Tree.parse("{topics:[{name:" + topic + ",num_partitions:-1,"
                 + "replication_factor:-1,assignments:[" + assignments + "],configs:[{name:cleanup.policy,value:compact},"
-                + "{name:compression.type,value:producer},{name:segment.bytes,value:\"104857600\"}]}],timeout_ms:30000}"));
+                + "{name:compression.type,value:" + compression + "},{name:segment.bytes,value:\"104857600\"}]}],timeout_ms:30000}"));
             Object error = Tree.at(answer, "topics.0.error_code");
             if (!Long.valueOf(0).equals(error) && !Long.valueOf(36).equals(error)) {
-                throw new IllegalStateException(name + " can't create its offsets topic: " + Tree.show(answer));
+                throw new IllegalStateException(name + " can't create " + topic + ": " + Tree.show(answer));
             }
         }
     }
@@ -90,6 +101,7 @@ final class Side {
         variables = new HashMap<>(Map.of("v", called));
         subject = called;
         uuids = new LinkedHashMap<>();
+        producers.clear();
         waiting = new HashMap<>();
         List<Answer> answers = new ArrayList<>();
         for (Scenario.Step step : scenario.steps()) {
@@ -239,6 +251,9 @@ final class Side {
         for (String let : step.values("let")) {
             Object value = Tree.at(answer, let.split("=")[1]);
             variables.put(let.split("=")[0], String.valueOf(value).replaceFirst("^uuid:", ""));
+            if (let.endsWith("producer_id")) {
+                producers.put(value, let.split("=")[0]);
+            }
         }
     }
 
@@ -253,14 +268,16 @@ final class Side {
         });
     }
 
-    /** `2`, `leader(t,0)` and `coordinator(g)` stand for a broker. A suffix after `#` stands for another connection to it. */
+    /** `2`, `leader(t,0)`, `coordinator(g)` and `transaction(id)` stand for a broker. A suffix after `#` stands for another connection to it. */
     private Node connection(String node) throws IOException {
         Node open = connections.get(node);
         if (open == null) {
             String where = node.replaceFirst("#.*", "");
             int id;
             if (where.startsWith("coordinator(")) {
-                id = coordinator(where.substring(12, where.length() - 1));
+                id = coordinator(GROUP, where.substring(12, where.length() - 1));
+            } else if (where.startsWith("transaction(")) {
+                id = coordinator(TRANSACTION, where.substring(12, where.length() - 1));
             } else if (where.startsWith("leader(")) {
                 String[] partition = where.substring(7, where.length() - 1).split(",");
                 id = leader(partition[0], Long.parseLong(partition[1]));
@@ -275,17 +292,15 @@ final class Side {
         return open;
     }
 
-    private int coordinator(String group) throws IOException {
+    private int coordinator(int type, String key) throws IOException {
         for (int attempt = 0; attempt < 300; attempt++) {
             try (Node node = connect(bootstrap[0])) {
                 Object answer = node.call(ApiKeys.FIND_COORDINATOR, (short) 4,
-                    Tree.parse("{key_type:0,coordinator_keys:[\"" + group + "\"]}"));
+                    Tree.parse("{key_type:" + type + ",coordinator_keys:[\"" + key + "\"]}"));
                 if (Long.valueOf(0).equals(Tree.at(answer, "coordinators.0.error_code"))) {
                     int id = ((Long) Tree.at(answer, "coordinators.0.node_id")).intValue();
                     try (Node coordinator = connect(nodes.get(id))) {
-                        Object described = coordinator.call(ApiKeys.OFFSET_FETCH, (short) 8,
-                            Tree.parse("{groups:[{group_id:\"" + group + "\",topics:null}]}"));
-                        if (Long.valueOf(0).equals(Tree.at(described, "groups.0.error_code"))) {
+                        if (hasLoaded(coordinator, type, key)) {
                             return id;
                         }
                     }
@@ -293,7 +308,17 @@ final class Side {
             }
             java.util.concurrent.locks.LockSupport.parkNanos(100_000_000);
         }
-        throw new IllegalStateException("no coordinator of " + group);
+        throw new IllegalStateException("no coordinator of " + key);
+    }
+
+    private static boolean hasLoaded(Node coordinator, int type, String key) throws IOException {
+        if (type == GROUP) {
+            Object offsets = coordinator.call(ApiKeys.OFFSET_FETCH, (short) 8, Tree.parse("{groups:[{group_id:\"" + key + "\",topics:null}]}"));
+            return Long.valueOf(0).equals(Tree.at(offsets, "groups.0.error_code"));
+        }
+        Object described = coordinator.call(ApiKeys.DESCRIBE_TRANSACTIONS, (short) 0, Tree.parse("{transactional_ids:[\"" + key + "\"]}"));
+        return Tree.at(described, "transaction_states.0.error_code") instanceof Long error
+            && (error == 0 || error == Errors.TRANSACTIONAL_ID_NOT_FOUND.code());
     }
 
     private int leader(String topic, long partition) throws IOException {
@@ -349,7 +374,7 @@ final class Side {
                 return number > 0 ? "<bytes>" : number;
             }
             if (field.equals("producer_id") && number >= 0 && number < 1_000_000 && !subject.equals("")) {
-                return "<producer>";
+                return producers.containsKey(value) ? "<producer " + producers.get(value) + ">" : "<producer>";
             }
             if (field.equals("throttle_time_ms") && number > 0) {
                 return "<wait>";
