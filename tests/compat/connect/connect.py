@@ -1,6 +1,7 @@
 """connect.py SERVERS FOLDER CONNECT TOOLS: Kafka Connect copies the lines of a file through a topic to another file. One check uses a
-standalone worker, the others two distributed workers that are killed in turn. Each of these needs the state that the check before it has
-left. CONNECT and TOOLS are class paths. Prints 'ok' and 'FAIL' lines."""
+standalone worker, the next ones two distributed workers that are killed in turn. Each of these needs the state that the check before it has
+left. The last check kills a worker with an exactly-once source.
+CONNECT and TOOLS are class paths. Prints 'ok' and 'FAIL' lines."""
 
 import contextlib
 import os
@@ -135,14 +136,17 @@ def standalone():
 class Distributed:
     TOPICS = {"config": 1, "offset": 25, "status": 5}
 
-    def __init__(self):
-        settings = {
-            **COMMON, "group.id": ID,
-            **{f"{kind}.storage.topic": f"{ID}-{kind}" for kind in self.TOPICS},
+    @classmethod
+    def settings(cls, group):
+        return {
+            **COMMON, "group.id": group,
+            **{f"{kind}.storage.topic": f"{group}-{kind}" for kind in cls.TOPICS},
             # Short timeouts for workers, too. Tasks of a missing worker move at once.
             "session.timeout.ms": 6000, "heartbeat.interval.ms": 1000, "scheduled.rebalance.max.delay.ms": 0,
         }
-        self.workers = [Worker(f"worker-{n}", FOLDER, CONNECT, settings) for n in (1, 2)]
+
+    def __init__(self):
+        self.workers = [Worker(f"worker-{n}", FOLDER, CONNECT, self.settings(ID)) for n in (1, 2)]
         self.pairs = [Pair("text"), Pair("json", "json.JsonConverter")]
 
     def start(self):
@@ -260,6 +264,36 @@ class Distributed:
         left.stop()
 
 
+def exactly_once():
+    pair = Pair("once")
+    worker = Worker("once", FOLDER, CONNECT, {
+        **Distributed.settings(f"{ID}-once"), "offset.storage.partitions": 1, "status.storage.partitions": 1,
+        "exactly.once.source.support": "enabled",
+        # A worker that starts waits for the end of every open transaction in the offsets topic.
+        "producer.transaction.timeout.ms": 20000,
+    })
+
+    def committed():
+        # kcat fails and prints no records until the connector has created the topic.
+        return subprocess.run(["kcat", "-b", SERVERS, "-C", "-t", pair.topic, "-p", "0", "-e", "-q", "-X", "isolation.level=read_committed",
+                               "-X", "allow.auto.create.topics=false", "-X", "fetch.wait.max.ms=10"],
+                              capture_output=True, text=True, timeout=60).stdout.splitlines()
+
+    worker.start("ConnectDistributed")
+    until("the worker serves", worker.serves)
+    config = {key: str(value) for key, value in pair.source.items()}
+    worker.done("POST", "/connectors", {"name": config["name"], "config": {**config, "exactly.once.support": "required"}})
+    with pair.flowing():
+        until("the first lines are committed", committed)
+        worker.kill()
+    worker.start("ConnectDistributed")
+    expected = pair.lines(pair.input)
+    until("the last line is committed", lambda: expected[-1] in committed())
+    worker.stop()
+    found = committed()
+    assert found == expected, difference(found, expected)
+
+
 def main():
     check("standalone: lines go from file to file, also over a restart", standalone)
     cluster = Distributed()
@@ -274,6 +308,7 @@ def main():
     # This worker leads the group now. The other one must read the whole state from the topics.
     check("the leader is killed, and no line is lost", lambda: cluster.kill(second, first))
     check("connectors are deleted, and the last worker leaves", lambda: cluster.delete(first))
+    check("exactly-once source: its worker is killed, and the topic has each line once", exactly_once)
     sys.exit(1 if failures else 0)
 
 

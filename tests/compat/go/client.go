@@ -41,7 +41,7 @@ type client interface {
 
 	// produce sets the acknowledged partition and offset of every record.
 	produce(topic, codec string, records []record) error
-	// read reads partitions from their beginnings, without a group.
+	// read reads partitions from their beginnings, without a group. Clients with transactions use read_committed.
 	read(topic string, partitions, count int) ([]record, error)
 
 	join(group, topic string) (member, error)

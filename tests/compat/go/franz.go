@@ -129,7 +129,7 @@ func (f *franz) produce(topic, codec string, records []record) error {
 
 func (f *franz) read(topic string, _, count int) ([]record, error) {
 	reader, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.ConsumeTopics(topic),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	if err != nil {
 		return nil, err
 	}

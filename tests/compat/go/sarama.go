@@ -145,7 +145,9 @@ func (s *saramaClient) produce(topic, codec string, records []record) error {
 }
 
 func (s *saramaClient) read(topic string, partitions, count int) (records []record, err error) {
-	consumer, err := sarama.NewConsumer(bootstrap, s.settings())
+	settings := s.settings()
+	settings.Consumer.IsolationLevel = sarama.ReadCommitted
+	consumer, err := sarama.NewConsumer(bootstrap, settings)
 	if err != nil {
 		return nil, err
 	}

@@ -45,6 +45,7 @@ func scenario(c client) {
 	check(c, "list, describe and delete a group", groups)
 	check(c, "describe and change a topic's configs", configs)
 	check(c, "delete a topic", deleteTopic)
+	transactions(c)
 }
 
 func topics(c client) {

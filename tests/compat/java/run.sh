@@ -10,6 +10,7 @@ for version in 4.4.0 3.9.1 2.8.2; do
   mkdir -p "$classes"
   programs=(Clients)
   [[ $version != 4.* ]] || programs+=(ConsumerProtocol)
+  [[ $version = 2.* ]] || programs+=(Transactions)
   # Only Klamm has metrics pages.
   [[ $version != 4.* || -z $METRICS ]] || programs+=(Telemetry)
   release=of-3.1

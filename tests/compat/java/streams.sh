@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Kafka Streams of three releases: the current one, the last one before 4.0, and 2.8. Then kafka-streams-application-reset. Needs
-# BOOTSTRAP and WORK.
+# Kafka Streams of three releases: the current one, the last one before 4.0, and 2.8. Then the current one with exactly_once_v2, and
+# kafka-streams-application-reset. Needs BOOTSTRAP and WORK.
 set -uo pipefail
 . "$(dirname "$0")/../check.sh"
 . "$(dirname "$0")/jars.sh"
@@ -15,8 +15,12 @@ story() {
   mkdir -p "$folder/classes"
   javac -nowarn -d "$folder/classes" -cp "$jars/*" "$java_folder/Clients.java" "$java_folder/$release/Release.java" \
     "$java_folder"/streams/*.java "$java_folder/streams/$hours/Hours.java" || return
+  checks "$1" "$(application "$1")" "$folder" at_least_once >"$folder.lines"
+}
+
+checks() { # checks VERSION APPLICATION FOLDER GUARANTEE
   timeout 400 java -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Dorg.slf4j.simpleLogger.defaultLogLevel=warn \
-    -cp "$folder/classes:$jars/*" Streams "$BOOTSTRAP" "$(application "$1")" "$folder" >"$folder.lines"
+    -cp "$WORK/streams-$1/classes:$(jars streams "$1" streams)/*" Streams "$BOOTSTRAP" "${@:2}"
 }
 
 reset() { # the group's offsets are 0, and the internal topics are deleted
@@ -47,5 +51,10 @@ for at in "${!versions[@]}"; do
   fi
   [ ! -f "$WORK/streams-$version.lines" ] || sed -E "s/^(ok|FAIL) /\1 kafka-streams $version: /" "$WORK/streams-$version.lines"
 done
+mkdir -p "$WORK/streams-once"
+if ! checks "$TOOLS_VERSION" "$(application once)" "$WORK/streams-once" exactly_once_v2; then
+  failures=$((failures + 1))
+  tail -n 40 "$WORK/streams-once"/*.log
+fi
 check 'kafka-streams-application-reset' reset
 finish_part

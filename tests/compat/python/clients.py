@@ -1,4 +1,4 @@
-"""Checks confluent-kafka (librdkafka) since 2.0: producers, consumers, groups and the admin client. Prints 'ok' and 'FAIL' lines."""
+"""Checks confluent-kafka (librdkafka) since 2.0: producers, consumers, groups, transactions and the admin client. Prints 'ok' and 'FAIL' lines."""
 
 import os
 import sys
@@ -259,6 +259,71 @@ def delete_records():
 
 if has("delete_records"):
     check("delete records")(delete_records)
+
+
+def transactional(name):
+    producer = Producer({**CLIENT, "transactional.id": name})
+    producer.init_transactions(30)
+    return producer
+
+
+def begin(producer, topic, value):
+    """Begins a transaction, and writes one record."""
+    producer.begin_transaction()
+    producer.produce(topic, value)
+    assert producer.flush(30) == 0, "the record wasn't answered"
+
+
+def values(topic, count, isolation):
+    reader = consumer(f"{RUN}-reader", isolation_level=isolation)
+    reader.assign([TopicPartition(topic, 0, OFFSET_BEGINNING)])
+    found = [message.value().decode() for message in poll(reader, count)]
+    reader.close()
+    return found
+
+
+@check("read_committed gets committed transactions, and no aborted ones")
+def commit_and_abort():
+    topic = create("transactions", 1)
+    producer = transactional(topic)
+    for value, end in (("first", producer.commit_transaction), ("aborted", producer.abort_transaction), ("last", producer.commit_transaction)):
+        begin(producer, topic, value)
+        end(30)
+    assert values(topic, 2, "read_committed") == ["first", "last"]
+    assert values(topic, 3, "read_uncommitted") == ["first", "aborted", "last"]
+
+
+@check("a new producer fences the old one, and aborts its transaction")
+def fencing():
+    topic = create("fencing", 1)
+    old = transactional(topic)
+    begin(old, topic, "old")
+    new = transactional(topic)
+    try:
+        old.commit_transaction(30)
+        raise AssertionError("the fenced producer has committed")
+    except KafkaException as error:
+        assert error.args[0].code() == KafkaError._FENCED, error
+    begin(new, topic, "new")
+    new.commit_transaction(30)
+    assert values(topic, 1, "read_committed") == ["new"]
+
+
+@check("offsets are committed and aborted with their transaction")
+def transaction_offsets():
+    topic = create("transaction-offsets", 1)
+    produce(topic, 10)
+    producer, member = transactional(topic), consumer(topic)
+    member.subscribe([topic])
+    assert len(poll(member, 10)) == 10
+    for offset, end in ((4, producer.commit_transaction), (9, producer.abort_transaction)):
+        producer.begin_transaction()
+        producer.send_offsets_to_transaction([TopicPartition(topic, 0, offset)], member.consumer_group_metadata(), 30)
+        end(30)
+    # A new producer of the id only starts when all markers are written.
+    transactional(topic)
+    assert member.committed([TopicPartition(topic, 0)], 30)[0].offset == 4
+    member.close()
 
 
 def main():

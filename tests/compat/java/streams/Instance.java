@@ -14,10 +14,10 @@ final class Instance {
     private final List<String> lines = new ArrayList<>();
     private final Thread reader;
 
-    Instance(String servers, String application, Path folder) throws IOException {
+    Instance(String servers, String application, Path folder, String guarantee) throws IOException {
         process = new ProcessBuilder(Path.of(System.getProperty("java.home"), "bin", "java").toString(), "-Xmx192m",
             "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
-            "-cp", System.getProperty("java.class.path"), "WordCount", servers, application, folder.toString())
+            "-cp", System.getProperty("java.class.path"), "WordCount", servers, application, folder.toString(), guarantee)
             .redirectError(folder.resolveSibling(folder.getFileName() + ".log").toFile()).start();
         // Ends the process also if a check fails.
         Runtime.getRuntime().addShutdownHook(new Thread(process::destroyForcibly));

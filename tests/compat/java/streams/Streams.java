@@ -9,13 +9,14 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Collectors;
 import org.apache.kafka.clients.admin.*;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.ConsumerGroupState;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.config.ConfigResource;
 
 /**
- * `Streams SERVERS APPLICATION FOLDER`: runs a word count with Kafka Streams in several processes. One is closed, another one killed.
+ * `Streams SERVERS APPLICATION FOLDER GUARANTEE`: runs a word count with Kafka Streams in several processes. One is closed, another one killed.
  * Each check needs the state that the one before it has left.
  */
 public final class Streams {
@@ -28,6 +29,7 @@ public final class Streams {
     private final String servers;
     private final String application;
     private final Path folder;
+    private final String guarantee;
     /** The number of acknowledged words, by word, and by word and hour. */
     private final Map<String, Long> counts = new HashMap<>();
     private int hour = 0;
@@ -43,11 +45,17 @@ public final class Streams {
         servers = arguments[0];
         application = arguments[1];
         folder = Path.of(arguments[2]);
+        guarantee = arguments[3];
     }
 
     public static void main(String[] arguments) throws Exception {
         Clients.connect(arguments[0]);
         Streams streams = new Streams(arguments);
+        if (streams.isExactlyOnce()) {
+            Clients.check("exactly_once_v2: words are counted", streams::counted);
+            Clients.check("exactly_once_v2: the instance is killed while lines flow, another one takes over, all counts are exact", streams::replaced);
+            Clients.end();
+        }
         Clients.check("words are counted, by hour, and joined with a table", streams::counted);
         Clients.check("internal topics are what Streams asks for", streams::internalTopics);
         Clients.check("a second instance takes its share of the tasks", streams::shared);
@@ -66,7 +74,7 @@ public final class Streams {
                 producer.send(new ProducerRecord<>(topic("kinds"), word, "a " + word)).get(30, TimeUnit.SECONDS);
             }
         }
-        first = new Instance(servers, application, folder.resolve("first"));
+        first = start("first");
         writeDuring(() -> { });
         settled(first);
         exact();
@@ -97,7 +105,7 @@ public final class Streams {
     }
 
     private void shared() throws Exception {
-        second = new Instance(servers, application, folder.resolve("second"));
+        second = start("second");
         balanced(first, second);
         // Its state folder is empty at first.
         until("it restores what it has taken over", () -> !second.restored("counts").isEmpty());
@@ -115,7 +123,7 @@ public final class Streams {
     }
 
     private void killed() throws Exception {
-        third = new Instance(servers, application, folder.resolve("third"));
+        third = start("third");
         balanced(second, third);
         writeDuring(second::kill);
         settled(third);
@@ -128,6 +136,13 @@ public final class Streams {
                 throw new AssertionError(entry + " was counted, found " + results.get(entry.getKey()));
             }
         }
+    }
+
+    private void replaced() throws Exception {
+        writeDuring(first::kill);
+        second = start("second");
+        settled(second);
+        exact();
     }
 
     private void purged() throws Exception {
@@ -143,6 +158,14 @@ public final class Streams {
     /** Waits longer than for other clients, because processes start and session timeouts pass in the meantime. */
     private static void until(String what, Callable<Boolean> condition) throws Exception {
         Clients.until(what, 60, condition);
+    }
+
+    private boolean isExactlyOnce() {
+        return guarantee.equals("exactly_once_v2");
+    }
+
+    private Instance start(String name) throws Exception {
+        return new Instance(servers, application, folder.resolve(name), guarantee);
     }
 
     private String topic(String name) {
@@ -209,7 +232,7 @@ public final class Streams {
             var committed = Clients.get(Clients.admin.listConsumerGroupOffsets(application).partitionsToOffsetAndMetadata());
             // The topics are in the order of processing. When one is committed, its results are in the next one.
             for (String topic : List.of("kinds", "lines", "words-repartition")) {
-                for (var end : offsets(topic(topic), OffsetSpec.latest()).entrySet()) {
+                for (var end : ends(topic(topic)).entrySet()) {
                     var offset = committed.get(end.getKey());
                     if (end.getValue() > 0 && (offset == null || offset.offset() < end.getValue())) {
                         return false;
@@ -218,6 +241,15 @@ public final class Streams {
             }
             return true;
         });
+    }
+
+    /** The offset behind the last record of each partition. Markers and aborted records may follow it. */
+    private Map<TopicPartition, Long> ends(String topic) throws Exception {
+        if (!isExactlyOnce() || !topic.endsWith("-repartition")) {
+            return offsets(topic, OffsetSpec.latest());
+        }
+        return read(topic).stream()
+            .collect(Collectors.toMap(record -> new TopicPartition(topic, record.partition()), record -> record.offset() + 1, Math::max));
     }
 
     private static void alive(Instance... instances) {
@@ -254,16 +286,23 @@ public final class Streams {
 
     /** The latest result of each key. */
     private Map<String, String> results() throws Exception {
-        Map<TopicPartition, Long> ends = offsets(topic("results"), OffsetSpec.latest());
         Map<String, String> results = new TreeMap<>();
-        try (var consumer = Clients.consumer(null, Map.of())) {
+        read(topic("results")).forEach(record -> results.put(record.key(), record.value()));
+        return results;
+    }
+
+    /** The committed records below the high watermarks. Waits for the end of open transactions. */
+    private static List<ConsumerRecord<String, String>> read(String topic) throws Exception {
+        Map<TopicPartition, Long> ends = offsets(topic, OffsetSpec.latest());
+        List<ConsumerRecord<String, String>> records = new ArrayList<>();
+        try (var consumer = Clients.consumer(null, Map.of("isolation.level", "read_committed"))) {
             consumer.assign(ends.keySet());
-            until("the results are read", () -> {
-                consumer.poll(java.time.Duration.ofMillis(200)).forEach(record -> results.put(record.key(), record.value()));
+            until(topic + " is read", () -> {
+                consumer.poll(java.time.Duration.ofMillis(200)).forEach(records::add);
                 return ends.entrySet().stream().allMatch(end -> consumer.position(end.getKey()) >= end.getValue());
             });
         }
-        return results;
+        return records;
     }
 
     private static long number(String result) {

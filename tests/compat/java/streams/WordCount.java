@@ -14,7 +14,7 @@ import org.apache.kafka.streams.state.KeyValueStore;
 import org.apache.kafka.streams.state.WindowStore;
 
 /**
- * `WordCount SERVERS APPLICATION FOLDER`: one instance of the application, which closes on SIGTERM. It prints its states, and
+ * `WordCount SERVERS APPLICATION FOLDER GUARANTEE`: one instance of the application, which closes on SIGTERM. It prints its states, and
  * the number of records from which each partition of a store is restored. All results go to one topic:
  * <pre>
  * WORD         the number of occurrences
@@ -32,7 +32,7 @@ public final class WordCount {
             "bootstrap.servers", arguments[0],
             "application.id", arguments[1],
             "state.dir", arguments[2],
-            "processing.guarantee", "at_least_once",
+            "processing.guarantee", arguments[3],
             // -1 is the default of the brokers.
             "replication.factor", "-1",
             "commit.interval.ms", "100",
