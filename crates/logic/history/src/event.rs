@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::transactions::TransactionEvent;
+
 /// An event with its time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
@@ -159,6 +161,8 @@ pub enum Event {
         /// The offset after the last record.
         offset: u64,
     },
+    /// An operation of a transactional client.
+    Transaction(TransactionEvent),
     /// A fault was injected.
     FaultBegan {
         /// The number of the fault, from 0.

@@ -9,6 +9,7 @@ use crate::checks;
 use crate::event::{CommitOutcome, Entry, Event, ReaderKind, Records};
 use crate::state::{GroupPartition, Partition, Position, Reader, SEQUENCE_BITS, Seen};
 use crate::totals::Totals;
+use crate::transactions::Transactions;
 use crate::violations::{Property, Violations};
 
 /// The most records in one event, so that a damaged history file can't allocate all memory.
@@ -55,6 +56,7 @@ pub struct Ledger {
     pub(crate) readers: Vec<Reader>,
     /// By group, then by partition.
     pub(crate) groups: Vec<Vec<GroupPartition>>,
+    transactions: Transactions,
     totals: Totals,
     pub(crate) violations: Violations,
 }
@@ -155,6 +157,10 @@ impl Ledger {
                 self.partition(partition)?.end = Some(offset);
                 Ok(())
             }
+            Event::Transaction(event) => {
+                let totals = self.totals.transactions.get_or_insert_default();
+                self.transactions.record(event, totals, &mut self.violations)
+            }
             Event::Stalled { what } => {
                 self.violations.add(Property::Live1, || what.clone());
                 Ok(())
@@ -171,6 +177,7 @@ impl Ledger {
         checks::vis_2::check(&self, &mut violations);
         checks::grp_2::check(&self, &mut violations);
         checks::live_1::check(&self, &mut violations);
+        self.transactions.check(&mut violations);
         violations
     }
 

@@ -17,8 +17,19 @@
 //! * GRP-2: the members of a group have read every record below its last commit.
 //! * LIVE-1: after a fault all replicas get in sync again, every record gets a response, and readers reach the end,
 //!   each within a time limit.
+//! * TXN-1: read_committed gets a committed transaction whole, an aborted one not at all, and one with an unknown
+//!   outcome either way. This includes its offsets.
+//! * TXN-2: read_committed gets no record of an open or aborted transaction. read_uncommitted gets all records.
+//! * TXN-3: after InitProducerId is answered, older instances of the transactional id commit nothing.
+//! * TXN-4: a copy job with its offsets in the transaction has each input in its output once.
+//! * TXN-5: the last stable offset passes no open transaction, and reaches the end after the transaction timeout. It
+//!   never goes back within a leadership, which these clients can't see.
+//! * TXN-6: all replicas give read_committed the same records. A replayed coordinator equals the live one, which
+//!   clients see only through the other properties.
+//! * TXN-7: no transactions read from each other in a cycle.
 //!
-//! Offsets start at 0 and have no gaps, because each run has its own topic, without transactions or compaction.
+//! Offsets start at 0 and have no gaps, because each run has its own topic, without compaction. Transactions have a
+//! second topic and their own events ([`TransactionEvent`]).
 
 mod answer;
 mod bits;
@@ -30,6 +41,7 @@ mod payload;
 mod state;
 mod timeline;
 mod totals;
+mod transactions;
 mod violations;
 
 pub use event::{CommitOutcome, Entry, Event, ReaderKind, Records};
@@ -37,5 +49,6 @@ pub use latency::Latencies;
 pub use ledger::{Ledger, MalformedHistory};
 pub use payload::{Damage, Identity, VALUE_BYTES_MIN};
 pub use timeline::{Bucket, Gap, Phase, Timeline};
-pub use totals::Totals;
+pub use totals::{Totals, TransactionTotals};
+pub use transactions::{Decision, Isolation, RecordId, TransactionEvent, TransactionId};
 pub use violations::{Property, Violations};

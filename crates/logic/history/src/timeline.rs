@@ -159,6 +159,7 @@ impl Timeline {
             | Event::Committed { .. }
             | Event::End { .. }
             | Event::Stalled { .. }
+            | Event::Transaction(_)
             | Event::Note { .. } => {}
         }
     }

@@ -32,6 +32,34 @@ pub struct Totals {
     pub assignments: u64,
     /// Records that were refused or given up, by error message.
     pub errors: BTreeMap<String, u64>,
+    /// Missing in a history without transactions. The other numbers don't include their records.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub transactions: Option<TransactionTotals>,
+}
+
+/// The numbers of transactions, and of the kills that hit them.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct TransactionTotals {
+    /// Transactions with an acknowledged commit.
+    pub committed: u64,
+    /// Transactions with an acknowledged abort.
+    pub aborted: u64,
+    /// Transactions that the client gave up on after an error.
+    pub failed: u64,
+    /// Records that the final reader got with read_committed.
+    pub records: u64,
+    /// The part of `records` that copy jobs wrote.
+    pub copies: u64,
+    /// Instances of clients that died in an open transaction.
+    pub client_kills: u64,
+    /// Instances that tried to commit after they were fenced.
+    pub zombies: u64,
+    /// Kills of a node while a transaction was open.
+    pub node_kills: u64,
+    /// The part of `node_kills` that is known to have hit the coordinator of an open transaction.
+    pub coordinator_kills: u64,
+    /// The part of `node_kills` that is known to have hit a leader with records of an open transaction.
+    pub leader_kills: u64,
 }
 
 impl Totals {

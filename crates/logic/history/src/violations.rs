@@ -40,11 +40,32 @@ pub enum Property {
     /// The cluster recovers from each fault.
     #[serde(rename = "LIVE-1")]
     Live1,
+    /// A transaction is all or nothing, over its partitions and its offsets.
+    #[serde(rename = "TXN-1")]
+    Txn1,
+    /// Only read_uncommitted gets records of open and aborted transactions.
+    #[serde(rename = "TXN-2")]
+    Txn2,
+    /// A producer commits nothing after a newer instance has fenced it.
+    #[serde(rename = "TXN-3")]
+    Txn3,
+    /// A copy job has each input in its output exactly once.
+    #[serde(rename = "TXN-4")]
+    Txn4,
+    /// The last stable offset passes no open transaction, and reaches the end.
+    #[serde(rename = "TXN-5")]
+    Txn5,
+    /// All readers with read_committed get the same records, from any leader.
+    #[serde(rename = "TXN-6")]
+    Txn6,
+    /// No transactions read from each other in a cycle.
+    #[serde(rename = "TXN-7")]
+    Txn7,
 }
 
 impl Property {
     /// All properties, in the order of reports.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 17] = [
         Self::Ack1,
         Self::Ack2,
         Self::Ack3,
@@ -55,6 +76,13 @@ impl Property {
         Self::Grp1,
         Self::Grp2,
         Self::Live1,
+        Self::Txn1,
+        Self::Txn2,
+        Self::Txn3,
+        Self::Txn4,
+        Self::Txn5,
+        Self::Txn6,
+        Self::Txn7,
     ];
 
     /// The id.
@@ -70,7 +98,19 @@ impl Property {
             Self::Grp1 => "GRP-1",
             Self::Grp2 => "GRP-2",
             Self::Live1 => "LIVE-1",
+            Self::Txn1 => "TXN-1",
+            Self::Txn2 => "TXN-2",
+            Self::Txn3 => "TXN-3",
+            Self::Txn4 => "TXN-4",
+            Self::Txn5 => "TXN-5",
+            Self::Txn6 => "TXN-6",
+            Self::Txn7 => "TXN-7",
         }
+    }
+
+    /// Whether only a history with transactions can break it.
+    pub fn needs_transactions(self) -> bool {
+        (Self::Txn1..=Self::Txn7).contains(&self)
     }
 
     /// The promise, as it is printed in reports.
@@ -88,6 +128,13 @@ impl Property {
             Self::Live1 => {
                 "after every fault all replicas get in sync again, records get a response, and readers reach the end"
             }
+            Self::Txn1 => "a transaction is all or nothing, over its partitions and its offsets",
+            Self::Txn2 => "only read_uncommitted gets records of open and aborted transactions",
+            Self::Txn3 => "a producer commits nothing after a newer instance has fenced it",
+            Self::Txn4 => "a copy job has each input in its output exactly once",
+            Self::Txn5 => "the last stable offset passes no open transaction, and reaches the end",
+            Self::Txn6 => "all readers with read_committed get the same records, from any leader",
+            Self::Txn7 => "no transactions read from each other in a cycle",
         }
     }
 }

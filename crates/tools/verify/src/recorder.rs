@@ -11,7 +11,7 @@ use std::thread::JoinHandle;
 use std::time::Instant;
 
 use anyhow::{Result, anyhow};
-use history::{Entry, Event, Ledger, Timeline};
+use history::{Entry, Event, Ledger, Timeline, TransactionEvent};
 
 use super::history_file::HistoryWriter;
 use super::plan::Plan;
@@ -127,6 +127,11 @@ impl Recorder {
         self.record_at(self.us(), event);
     }
 
+    /// Records an operation of a transactional client.
+    pub(super) fn transaction(&self, event: TransactionEvent) {
+        self.record(Event::Transaction(event));
+    }
+
     /// Records an event at an earlier time.
     pub(super) fn record_at(&self, us: u64, event: Event) {
         // The thread only ends early because of an error, which [`Recording::finish`] returns.
@@ -200,6 +205,7 @@ fn count(event: &Event, counters: &Counters) {
         | Event::Commit { .. }
         | Event::Committed { .. }
         | Event::End { .. }
+        | Event::Transaction(_)
         | Event::FaultEnded { .. }
         | Event::Whole { .. }
         | Event::Stalled { .. }

@@ -1,0 +1,122 @@
+//! The operations of transactional clients.
+//!
+//! A client is a transactional id. A writer sends new records. A copy job copies the writers' records, and commits its
+//! offsets in the same transaction. Partitions are those of the transactions' own topic.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// The identity of a transaction.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct TransactionId {
+    /// The client.
+    pub client: u16,
+    /// The number of transactions that all instances of the client have begun before.
+    pub number: u32,
+}
+
+impl fmt::Display for TransactionId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "transaction {} of client {}", self.number, self.client)
+    }
+}
+
+/// The identity of a record in a transaction.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct RecordId {
+    /// The transaction.
+    pub transaction: TransactionId,
+    /// The number of records that the transaction has sent before.
+    pub index: u32,
+    /// The partition.
+    pub partition: u32,
+}
+
+impl fmt::Display for RecordId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "record {} of {} in partition {}",
+            self.index, self.transaction, self.partition
+        )
+    }
+}
+
+/// How a client ends a transaction.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Decision {
+    /// Commit.
+    Commit,
+    /// Abort.
+    Abort,
+}
+
+/// A consumer's `isolation.level`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Isolation {
+    /// Only records of committed transactions.
+    ReadCommitted,
+    /// All records.
+    ReadUncommitted,
+}
+
+/// An operation of a transactional client. A request is recorded before it is sent, a response after it has arrived.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum TransactionEvent {
+    /// A new instance of this client got the response to InitProducerId.
+    Initialized(u16),
+    /// The client's newest instance began a transaction.
+    Began(TransactionId),
+    /// A record is being sent.
+    Sent {
+        /// The record.
+        record: RecordId,
+        /// The input of a copy job.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        copy_of: Option<RecordId>,
+    },
+    /// A record was acknowledged.
+    Acked(RecordId),
+    /// A copy job is adding these offsets, by partition, to a transaction that has records.
+    OffsetsSent(TransactionId, Vec<u64>),
+    /// This copy job fetched its stable offsets between two transactions. A missing offset is 0.
+    OffsetsFetched(u16, Vec<u64>),
+    /// The client is ending a transaction.
+    Ending(TransactionId, Decision),
+    /// The coordinator acknowledged the client's decision.
+    Ended(TransactionId),
+    /// The client gave up on a transaction after this error. If it has requested the commit, the outcome is unknown.
+    Failed(TransactionId, String),
+    /// The client's instance died inside a transaction.
+    ClientKilled(TransactionId),
+    /// A node is being killed. Its roles are empty if they are unknown.
+    NodeKilled {
+        /// The clients that it coordinates.
+        coordinates: Vec<u16>,
+        /// The partitions that it leads.
+        leads: Vec<u32>,
+    },
+    /// A client received a record with read_committed.
+    Read {
+        /// The client's current transaction.
+        by: TransactionId,
+        /// The consumer's position before this record.
+        position: u64,
+        /// The offset of the record.
+        offset: u64,
+        /// The record.
+        record: RecordId,
+    },
+    /// A reader received a record that is damaged or not of this run. The text has its place.
+    Foreign(String),
+    /// This copy job has reached the end of its input.
+    CopiedAll(u16),
+    /// A final reader received a record at this offset.
+    ReadBack(Isolation, u64, RecordId),
+    /// A final reader has stopped. It didn't reach the end of these partitions.
+    ReadBackEnded(Isolation, Vec<u32>),
+}
