@@ -27,6 +27,7 @@ pub(crate) fn against_kafka(root: &Path, faults: u32, out: Option<PathBuf>) -> a
             "1000",
             "--whole-within",
             "3m",
+            "--no-transactions",
         ];
         let numbers = [
             "--faults".to_owned(),

@@ -26,6 +26,8 @@ use super::error_advice::refusal;
 const METADATA_TOPIC: &str = "__cluster_metadata";
 /// From this version of DeleteTopics on, a request can name a topic by its id.
 const VERSION_WITH_STATES: i16 = 6;
+/// FindCoordinator's key type for transactional ids.
+const TRANSACTION_KEY: i8 = 1;
 /// The pause between two checks.
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -238,6 +240,29 @@ impl ClusterState {
             .filter(|found| found.error_code == 0)
             .map(|found| found.node_id.0)
             .ok_or_else(|| anyhow!("the group has no coordinator"))
+    }
+
+    /// The current coordinator of a transactional id. The first request creates `__transaction_state`, so this waits
+    /// up to `within` while the cluster has no coordinator or doesn't respond.
+    pub fn transaction_coordinator(&self, id: &str, within: Duration) -> Result<i32> {
+        let request = FindCoordinatorRequest::default()
+            .with_key_type(TRANSACTION_KEY)
+            .with_coordinator_keys(vec![text(id)]);
+        let began = Instant::now();
+        loop {
+            let found = self.runtime.block_on(async {
+                let mut response = self.connection.connect().await?.call(&request).await?;
+                response.coordinators.pop().context("the response names no coordinator")
+            });
+            let unavailable = ErrorCode::CoordinatorNotAvailable.code();
+            if began.elapsed() >= within || found.as_ref().is_ok_and(|found| found.error_code != unavailable) {
+                let found = found?;
+                let what = "finding a transaction coordinator";
+                return refusal(what, found.error_code, found.error_message.as_deref())
+                    .map_or(Ok(found.node_id.0), Err);
+            }
+            std::thread::park_timeout(PAUSE);
+        }
     }
 
     /// The brokers' ids.

@@ -6,6 +6,7 @@
 //!
 //! * `producers`, `consumers`, `group_members`, `final_reader`: client threads. They send every operation to the
 //!   `recorder`.
+//! * `transactions`: transactional writers and copy jobs, on a second topic.
 //! * `recorder`: a thread that writes the history and feeds the ledger and the timeline.
 //! * `chaos`: fault injection into a test cluster, into Docker Compose, or by the user's commands.
 //! * `run`: a run from the creation of the topic to the verdict. `summary` and `report` present it.
@@ -24,6 +25,7 @@ mod report;
 mod run;
 mod stored;
 mod summary;
+mod transactions;
 mod verify_command;
 
 pub use verify_command::VerifyArgs;

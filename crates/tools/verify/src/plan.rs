@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use admin::cluster_state::ClusterState;
 use admin::connection::CLIENT_ID;
+use anyhow::Result;
 use rdkafka::ClientConfig;
 use rdkafka::config::RDKafkaLogLevel;
 
@@ -12,6 +14,8 @@ const DELIVERY_TIMEOUT: Duration = Duration::from_secs(120);
 const REQUEST_TIMEOUT_MS: u32 = 10_000;
 /// The session timeout of group members.
 const SESSION_TIMEOUT_MS: u32 = 10_000;
+/// Kafka's internal topic for transactions.
+const TRANSACTION_STATE_TOPIC: &str = "__transaction_state";
 
 /// The settings of a run.
 #[derive(Debug, Clone)]
@@ -33,6 +37,8 @@ pub(super) struct Plan {
     pub(super) churn: Option<Duration>,
     /// The records per second of all producers together. `None` for no limit.
     pub(super) rate: Option<u64>,
+    /// Whether transactional clients run, too.
+    pub(super) transactions: bool,
     /// librdkafka properties from the user.
     pub(super) properties: Vec<(String, String)>,
 }
@@ -124,6 +130,28 @@ impl Plan {
             _ => classic("range"),
         }
         self.with_properties(config)
+    }
+
+    /// The topic of the transactional clients.
+    pub(super) fn transactions_topic(&self) -> String {
+        format!("klamm-verify-{:x}-transactions", self.run)
+    }
+
+    /// Waits until the replicas of the run's topics and of the `more` topics are in sync.
+    pub(super) fn wait_until_whole(
+        &self,
+        state: &ClusterState,
+        more: &[&str],
+        brokers: usize,
+        within: Duration,
+        stop: impl Fn() -> bool,
+    ) -> Result<()> {
+        let second = self.transactions_topic();
+        let mut topics = [&[self.topic.as_str()], more].concat();
+        if self.transactions {
+            topics.extend([second.as_str(), TRANSACTION_STATE_TOPIC]);
+        }
+        state.wait_until_whole(&topics, brokers, within, stop)
     }
 
     /// The name of a group.

@@ -18,6 +18,7 @@ use super::history_file::HISTORY_FILE;
 use super::plan::Plan;
 use super::producers::Producers;
 use super::recorder::{Recorded, Recorder, Recording};
+use super::transactions::{self, Workload};
 
 /// The time limit for consumers and groups to reach the end of the partitions. It starts when the last record was
 /// sent and all replicas are in sync.
@@ -62,14 +63,25 @@ impl Run<'_> {
             self.replication_factor,
             &plan.topic_configs,
         )?;
+        if plan.transactions {
+            self.state.create_topic(
+                &plan.transactions_topic(),
+                transactions::PARTITIONS,
+                self.replication_factor,
+                &plan.topic_configs,
+            )?;
+        }
         let brokers = self.state.brokers()?.len();
         let stopped = || self.stop.requested();
-        self.state
-            .wait_until_whole(&[&plan.topic], brokers, self.whole_within, stopped)
+        plan.wait_until_whole(&self.state, &[], brokers, self.whole_within, stopped)
             .with_context(|| format!("topic {} was created, but its replicas aren't in sync", plan.topic))?;
         let consumers = Consumers::start(plan, &recorder, 0)?;
         let members = GroupMembers::start(plan, &recorder, plan.consumers)?;
         let producers = Producers::start(plan, &recorder, self.seed)?;
+        let workload = plan
+            .transactions
+            .then(|| Workload::start(plan, &recorder, self.seed))
+            .transpose()?;
         let chaos = injector(&recorder)?.map(Injector::start).transpose()?;
         self.watch(progress, &recording, chaos.as_ref(), &producers)?;
 
@@ -77,17 +89,20 @@ impl Run<'_> {
         if let Some(chaos) = chaos {
             chaos.finish()?;
         }
+        if let Some(workload) = &workload {
+            workload.wind_down();
+        }
         producers.finish()?;
         let never = || false;
-        if let Err(error) = self
-            .state
-            .wait_until_whole(&[&plan.topic], brokers, self.whole_within, never)
-        {
+        if let Err(error) = plan.wait_until_whole(&self.state, &[], brokers, self.whole_within, never) {
             let what = format!("at the end: {error:#}");
             recorder.record(Event::Stalled { what });
         }
         progress.say("reading all records back …");
         members.settle();
+        if let Some(workload) = workload {
+            workload.finish(plan, &recorder)?;
+        }
         self.read_back(&recorder, &consumers, &members)?;
         consumers.finish(&recorder)?;
         members.finish(&recorder)?;

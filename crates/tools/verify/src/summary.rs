@@ -22,6 +22,9 @@ pub(super) struct Summary {
     /// The settings of the run. They are missing for a stored history.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) run: Option<RunSettings>,
+    /// Why the run had no transactions.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) without_transactions: Option<String>,
     pub(super) properties: Vec<PropertySummary>,
     pub(super) totals: Totals,
     pub(super) seconds: f64,
@@ -118,8 +121,10 @@ impl Summary {
             passed,
             verdict: verdict(&violations, &totals),
             run,
+            without_transactions: None,
             properties: Property::ALL
                 .into_iter()
+                .filter(|property| totals.transactions.is_some() || !property.needs_transactions())
                 .map(|property| PropertySummary {
                     id: property.id(),
                     promise: property.promise(),
@@ -189,6 +194,7 @@ impl Summary {
         if !errors.is_empty() {
             lines.push(format!("not acknowledged: {}", errors.join(", ")));
         }
+        lines.extend(self.transaction_lines());
         if !self.faults.is_empty() {
             lines.push(String::new());
             lines.push(self.render_faults());
@@ -205,6 +211,30 @@ impl Summary {
         lines.push(String::new());
         lines.push(self.verdict.clone());
         lines.join("\n")
+    }
+
+    /// The numbers of transactions and of their kills, or the reason that there are none.
+    pub(super) fn transaction_lines(&self) -> Vec<String> {
+        let Some(totals) = &self.totals.transactions else {
+            let reason = self.without_transactions.iter();
+            return reason
+                .map(|reason| format!("transactions weren't checked: {reason}"))
+                .collect();
+        };
+        vec![
+            format!(
+                "transactions: {} committed, {} aborted, {} failed; {} committed records, {} of them copies",
+                thousands(totals.committed),
+                thousands(totals.aborted),
+                thousands(totals.failed),
+                thousands(totals.records),
+                thousands(totals.copies)
+            ),
+            format!(
+                "kills in open transactions: {} nodes ({} as coordinator, {} as leader), {} clients ({} as zombie)",
+                totals.node_kills, totals.coordinator_kills, totals.leader_kills, totals.client_kills, totals.zombies
+            ),
+        ]
     }
 
     fn render_faults(&self) -> String {

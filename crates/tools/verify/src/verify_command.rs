@@ -25,6 +25,7 @@ use super::report::{REPORT_FILE, write_report};
 use super::run::{EndConditions, Run, check_plan};
 use super::stored;
 use super::summary::{RunSettings, SUMMARY_FILE, Summary};
+use super::transactions::check_support;
 
 /// The default duration of a run.
 const DURATION: Duration = Duration::from_secs(60);
@@ -65,6 +66,9 @@ pub struct VerifyArgs {
     /// Time after which members leave their group and rejoin it, one after the other, as in 5s
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     churn: Option<Duration>,
+    /// Don't run the transactional writers and copy jobs, which add a light load on a second topic
+    #[arg(long)]
+    no_transactions: bool,
     /// Records per second of all producers together; 0 for no limit
     #[arg(long, default_value_t = 2_000)]
     rate: u64,
@@ -204,7 +208,7 @@ impl VerifyArgs {
             Some(cluster) => lock(cluster).layout().servers().join(","),
             None => self.connection.bootstrap(),
         };
-        let plan = self.plan(run, bootstrap.clone());
+        let mut plan = self.plan(run, bootstrap.clone());
         check_plan(&plan)?;
         let state = || ClusterState::new(Connection::to(bootstrap.clone(), self.connection.timeout()));
         if let Some(cluster) = &own.cluster {
@@ -220,6 +224,11 @@ impl VerifyArgs {
             plan.topic,
             out.display()
         ));
+        let without_transactions = self.reason_against_transactions(&plan, &state()?, brokers);
+        match &without_transactions {
+            Some(reason) => progress.say(&format!("running without transactions: {reason}")),
+            None => plan.transactions = true,
+        }
         let runner = Run {
             plan: &plan,
             seed,
@@ -236,6 +245,7 @@ impl VerifyArgs {
             })
             .inspect_err(|_| own.keep())?;
         let (mut summary, timeline) = Summary::of(recorded, Some(self.settings(&plan, seed)));
+        summary.without_transactions = without_transactions;
         if let Some(ended) = own
             .cluster
             .as_ref()
@@ -280,6 +290,20 @@ impl VerifyArgs {
         self.chaos.chaos.contains(&FaultKind::PowerAll) && !says
     }
 
+    fn reason_against_transactions(&self, plan: &Plan, state: &ClusterState, brokers: usize) -> Option<String> {
+        if self.no_transactions {
+            return Some("--no-transactions is given".to_owned());
+        }
+        if self.chaos.chaos.contains(&FaultKind::PowerAll) && !self.needs_synced_acknowledgements() {
+            return Some(format!(
+                "with your {TOPIC_FLUSH}, power-all may lose the coordinators' records"
+            ));
+        }
+        check_support(plan, state, brokers)
+            .err()
+            .map(|error| format!("{error:#}"))
+    }
+
     fn plan(&self, run: u64, bootstrap: String) -> Plan {
         let mut topic_configs = self.topic_config.clone();
         if self.needs_synced_acknowledgements() {
@@ -296,6 +320,7 @@ impl VerifyArgs {
             groups: self.groups,
             members: self.members,
             churn: self.churn,
+            transactions: false,
             rate: Some(self.rate).filter(|rate| *rate > 0),
             properties: self.properties.clone(),
         }
@@ -420,11 +445,12 @@ impl VerifyArgs {
             }
             return cluster.stop();
         }
-        if summary.passed
-            && self.topic.is_none()
-            && let Err(error) = runner.state.delete_topic(&runner.plan.topic)
-        {
-            progress.say(&format!("warning: {error:#}"));
+        let first = self.topic.is_none().then(|| runner.plan.topic.clone());
+        let second = runner.plan.transactions.then(|| runner.plan.transactions_topic());
+        for topic in first.into_iter().chain(second).filter(|_| summary.passed) {
+            if let Err(error) = runner.state.delete_topic(&topic) {
+                progress.say(&format!("warning: {error:#}"));
+            }
         }
         Ok(())
     }

@@ -227,7 +227,7 @@ pub(crate) struct Roles {
     /// The leader of the chosen partition.
     pub(crate) leader: Option<i32>,
     pub(crate) controller: Option<i32>,
-    /// The coordinator of the chosen group.
+    /// The coordinator of the chosen group or transactional id.
     pub(crate) coordinator: Option<i32>,
     /// Nodes with a separate disk for the metadata log.
     pub(crate) metadata_disks: Vec<i32>,

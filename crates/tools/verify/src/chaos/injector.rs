@@ -11,12 +11,13 @@ use admin::duration::deadline_in;
 use anyhow::{Result, anyhow};
 use history::Event;
 
-use super::fault::{Fault, FaultKind, Roles};
+use super::fault::{Action, Fault, FaultKind, Roles};
 use super::nodes::Nodes;
 use super::schedule::Schedule;
 use crate::group_members::note_committed;
 use crate::plan::Plan;
 use crate::recorder::Recorder;
+use crate::transactions::Placement;
 
 /// The interval in which the stop flag is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
@@ -74,8 +75,11 @@ impl Injector {
             if wait(self.every, stop) {
                 return;
             }
-            let Some(fault) = self.draw() else { return };
-            if let Err(error) = self.inject(count, &fault, stop) {
+            let placement = Placement::of(&self.plan, &self.state);
+            let Some(fault) = self.draw(placement.coordinator(count)) else {
+                return;
+            };
+            if let Err(error) = self.inject(count, &fault, placement, stop) {
                 let what = format!("fault {count} ({}) couldn't be injected: {error:#}", fault.name);
                 self.recorder.record(Event::Stalled { what });
                 return;
@@ -87,21 +91,21 @@ impl Injector {
         }
     }
 
-    fn draw(&mut self) -> Option<Fault> {
+    fn draw(&mut self, transaction_coordinator: Option<i32>) -> Option<Fault> {
         let partition = self.schedule.partition(self.plan.partitions);
         let group = self.plan.group(self.schedule.group(self.plan.groups));
         let roles = Roles {
             nodes: self.nodes.ids(),
             leader: self.state.leader(&self.plan.topic, partition).ok(),
             controller: self.state.active_controller().ok(),
-            coordinator: self.state.coordinator(&group).ok(),
+            coordinator: transaction_coordinator.or(self.state.coordinator(&group).ok()),
             metadata_disks: self.nodes.metadata_disks(),
         };
         self.schedule.next(&roles)
     }
 
     /// Runs all actions at their times. After a stop request, it only undoes the actions that have happened.
-    fn inject(&mut self, number: u32, fault: &Fault, stop: &AtomicBool) -> Result<()> {
+    fn inject(&mut self, number: u32, fault: &Fault, mut placement: Placement, stop: &AtomicBool) -> Result<()> {
         self.recorder.record(Event::FaultBegan {
             fault: number,
             name: fault.name.clone(),
@@ -114,6 +118,13 @@ impl Injector {
             let undoes = step.action.undoes();
             if !undoes && (early || outcome.is_err()) {
                 continue;
+            }
+            if !step.at.is_zero() {
+                // The roles have moved. A new request could wait for a frozen node, and delay the step.
+                placement = Placement::default();
+            }
+            if self.plan.transactions && matches!(step.action, Action::Kill | Action::PowerOff) {
+                self.recorder.record(placement.kill_of(step.node));
             }
             match self.nodes.act(step.action, step.node) {
                 // The action to undo may not have happened.
@@ -131,10 +142,12 @@ impl Injector {
             self.recorder.record(Event::Stalled { what });
             return false;
         }
-        let topics = [self.plan.topic.as_str(), OFFSETS_TOPIC];
         let brokers = self.nodes.ids().len();
         let asked = || stop.load(Ordering::Relaxed);
-        match self.state.wait_until_whole(&topics, brokers, self.whole_within, asked) {
+        match self
+            .plan
+            .wait_until_whole(&self.state, &[OFFSETS_TOPIC], brokers, self.whole_within, asked)
+        {
             Ok(()) => self.recorder.record(Event::Whole { fault: number }),
             // The wait is repeated at the end of the run.
             Err(_) if asked() => return true,

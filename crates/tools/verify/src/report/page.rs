@@ -36,6 +36,9 @@ fn page(summary: &Summary, timeline: &Timeline) -> String {
     );
     settings(&mut html, summary);
     tiles(&mut html, summary);
+    for line in summary.transaction_lines() {
+        let _ = writeln!(html, "<p>{}</p>", escape(&line));
+    }
     let times = (timeline.bucket_us(), timeline.end_us());
     let faults = timeline.faults();
     html += &chart(

@@ -1,0 +1,270 @@
+//! The loop of a writer or a copy job: transactions that commit, abort, or lose their producer.
+//!
+//! After any error the client starts a new instance under its transactional id, as a restarted application does.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use history::{Decision, Event, Isolation, RecordId, TransactionEvent, TransactionId};
+use rand::rngs::SmallRng;
+use rand::{Rng as _, SeedableRng as _};
+
+use super::instance::Instance;
+use super::reader::{Reader, Received};
+use super::setup::{COPY_JOBS, INPUTS, OUTPUTS, PARTITIONS, TRANSACTION_TIMEOUT, WRITERS, name};
+use crate::plan::Plan;
+use crate::recorder::Recorder;
+
+/// The most records in a writer's transaction.
+const RECORDS_MAX: u32 = 6;
+/// The most records that a transaction reads.
+const READS_MAX: usize = 1_000;
+/// The longest time for which a transaction reads, in milliseconds. It sets the pace of the load.
+const READ_MS_MAX: u64 = 300;
+/// The pause after an error.
+const BACKOFF: Duration = Duration::from_millis(100);
+/// The timeout of the transaction that is left open at the end. It is librdkafka's minimum.
+const ORPHAN_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Requests to all clients.
+#[derive(Debug, Default)]
+pub(super) struct Signals {
+    /// Writers commit one more transaction. Copy jobs continue to the end of their input.
+    pub(super) finish: AtomicBool,
+    /// The run is over, so clients don't try again.
+    pub(super) give_up: AtomicBool,
+}
+
+/// Why an instance ends without an error.
+enum Exit {
+    /// The client has finished its work.
+    Done,
+    /// The next instance takes over.
+    Replaced,
+    /// The instance freezes in this transaction, and continues after the next one has fenced it.
+    Frozen(TransactionId),
+}
+
+/// A transactional id and its consumer.
+pub(super) struct Client {
+    number: u16,
+    plan: Plan,
+    recorder: Recorder,
+    signals: Arc<Signals>,
+    reader: Reader,
+    random: SmallRng,
+    begun: u32,
+    /// The transaction that an error would interrupt.
+    current: Option<TransactionId>,
+    zombie: Option<(Instance, TransactionId)>,
+}
+
+impl Client {
+    pub(super) fn new(number: u16, plan: &Plan, recorder: &Recorder, signals: Arc<Signals>, seed: u64) -> Result<Self> {
+        let partitions = if COPY_JOBS.contains(&number) {
+            INPUTS.end
+        } else {
+            PARTITIONS
+        };
+        Ok(Self {
+            number,
+            plan: plan.clone(),
+            recorder: recorder.clone(),
+            signals,
+            reader: Reader::new(
+                plan,
+                recorder,
+                &name(plan, number),
+                Isolation::ReadCommitted,
+                partitions,
+            )?,
+            random: SmallRng::seed_from_u64(seed ^ u64::from(number)),
+            begun: 0,
+            current: None,
+            zombie: None,
+        })
+    }
+
+    /// Runs one instance after the other, until the work is done.
+    pub(super) fn run(mut self) -> Result<()> {
+        while !self.signals.give_up.load(Ordering::Relaxed) {
+            let mut instance = Instance::new(&self.plan, &self.recorder, self.number, TRANSACTION_TIMEOUT)?;
+            match self.work(&mut instance) {
+                Ok(Exit::Done) => {
+                    instance.kill();
+                    return if self.number == WRITERS.start {
+                        self.leave_orphan()
+                    } else {
+                        Ok(())
+                    };
+                }
+                Ok(Exit::Replaced) => instance.kill(),
+                Ok(Exit::Frozen(id)) => self.zombie = Some((instance, id)),
+                Err(error) => {
+                    self.on_error(&error);
+                    instance.kill();
+                    std::thread::park_timeout(BACKOFF);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn work(&mut self, instance: &mut Instance) -> Result<Exit> {
+        instance.initialize(self.number)?;
+        self.wake_zombie();
+        self.resume()?;
+        while !instance.may_have_late_requests() && !self.signals.give_up.load(Ordering::Relaxed) {
+            let finishing = self.signals.finish.load(Ordering::Relaxed);
+            let id = if !self.is_copy_job() {
+                self.write(instance)?
+            } else if let Some(id) = self.copy(instance)? {
+                id
+            } else if self.reader.unfinished().is_empty() {
+                // This records the offsets of the last transaction.
+                self.resume()?;
+                self.recorder.transaction(TransactionEvent::CopiedAll(self.number));
+                return Ok(Exit::Done);
+            } else {
+                continue;
+            };
+            if !finishing && self.random.random_ratio(1, 15) {
+                self.die(id);
+                return Ok(if self.random.random() {
+                    Exit::Frozen(id)
+                } else {
+                    Exit::Replaced
+                });
+            }
+            let aborts = !finishing && self.random.random_ratio(1, 6);
+            instance.end(id, if aborts { Decision::Abort } else { Decision::Commit })?;
+            self.current = None;
+            if aborts {
+                self.resume()?;
+            } else if finishing && !self.is_copy_job() {
+                return Ok(Exit::Done);
+            }
+        }
+        Ok(Exit::Replaced)
+    }
+
+    /// Opens a writer's transaction. It reads after it has written, so it would receive records that are still open.
+    fn write(&mut self, instance: &mut Instance) -> Result<TransactionId> {
+        let id = self.begin(instance)?;
+        for _ in 0..self.random.random_range(1..=RECORDS_MAX) {
+            instance.send(id, self.random.random_range(INPUTS), None)?;
+        }
+        instance.flush()?;
+        self.read(id);
+        Ok(id)
+    }
+
+    /// Opens a copy job's transaction, unless there is no input.
+    fn copy(&mut self, instance: &mut Instance) -> Result<Option<TransactionId>> {
+        let inputs = self.read(self.next_id());
+        if inputs.is_empty() {
+            return Ok(None);
+        }
+        let id = self.begin(instance)?;
+        for input in inputs {
+            instance.send(id, self.random.random_range(OUTPUTS), Some(input))?;
+        }
+        instance.send_offsets(id, &self.reader)?;
+        instance.flush()?;
+        Ok(Some(id))
+    }
+
+    fn read(&mut self, by: TransactionId) -> Vec<RecordId> {
+        let deadline = Instant::now() + Duration::from_millis(self.random.random_range(1..=READ_MS_MAX));
+        let received = std::iter::from_fn(|| self.reader.next(deadline));
+        let record = |Received {
+                          position,
+                          offset,
+                          record,
+                      }| {
+            self.recorder.transaction(TransactionEvent::Read {
+                by,
+                position,
+                offset,
+                record,
+            });
+            record
+        };
+        received.take(READS_MAX).map(record).collect()
+    }
+
+    /// Moves a copy job to its committed offsets.
+    fn resume(&mut self) -> Result<()> {
+        if self.is_copy_job() {
+            self.reader.resume()?;
+            self.recorder
+                .transaction(TransactionEvent::OffsetsFetched(self.number, self.reader.positions()));
+        }
+        Ok(())
+    }
+
+    /// Lets the fenced instance commit. Sometimes a writer sends another record first.
+    fn wake_zombie(&mut self) {
+        let Some((mut zombie, id)) = self.zombie.take() else {
+            return;
+        };
+        let sent = if !self.is_copy_job() && self.random.random() {
+            zombie.send(id, self.random.random_range(INPUTS), None)
+        } else {
+            Ok(())
+        };
+        if let Err(error) = sent.and_then(|()| zombie.end(id, Decision::Commit)) {
+            self.recorder
+                .transaction(TransactionEvent::Failed(id, error.to_string()));
+        }
+        zombie.kill();
+    }
+
+    /// Dies in a transaction and doesn't return. Readers reach the end only if the coordinator aborts it.
+    fn leave_orphan(&mut self) -> Result<()> {
+        let mut instance = Instance::new(&self.plan, &self.recorder, self.number, ORPHAN_TIMEOUT)?;
+        match instance
+            .initialize(self.number)
+            .and_then(|()| self.write(&mut instance))
+        {
+            Ok(id) => self.die(id),
+            Err(error) => self.on_error(&error),
+        }
+        instance.kill();
+        Ok(())
+    }
+
+    fn begin(&mut self, instance: &mut Instance) -> Result<TransactionId> {
+        let id = self.next_id();
+        self.begun += 1;
+        self.current = Some(id);
+        instance.begin(id).map(|()| id)
+    }
+
+    fn die(&mut self, id: TransactionId) {
+        self.current = None;
+        self.recorder.transaction(TransactionEvent::ClientKilled(id));
+    }
+
+    fn on_error(&mut self, error: &anyhow::Error) {
+        self.recorder.record(match self.current.take() {
+            Some(id) => Event::Transaction(TransactionEvent::Failed(id, error.to_string())),
+            None => Event::Note {
+                text: format!("transactional client {}: {error}", self.number),
+            },
+        });
+    }
+
+    fn next_id(&self) -> TransactionId {
+        TransactionId {
+            client: self.number,
+            number: self.begun,
+        }
+    }
+
+    fn is_copy_job(&self) -> bool {
+        COPY_JOBS.contains(&self.number)
+    }
+}

@@ -1,0 +1,158 @@
+//! One instance of a transactional producer. It records its requests and their responses.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use history::{Decision, RecordId, TransactionEvent, TransactionId};
+use rdkafka::client::ClientContext;
+use rdkafka::config::RDKafkaLogLevel;
+use rdkafka::error::KafkaResult;
+use rdkafka::message::DeliveryResult;
+use rdkafka::producer::{BaseRecord, NoCustomPartitioner, Producer as _, ProducerContext, ThreadedProducer};
+
+use super::reader::Reader;
+use super::setup::{self, TRANSACTION_TIMEOUT};
+use super::value;
+use crate::plan::Plan;
+use crate::recorder::Recorder;
+
+/// The time limit of each call.
+const CALL_TIMEOUT: Duration = TRANSACTION_TIMEOUT;
+/// A slower call may have repeated its request on another connection.
+const SLOW_CALL: Duration = Duration::from_secs(1);
+
+/// A producer with its own epoch.
+pub(super) struct Instance {
+    producer: ThreadedProducer<Deliveries>,
+    recorder: Recorder,
+    run: u64,
+    topic: String,
+    /// The number of records in the current transaction.
+    sent: u32,
+    delivery_failed: Arc<AtomicBool>,
+    was_slow: bool,
+}
+
+impl Instance {
+    /// Creates the producer. It fences older instances only in [`Self::initialize`].
+    pub(super) fn new(plan: &Plan, recorder: &Recorder, client: u16, timeout: Duration) -> Result<Self> {
+        let delivery_failed = Arc::default();
+        let deliveries = Deliveries {
+            recorder: recorder.clone(),
+            failed: Arc::clone(&delivery_failed),
+        };
+        Ok(Self {
+            producer: setup::producer(plan, client, timeout).create_with_context(deliveries)?,
+            recorder: recorder.clone(),
+            run: plan.run,
+            topic: plan.transactions_topic(),
+            sent: 0,
+            delivery_failed,
+            was_slow: false,
+        })
+    }
+
+    /// Gets the next epoch of the client's transactional id.
+    pub(super) fn initialize(&self, client: u16) -> Result<()> {
+        // Without a connection, librdkafka delays its search for the coordinator.
+        self.producer.client().fetch_metadata(Some(&self.topic), SLOW_CALL)?;
+        self.producer.init_transactions(CALL_TIMEOUT)?;
+        self.recorder.transaction(TransactionEvent::Initialized(client));
+        Ok(())
+    }
+
+    /// Whether a copy of an earlier request may still be on its way. librdkafka keeps its epoch between transactions
+    /// (KIP-98), so no broker could keep that copy out of the next transaction. A new instance fences it.
+    pub(super) fn may_have_late_requests(&self) -> bool {
+        self.was_slow
+    }
+
+    pub(super) fn begin(&mut self, id: TransactionId) -> Result<()> {
+        self.sent = 0;
+        self.recorder.transaction(TransactionEvent::Began(id));
+        Ok(self.producer.begin_transaction()?)
+    }
+
+    pub(super) fn send(&mut self, transaction: TransactionId, partition: u32, copy_of: Option<RecordId>) -> Result<()> {
+        let record = RecordId {
+            transaction,
+            index: self.sent,
+            partition,
+        };
+        self.sent += 1;
+        self.recorder.transaction(TransactionEvent::Sent { record, copy_of });
+        let value = value::encode(self.run, record);
+        let message: BaseRecord<'_, [u8], [u8], _> = BaseRecord::with_opaque_to(&self.topic, Box::new(record));
+        let message = message.payload(&value).partition(i32::try_from(partition)?);
+        self.producer.send(message).map_err(|(error, _)| error.into())
+    }
+
+    /// Waits until all records are acknowledged.
+    pub(super) fn flush(&self) -> Result<()> {
+        self.producer.flush(CALL_TIMEOUT)?;
+        ensure!(
+            !self.delivery_failed.load(Ordering::Relaxed),
+            "a record wasn't acknowledged"
+        );
+        Ok(())
+    }
+
+    /// Adds the reader's positions to the transaction.
+    pub(super) fn send_offsets(&mut self, id: TransactionId, reader: &Reader) -> Result<()> {
+        let (offsets, group) = (reader.offsets()?, reader.group()?);
+        self.recorder
+            .transaction(TransactionEvent::OffsetsSent(id, reader.positions()));
+        self.timed(|producer| producer.send_offsets_to_transaction(&offsets, &group, CALL_TIMEOUT))
+    }
+
+    pub(super) fn end(&mut self, id: TransactionId, decision: Decision) -> Result<()> {
+        self.recorder.transaction(TransactionEvent::Ending(id, decision));
+        self.timed(|producer| match decision {
+            Decision::Commit => producer.commit_transaction(CALL_TIMEOUT),
+            Decision::Abort => producer.abort_transaction(CALL_TIMEOUT),
+        })?;
+        self.recorder.transaction(TransactionEvent::Ended(id));
+        Ok(())
+    }
+
+    /// Closes the connections and leaves the transaction open, as the death of a process does. Another thread does
+    /// it, because librdkafka may wait for a frozen broker.
+    pub(super) fn kill(self) {
+        // If there is no thread, the closure and the producer are dropped here.
+        let _ = std::thread::Builder::new().spawn(move || drop(self));
+    }
+
+    fn timed(&mut self, call: impl FnOnce(&ThreadedProducer<Deliveries>) -> KafkaResult<()>) -> Result<()> {
+        let began = Instant::now();
+        call(&self.producer)?;
+        self.was_slow |= began.elapsed() > SLOW_CALL;
+        Ok(())
+    }
+}
+
+/// Records acknowledgements.
+struct Deliveries {
+    recorder: Recorder,
+    failed: Arc<AtomicBool>,
+}
+
+impl ClientContext for Deliveries {
+    /// librdkafka's errors become notes in the history. `-X log_level=7 -X debug=eos` adds its other lines.
+    fn log(&self, _level: RDKafkaLogLevel, facility: &str, message: &str) {
+        let text = format!("transactional producer: {facility} {message}");
+        self.recorder.record(history::Event::Note { text });
+    }
+}
+
+impl ProducerContext<NoCustomPartitioner> for Deliveries {
+    type DeliveryOpaque = Box<RecordId>;
+
+    fn delivery(&self, result: &DeliveryResult<'_>, record: Box<RecordId>) {
+        match result {
+            Ok(_) => self.recorder.transaction(TransactionEvent::Acked(*record)),
+            Err(_) => self.failed.store(true, Ordering::Relaxed),
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! The nodes that coordinate the clients' transactions and lead their partitions.
+
+use std::time::Duration;
+
+use admin::cluster_state::ClusterState;
+use history::{Event, TransactionEvent};
+
+use super::setup::{COPY_JOBS, PARTITIONS, WRITERS, name};
+use crate::plan::Plan;
+
+/// The roles of nodes at one moment. By default no role is known.
+#[derive(Debug, Default)]
+pub(crate) struct Placement {
+    /// By client.
+    coordinators: Vec<Option<i32>>,
+    /// By partition.
+    leaders: Vec<Option<i32>>,
+}
+
+impl Placement {
+    /// Requests the current roles.
+    pub(crate) fn of(plan: &Plan, state: &ClusterState) -> Self {
+        if !plan.transactions {
+            return Self::default();
+        }
+        let coordinator = |client| state.transaction_coordinator(&name(plan, client), Duration::ZERO).ok();
+        let leader = |partition| state.leader(&plan.transactions_topic(), partition).ok();
+        Self {
+            coordinators: WRITERS.chain(COPY_JOBS).map(coordinator).collect(),
+            leaders: (0..PARTITIONS).map(leader).collect(),
+        }
+    }
+
+    /// The coordinator that a fault may affect. The clients take turns, and every second turn is left to the groups.
+    pub(crate) fn coordinator(&self, fault: u32) -> Option<i32> {
+        let client = (fault as usize / 2).checked_rem(self.coordinators.len())?;
+        self.coordinators.get(client)?.filter(|_| fault % 2 == 1)
+    }
+
+    /// The event for the kill of a node.
+    pub(crate) fn kill_of(&self, node: i32) -> Event {
+        Event::Transaction(TransactionEvent::NodeKilled {
+            coordinates: on_node(0.., &self.coordinators, node),
+            leads: on_node(0.., &self.leaders, node),
+        })
+    }
+}
+
+fn on_node<T>(numbers: impl Iterator<Item = T>, nodes: &[Option<i32>], node: i32) -> Vec<T> {
+    numbers
+        .zip(nodes)
+        .filter_map(|(number, own)| (*own == Some(node)).then_some(number))
+        .collect()
+}

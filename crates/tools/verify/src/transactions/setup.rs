@@ -1,0 +1,58 @@
+//! The layout of the transactions' topic, the clients' properties, and the check that transactions can run.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use admin::cluster_state::ClusterState;
+use anyhow::{Context as _, Result};
+use rdkafka::ClientConfig;
+use rdkafka::producer::BaseProducer;
+
+use crate::plan::Plan;
+
+/// The number of partitions of the topic.
+pub(crate) const PARTITIONS: u32 = 6;
+/// The partitions of the writers.
+pub(super) const INPUTS: Range<u32> = 0..3;
+/// The partitions of the copies.
+pub(super) const OUTPUTS: Range<u32> = INPUTS.end..PARTITIONS;
+/// The clients that write new records.
+pub(super) const WRITERS: Range<u16> = 0..2;
+/// The clients that copy. Each copies all inputs.
+pub(super) const COPY_JOBS: Range<u16> = WRITERS.end..4;
+/// The transaction timeout, as in Kafka Streams. Long faults exceed it.
+pub(super) const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time limit for a cluster to create `__transaction_state`.
+const COORDINATOR_WITHIN: Duration = Duration::from_secs(30);
+/// With fewer brokers, the default replication factor prevents that topic. The error code is the same as during its
+/// creation, so such a cluster gets less time.
+const DEFAULT_REPLICAS: usize = 3;
+const SMALL_CLUSTER_WITHIN: Duration = Duration::from_secs(5);
+
+/// The transactional id of a client, and the name of its group.
+pub(super) fn name(plan: &Plan, client: u16) -> String {
+    format!("{}-{client}", plan.transactions_topic())
+}
+
+/// The properties of a client's producer. librdkafka refuses other timeouts above that of the transaction.
+pub(super) fn producer(plan: &Plan, client: u16, timeout: Duration) -> ClientConfig {
+    let mut config = plan.producer(client);
+    config.set("transactional.id", name(plan, client));
+    for key in ["transaction.timeout.ms", "message.timeout.ms", "socket.timeout.ms"] {
+        config.set(key, timeout.as_millis().to_string());
+    }
+    config
+}
+
+/// Returns the reason if the cluster or the user's properties don't allow transactions.
+pub(crate) fn check_support(plan: &Plan, state: &ClusterState, brokers: usize) -> Result<()> {
+    let within = if brokers < DEFAULT_REPLICAS {
+        SMALL_CLUSTER_WITHIN
+    } else {
+        COORDINATOR_WITHIN
+    };
+    state.transaction_coordinator(&name(plan, WRITERS.start), within)?;
+    let mut config = producer(plan, WRITERS.start, TRANSACTION_TIMEOUT);
+    let created = config.remove("bootstrap.servers").create::<BaseProducer>();
+    created.map(drop).context("librdkafka rejected the configuration")
+}

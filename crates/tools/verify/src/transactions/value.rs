@@ -1,0 +1,41 @@
+//! The values of records in the transactions' topic.
+
+use anyhow::{Result, ensure};
+use history::{Identity, RecordId, TransactionId};
+
+/// The value of the last record of each partition. It is outside of any transaction. Readers need it because they
+/// can't receive the markers at the end of a log.
+pub(super) const END: &[u8] = b"end";
+/// The size of all other values.
+const BYTES: usize = 100;
+
+/// The value of a record.
+pub(super) fn encode(run: u64, record: RecordId) -> Vec<u8> {
+    let identity = Identity {
+        run,
+        producer: record.transaction.client,
+        partition: record.partition,
+        sequence: (u64::from(record.transaction.number) << u32::BITS) | u64::from(record.index),
+    };
+    let mut value = Vec::new();
+    identity.write(None, BYTES, &mut value);
+    value
+}
+
+/// The record with this value.
+pub(super) fn decode(run: u64, partition: u32, value: &[u8]) -> Result<RecordId> {
+    let identity = Identity::read(None, value)?;
+    ensure!(
+        (identity.run, identity.partition) == (run, partition),
+        "a record of another run or partition"
+    );
+    let transaction = TransactionId {
+        client: identity.producer,
+        number: (identity.sequence >> u32::BITS) as u32,
+    };
+    Ok(RecordId {
+        transaction,
+        index: identity.sequence as u32,
+        partition,
+    })
+}
