@@ -77,6 +77,8 @@ pub(crate) fn campaign(root: &Path, campaign: &Campaign) -> anyhow::Result<()> {
         let mut outcome = klamm.verify(&arguments(run), &out)?;
         // A run with fewer faults was interrupted, so it doesn't count as passed.
         outcome.passed &= outcome.faults() >= u64::from(run.faults);
+        // `klamm verify` continues on a cluster that refuses transactions. These clusters must serve them.
+        outcome.passed &= outcome.transactions() > 0;
         if outcome.passed && campaign.out.is_none() {
             fs::remove_dir_all(&out)?;
         }
@@ -132,11 +134,25 @@ fn by_run(done: &[(&PlannedRun, Outcome, u64)]) -> String {
                 outcome.faults().to_string(),
                 format!("{seconds} s"),
                 thousands(outcome.acknowledged()),
+                thousands(outcome.transactions()),
+                outcome.kills_in_transactions().to_string(),
                 outcome.verdict().to_owned(),
             ]
         })
         .collect();
-    columns(&["run", "seed", "faults", "took", "acknowledged", "verdict"], &rows)
+    columns(
+        &[
+            "run",
+            "seed",
+            "faults",
+            "took",
+            "acknowledged",
+            "transactions",
+            "kills in them",
+            "verdict",
+        ],
+        &rows,
+    )
 }
 
 fn by_kind(done: &[(&PlannedRun, Outcome, u64)]) -> String {

@@ -109,6 +109,20 @@ impl Outcome {
         self.summary["totals"]["acked"].as_u64().unwrap_or(0)
     }
 
+    /// The number of committed transactions.
+    pub(super) fn transactions(&self) -> u64 {
+        self.transaction_total("committed")
+    }
+
+    /// The kills of nodes and clients while a transaction was open.
+    pub(super) fn kills_in_transactions(&self) -> u64 {
+        self.transaction_total("node_kills") + self.transaction_total("client_kills")
+    }
+
+    fn transaction_total(&self, name: &str) -> u64 {
+        self.summary["totals"]["transactions"][name].as_u64().unwrap_or(0)
+    }
+
     pub(super) fn kinds(&self) -> Vec<Kind> {
         let kinds = self.summary["kinds"].as_array();
         let number = |value: &Value| value.as_f64().unwrap_or(0.0);

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use cluster::{can_cut_power, klamm_binary};
-use history::{Entry, Event};
+use history::{Entry, Event, TransactionEvent};
 
 fn klamm_verify(arguments: &[&str]) -> Output {
     let mut command = Command::new(klamm_binary().unwrap());
@@ -63,6 +63,10 @@ fn verify_passes_through_kills_pauses_and_stops_and_sees_what_is_falsified() {
     assert_eq!(summary["faults"].as_array().unwrap().len(), 6);
     assert!(summary["totals"]["acked"].as_u64().unwrap() > 1_000, "{summary}");
     assert_eq!(summary["totals"]["acked"], summary["totals"]["in_the_log"]);
+    assert!(
+        summary["totals"]["transactions"]["copies"].as_u64() > Some(0),
+        "{summary}"
+    );
     let page = std::fs::read_to_string(out.join("report.html")).unwrap();
     assert!(page.contains("PASSED") && page.contains("<svg"));
 
@@ -111,6 +115,15 @@ fn verify_passes_through_kills_pauses_and_stops_and_sees_what_is_falsified() {
         _ => false,
     });
     check(forgotten, "GRP-1");
+    // The records of a copy job's transaction were committed without its offsets.
+    let torn = falsify(&history, |event| match event {
+        Event::Transaction(TransactionEvent::OffsetsFetched(_, offsets)) => {
+            offsets.fill(0);
+            true
+        }
+        _ => false,
+    });
+    check(torn, "TXN-1");
 }
 
 /// Cuts the power of all nodes at once, under load.
@@ -154,4 +167,5 @@ fn a_power_cut_of_all_nodes_costs_what_was_not_synced_and_nothing_that_was() {
     };
     assert!(broken("ACK-1") > 0, "{}", text(&run));
     assert_eq!(broken("LIVE-1"), 0, "{}", text(&run));
+    assert!(summary["withoutTransactions"].is_string(), "{summary}");
 }
