@@ -55,6 +55,9 @@ enum Command {
         /// First seed
         #[arg(long, default_value_t = 1)]
         first: u64,
+        /// Run transactional clients instead of the ordinary ones
+        #[arg(long)]
+        transactions: bool,
     },
     /// Run `klamm verify` with every fault that this machine supports (as root: all), with fixed seeds
     Chaos {
@@ -82,7 +85,7 @@ enum Command {
         /// Measure Apache Kafka as well, in turns; needs a JDK and Maven
         #[arg(long, value_enum)]
         against: Option<Rival>,
-        /// Run only these measurements, by their names in the table
+        /// Run only these measurements, by their names in the table or as in 'txn-*'
         #[arg(long, value_delimiter = ',', value_name = "NAME,…")]
         only: Vec<String>,
         /// Number of repetitions
@@ -138,7 +141,11 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::Ci => ci::ci(&root),
         Command::Layers => layers::layers(&root),
         Command::FileLength => file_length::file_length(&root),
-        Command::Sim { seeds, first } => sim::sim(&root, seeds, first),
+        Command::Sim {
+            seeds,
+            first,
+            transactions,
+        } => sim::sim(&root, seeds, first, transactions),
         Command::Chaos {
             short: _,
             full,

@@ -9,14 +9,14 @@ use crate::world::Scenario;
 const KEPT: usize = 60;
 
 /// Runs seeds one after the other, and writes a line for each. Its fields are separated by tabs: seed, virtual
-/// milliseconds, events, acknowledged records, consumed records, faults (kind=count, separated by commas), the broken
-/// promise or `-`, and the violation.
+/// milliseconds, events, acknowledged records, consumed records, commits, aborts, faults (kind=count, separated by
+/// commas), the broken promise or `-`, and the violation.
 ///
 /// # Errors
 /// The writer's.
-pub fn campaign(first: u64, count: u64, out: &mut dyn Write) -> io::Result<()> {
+pub fn campaign(scenario: fn(u64) -> Scenario, first: u64, count: u64, out: &mut dyn Write) -> io::Result<()> {
     for seed in first..first.saturating_add(count) {
-        let report = run(Scenario::from_seed(seed), KEPT);
+        let report = run(scenario(seed), KEPT);
         let faults: Vec<String> = report
             .faults
             .iter()
@@ -27,11 +27,13 @@ pub fn campaign(first: u64, count: u64, out: &mut dyn Write) -> io::Result<()> {
             .map_or(("-", String::new()), |violation| (violation.id, violation.why));
         writeln!(
             out,
-            "{seed}\t{}\t{}\t{}\t{}\t{}\t{promise}\t{}",
+            "{seed}\t{}\t{}\t{}\t{}\t{}\t{}\t{}\t{promise}\t{}",
             report.virtual_ms,
             report.events,
             report.acked,
             report.consumed,
+            report.commits,
+            report.aborts,
             faults.join(","),
             why.lines().next().unwrap_or_default(),
         )?;

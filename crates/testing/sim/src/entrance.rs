@@ -29,6 +29,8 @@ const GRACE_MS: u64 = 1_000;
 pub(crate) const OFFSETS_COMMIT_MS: u64 = 2_000;
 /// FindCoordinator may create the offsets topic, and InitProducerId asks the controller.
 const CONTROLLER_WAIT_MS: u64 = 5_000;
+/// A transaction coordinator waits for the last markers, and then for its own record.
+const TRANSACTION_WAIT_MS: u64 = 7_000;
 /// Metadata waits up to this time until every leader has answered a probe (PEER-3).
 const LEADERS_SPEAK_MS: u64 = 3_500;
 
@@ -70,6 +72,8 @@ fn deadline_ms(api_key: i16) -> u64 {
         Ok(ApiKey::Metadata) => LEADERS_SPEAK_MS,
         Ok(ApiKey::JoinGroup | ApiKey::SyncGroup) => u64::from(REBALANCE_MS.unsigned_abs()) + OFFSETS_COMMIT_MS,
         Ok(ApiKey::OffsetCommit | ApiKey::OffsetFetch | ApiKey::LeaveGroup) => OFFSETS_COMMIT_MS,
+        Ok(ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn | ApiKey::EndTxn) => TRANSACTION_WAIT_MS,
+        Ok(ApiKey::TxnOffsetCommit) => TRANSACTION_WAIT_MS + OFFSETS_COMMIT_MS,
         _ => 0,
     };
     waits + GRACE_MS

@@ -16,7 +16,7 @@
 //! - the order in which a dying process closes its connections: `fabric::TellOnDrop`.
 //!
 //! The clients speak Kafka's protocol. Their frames go over the simulated network into the broker's own connection code, dispatch
-//! table and handlers (`entrance`). Consumer groups are included.
+//! table and handlers (`entrance`). Consumer groups are included. `transactions` is a workload of its own.
 
 mod campaign;
 mod clients;
@@ -35,6 +35,7 @@ mod run;
 mod scope;
 mod stream;
 mod trace;
+mod transactions;
 mod view;
 mod world;
 

@@ -11,16 +11,19 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::Instant;
 
+use sim::Scenario;
+
 /// Seeds of one process.
 const CHUNK: u64 = 50;
 /// Without a terminal, progress is printed after this many seeds.
 const TELL_EVERY: u64 = 500;
-const USAGE: &str = "usage: sim [--seeds N] [--first F] [--jobs J]";
+const USAGE: &str = "usage: sim [--transactions] [--seeds N] [--first F] [--jobs J]";
 
 struct Arguments {
     seeds: u64,
     first: u64,
     jobs: usize,
+    transactions: bool,
     /// This process is a chunk: it runs the seeds and writes a line for each.
     chunk: bool,
 }
@@ -30,6 +33,7 @@ fn arguments() -> Result<Arguments, String> {
         seeds: 300,
         first: 1,
         jobs: thread::available_parallelism().map_or(1, usize::from),
+        transactions: false,
         chunk: false,
     };
     let mut words = std::env::args().skip(1);
@@ -42,6 +46,7 @@ fn arguments() -> Result<Arguments, String> {
             "--seeds" => parsed.seeds = number()?,
             "--first" => parsed.first = number()?,
             "--jobs" => parsed.jobs = usize::try_from(number()?).unwrap_or(1).max(1),
+            "--transactions" => parsed.transactions = true,
             "--chunk" => parsed.chunk = true,
             other => return Err(format!("unknown argument {other}; {USAGE}")),
         }
@@ -56,16 +61,20 @@ struct Sums {
     events: u64,
     acked: u64,
     consumed: u64,
+    commits: u64,
+    aborts: u64,
     faults: BTreeMap<String, u64>,
     broken: Vec<String>,
 }
 
 impl Sums {
     fn add(&mut self, line: &str) -> Option<()> {
-        let mut fields = line.splitn(8, '\t');
+        let mut fields = line.splitn(10, '\t');
         let seed = fields.next()?;
         let mut number = || fields.next()?.parse::<u64>().ok();
         let (virtual_ms, events, acked, consumed) = (number()?, number()?, number()?, number()?);
+        self.commits += number()?;
+        self.aborts += number()?;
         for fault in fields.next()?.split(',').filter(|fault| !fault.is_empty()) {
             let (kind, count) = fault.split_once('=')?;
             *self.faults.entry(kind.to_owned()).or_default() += count.parse::<u64>().ok()?;
@@ -90,7 +99,12 @@ fn main() -> ExitCode {
     let done = arguments().and_then(|arguments| {
         if arguments.chunk {
             let mut out = io::stdout().lock();
-            return sim::campaign(arguments.first, arguments.seeds, &mut out)
+            let scenario = if arguments.transactions {
+                Scenario::with_transactions
+            } else {
+                Scenario::from_seed
+            };
+            return sim::campaign(scenario, arguments.first, arguments.seeds, &mut out)
                 .map(|()| true)
                 .map_err(|error| error.to_string());
         }
@@ -116,7 +130,7 @@ fn all(arguments: &Arguments) -> Result<bool, String> {
             if first >= end {
                 return Ok(());
             }
-            chunk(first, CHUNK.min(end - first), &sums, arguments.seeds)?;
+            chunk(first, CHUNK.min(end - first), &sums, arguments)?;
         }
     };
     let outcomes: Vec<Result<(), String>> = thread::scope(|threads| {
@@ -126,15 +140,16 @@ fn all(arguments: &Arguments) -> Result<bool, String> {
             .collect()
     });
     let sums = sums.into_inner().map_err(|error| error.to_string())?;
-    tell(&sums, started);
+    tell(&sums, started, arguments.transactions);
     outcomes.into_iter().collect::<Result<(), String>>()?;
     Ok(sums.broken.is_empty())
 }
 
-fn chunk(first: u64, count: u64, sums: &Mutex<Sums>, of: u64) -> Result<(), String> {
+fn chunk(first: u64, count: u64, sums: &Mutex<Sums>, arguments: &Arguments) -> Result<(), String> {
     let program = std::env::current_exe().map_err(|error| error.to_string())?;
     let mut child = Command::new(program)
         .args(["--chunk", "--first", &first.to_string(), "--seeds", &count.to_string()])
+        .args(arguments.transactions.then_some("--transactions"))
         .stdout(Stdio::piped())
         .spawn()
         .map_err(|error| format!("a chunk of seeds could not be started: {error}"))?;
@@ -145,7 +160,7 @@ fn chunk(first: u64, count: u64, sums: &Mutex<Sums>, of: u64) -> Result<(), Stri
             let mut sums = sums.lock().map_err(|error| error.to_string())?;
             sums.add(&line).ok_or_else(|| format!("an odd line: {line}"))?;
             lines += 1;
-            progress(&sums, of);
+            progress(&sums, arguments.seeds);
         }
     }
     let status = child.wait().map_err(|error| error.to_string())?;
@@ -174,7 +189,7 @@ fn progress(sums: &Sums, of: u64) {
     }
 }
 
-fn tell(sums: &Sums, started: Instant) {
+fn tell(sums: &Sums, started: Instant, transactions: bool) {
     let mut out = io::stdout().lock();
     let _ = writeln!(
         out,
@@ -186,6 +201,9 @@ fn tell(sums: &Sums, started: Instant) {
         sums.acked,
         sums.consumed
     );
+    if transactions {
+        let _ = writeln!(out, "transactions: {} committed, {} aborted", sums.commits, sums.aborts);
+    }
     let faults: Vec<String> = sums
         .faults
         .iter()
@@ -196,9 +214,14 @@ fn tell(sums: &Sums, started: Instant) {
         let _ = writeln!(out, "{broken}");
     }
     if !sums.broken.is_empty() {
+        let test = if transactions {
+            "one_transaction_seed"
+        } else {
+            "one_seed"
+        };
         let _ = writeln!(
             out,
-            "run one again with KLAMM_SIM_SEED=… cargo test --release -p sim one_seed -- --nocapture"
+            "run one again with KLAMM_SIM_SEED=… cargo test --release -p sim {test} -- --nocapture"
         );
     }
 }

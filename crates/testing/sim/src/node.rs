@@ -33,6 +33,8 @@ pub(crate) struct Boot {
     pub(crate) boot_id: u64,
     /// Whether every acknowledgement waits for the disk.
     pub(crate) synced: bool,
+    /// Properties that replace the usual ones.
+    pub(crate) settings: &'static str,
     pub(crate) release: Release,
     pub(crate) has_broker: bool,
 }
@@ -229,9 +231,10 @@ fn server_config(boot: &Boot) -> Result<ServerConfig, String> {
          log.cleaner.min.cleanable.ratio=0.1\n\
          offsets.commit.timeout.ms={OFFSETS_COMMIT_MS}\n\
          group.min.session.timeout.ms=1000\n\
-         group.initial.rebalance.delay.ms=300\n{flush}",
+         group.initial.rebalance.delay.ms=300\n{flush}{}",
         boot.node,
         voters.join(","),
+        boot.settings,
     );
     ServerConfig::from_properties(&Properties::parse(&text))
         .map(|(config, _)| config)

@@ -10,12 +10,12 @@ use crate::faults::FaultPlan;
 use crate::invariants::Violation;
 use crate::view::two_votes;
 use crate::world::{Scenario, World};
-use crate::{entropy, panics};
+use crate::{entropy, panics, transactions};
 
 /// The cluster forms, registers and creates its topic within this.
 const FORM_MS: u64 = 20_000;
 /// After the last fault, every replica is in sync again within this.
-const SETTLE_MS: u64 = 40_000;
+pub(crate) const SETTLE_MS: u64 = 40_000;
 
 /// Members of the consumer group.
 const MEMBERS: i64 = 3;
@@ -37,6 +37,10 @@ pub struct Report {
     pub consumed: usize,
     /// Records that compaction removed.
     pub compacted: usize,
+    /// Committed transactions.
+    pub commits: usize,
+    /// Aborted transactions.
+    pub aborts: usize,
     /// Faults that happened, by kind.
     pub faults: BTreeMap<&'static str, u64>,
     /// The promise that was broken.
@@ -71,6 +75,7 @@ impl Scenario {
             synced: pick(12, 3) == 0,
             churn: pick(16, 2) == 0,
             starts_old: false,
+            transactions: false,
             bug: None,
         }
     }
@@ -94,15 +99,7 @@ impl Scenario {
                 bug: Some(bug),
                 ..scenario
             },
-            Bug::TruncateByHighWatermark
-            | Bug::SkipEpochCheck
-            | Bug::VoteWithoutSync
-            | Bug::IgnoreMaximalIsr
-            | Bug::RiseUnderMinIsr
-            | Bug::CountOldStreamsAck
-            | Bug::ForgetProducersAtFailover
-            | Bug::EqualBootId
-            | Bug::TwoVotersOfOneId => Self {
+            _ => Self {
                 faults,
                 bug: Some(bug),
                 ..scenario
@@ -114,7 +111,12 @@ impl Scenario {
 /// Runs a scenario on a thread of its own.
 #[must_use]
 pub fn run(scenario: Scenario, kept_lines: usize) -> Report {
-    run_with(scenario, kept_lines, chaos)
+    let middle = if scenario.transactions {
+        transactions::chaos
+    } else {
+        chaos
+    };
+    run_with(scenario, kept_lines, middle)
 }
 
 /// Runs a scenario whose middle part is `middle`.
@@ -130,6 +132,7 @@ pub(crate) fn run_with(
             ..Scenario::from_seed(0)
         };
         let _ = thread::spawn(move || begin(warming, 0, chaos)).join();
+        let _ = thread::spawn(|| begin(Scenario::with_transactions(0), 0, transactions::chaos)).join();
     });
     let verdict = thread::scope(|threads| threads.spawn(|| begin(scenario, kept_lines, middle)).join());
     verdict.unwrap_or_else(|panic| Report {
@@ -164,13 +167,22 @@ fn on_this_thread(scenario: Scenario, kept_lines: usize, middle: fn(&mut World) 
             };
         }
     };
-    let outcome = live(&mut world, middle);
+    let course = if scenario.transactions {
+        transactions::live
+    } else {
+        live
+    };
+    let outcome = course(&mut world, middle);
+    let ledger = world.clients.ledger.lock();
+    world.faults.extend(&ledger.faults);
     Report {
         trace: world.trace.hash() ^ entropy::fingerprint(),
         events: world.trace.count(),
         virtual_ms: world.now_ms,
-        acked: world.history.acked(),
-        consumed: world.history.consumed_count(),
+        acked: world.history.acked() + ledger.acked(),
+        consumed: world.history.consumed_count() + ledger.consumed(),
+        commits: ledger.commits(),
+        aborts: ledger.aborts(),
         compacted: world.invariants.committed().removed(),
         faults: world.faults.clone(),
         violation: outcome.err().map(|Violation { id, why }| Violation {
@@ -196,7 +208,7 @@ fn describe(world: &World) -> String {
     let partitions: Vec<String> = image
         .iter()
         .flat_map(|image| {
-            crate::view::event_partitions(image)
+            crate::view::watched_partitions(image)
                 .into_iter()
                 .map(|id| (id, image.partition(id)))
         })

@@ -19,12 +19,13 @@ pub(crate) fn calm(seed: u64) -> Scenario {
         synced: false,
         churn: false,
         starts_old: false,
+        transactions: false,
         bug: None,
     }
 }
 
 #[expect(clippy::disallowed_methods, reason = "how a seed is run again")]
-fn number(name: &str) -> Option<u64> {
+pub(crate) fn number(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }
 
@@ -308,6 +309,7 @@ fn look_for(bug: Bug) -> (u64, &'static [&'static str]) {
         Bug::ForgetProducersAtFailover => (60, &["ACK", "IDEM"]),
         // The change of voters never ends, because no node answers for the old directory. In rare runs two leaders commit.
         Bug::TwoVotersOfOneId => (60, &["META", "LIVE"]),
+        _ => panic!("{bug:?} needs transactions"),
     }
 }
 
@@ -315,15 +317,7 @@ fn look_for(bug: Bug) -> (u64, &'static [&'static str]) {
 fn middle_for(bug: Bug) -> fn(&mut World) -> Result<(), Violation> {
     match bug {
         Bug::AckBeforeWrite => cut_power_while_disks_stall,
-        Bug::TruncateByHighWatermark
-        | Bug::SkipEpochCheck
-        | Bug::VoteWithoutSync
-        | Bug::IgnoreMaximalIsr
-        | Bug::RiseUnderMinIsr
-        | Bug::CountOldStreamsAck
-        | Bug::ForgetProducersAtFailover
-        | Bug::EqualBootId
-        | Bug::TwoVotersOfOneId => chaos,
+        _ => chaos,
     }
 }
 

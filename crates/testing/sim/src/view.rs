@@ -11,9 +11,12 @@ use types::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, Offset, TopicIdPart
 use crate::clients::TOPIC;
 use crate::fabric::NodeId;
 use crate::node::Node;
+use crate::transactions::TABLE;
 
-/// The one topic that is compacted.
-const OFFSETS_TOPIC: &str = "__consumer_offsets";
+/// The topic of the transaction coordinators.
+pub(crate) const TRANSACTIONS_TOPIC: &str = "__transaction_state";
+/// The topics that are compacted.
+const COMPACTED: [&str; 3] = ["__consumer_offsets", TRANSACTIONS_TOPIC, TABLE];
 
 /// One replica.
 #[derive(Debug, Clone)]
@@ -25,6 +28,7 @@ pub(crate) struct ReplicaView {
     pub(crate) is_leader: bool,
     pub(crate) leader_epoch: LeaderEpoch,
     pub(crate) high_watermark: Offset,
+    pub(crate) last_stable_offset: Offset,
     pub(crate) log_end: Offset,
     pub(crate) is_compacted: bool,
 }
@@ -63,8 +67,9 @@ impl NodeView {
                     is_leader: status.is_leader,
                     leader_epoch: status.leader_epoch,
                     high_watermark: status.high_watermark,
+                    last_stable_offset: Offset(status.high_watermark.0 - partition.gauges().last_stable_offset_lag),
                     log_end: status.log_end_offset,
-                    is_compacted: partition.topic().as_str() == OFFSETS_TOPIC,
+                    is_compacted: COMPACTED.contains(&partition.topic().as_str()),
                 };
                 replicas.insert(partition.id(), replica);
             }
@@ -98,10 +103,10 @@ pub(crate) fn newest_image(views: &[NodeView]) -> Option<Arc<MetadataImage>> {
         .map(|applied| Arc::clone(&applied.image))
 }
 
-/// The partitions that the invariants cover: those of the producers' topic and of the groups.
+/// The partitions that the invariants cover: those of the producers' topics and of the coordinators.
 pub(crate) fn watched_partitions(image: &MetadataImage) -> Vec<TopicIdPartition> {
     let mut partitions = event_partitions(image);
-    partitions.extend(partitions_of(image, OFFSETS_TOPIC));
+    partitions.extend(COMPACTED.iter().flat_map(|topic| partitions_of(image, topic)));
     partitions
 }
 

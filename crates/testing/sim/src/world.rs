@@ -24,6 +24,7 @@ use crate::node::{Boot, Node, STOPPED};
 use crate::panics;
 use crate::scope::Scope;
 use crate::trace::Trace;
+use crate::transactions;
 use crate::view::{NodeView, event_partitions, newest_image, voters, watched_partitions};
 
 /// The invariants are checked this often, and also before and after every fault.
@@ -52,6 +53,8 @@ pub struct Scenario {
     pub churn: bool,
     /// Whether the cluster forms with the first release instead of the current one.
     pub starts_old: bool,
+    /// Whether transactional clients run instead of the ordinary ones.
+    pub transactions: bool,
     /// A deliberate bug.
     pub bug: Option<Bug>,
 }
@@ -134,6 +137,7 @@ impl World {
             network,
             nodes: scenario.nodes,
             history: history.clone(),
+            ledger: Arc::default(),
             stop: Arc::new(AtomicBool::new(false)),
             writing: Arc::new(AtomicUsize::new(0)),
         };
@@ -374,6 +378,11 @@ impl World {
             seed,
             boot_id: host.boot_id,
             synced: self.scenario.synced,
+            settings: if self.scenario.transactions {
+                transactions::SETTINGS
+            } else {
+                ""
+            },
             release: host.release.clone(),
             has_broker: host.has_broker,
         };

@@ -264,7 +264,7 @@ impl Partition {
     }
 
     /// Offsets and role, without the lock. A hanging disk may hold it.
-    pub(crate) fn gauges(&self) -> ReplicaGauges {
+    pub fn gauges(&self) -> ReplicaGauges {
         self.gauges.load()
     }
 

@@ -8,7 +8,6 @@ mod member;
 mod producer;
 mod topics;
 
-#[cfg(test)]
 pub(crate) use client::Client;
 pub(crate) use producer::Writer;
 
@@ -16,12 +15,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use records::{Tail, batches};
 use types::Offset;
 
 use crate::fabric::NodeId;
 use crate::history::History;
 use crate::network::SimNetwork;
+use crate::transactions::Ledger;
 
 /// The topic of the producers.
 pub(crate) const TOPIC: &str = "events";
@@ -44,6 +45,7 @@ pub(crate) struct Clients {
     pub(crate) network: SimNetwork,
     pub(crate) nodes: NodeId,
     pub(crate) history: History,
+    pub(crate) ledger: Arc<Mutex<Ledger>>,
     /// Set when the producers must end.
     pub(crate) stop: Arc<AtomicBool>,
     /// Producers that still run.
@@ -51,7 +53,7 @@ pub(crate) struct Clients {
 }
 
 impl Clients {
-    fn stopping(&self) -> bool {
+    pub(crate) fn stopping(&self) -> bool {
         self.stop.load(Ordering::Relaxed)
     }
 }

@@ -15,6 +15,7 @@ use types::{Offset, TopicIdPartition};
 use super::Violation;
 use super::compacted::CompactedLog;
 use super::high_watermark::HighWatermarks;
+use super::last_stable_offset::StableOffsets;
 use crate::fabric::NodeId;
 use crate::node::Node;
 use crate::view::{NodeView, ReplicaView, committed_after};
@@ -25,6 +26,7 @@ struct Fixed {
     batches: BTreeMap<Offset, Bytes>,
     end: Offset,
     compacted: CompactedLog,
+    stable: StableOffsets,
 }
 
 /// A compacted log is compared from its start once in this many checks, because old records may have been removed since.
@@ -63,6 +65,10 @@ impl CommittedLog {
             }
         }
         self.check_leaders(views, image)
+    }
+
+    pub(super) fn compare_whole_logs(&mut self) {
+        self.looks = LOOKS_PER_WHOLE_LOG - 1;
     }
 
     /// All committed batches of a partition.
@@ -124,6 +130,7 @@ impl CommittedLog {
                         ));
                     }
                     fixed.end = batch.header.next_offset();
+                    fixed.stable.on_batch(&batch.header);
                     fixed.batches.insert(at, Bytes::copy_from_slice(&batch.bytes));
                     copies.check_copies(replica.id, fixed.end)?;
                 } else if fixed.batches.get(&at).is_none_or(|known| known != &batch.bytes) {
@@ -141,7 +148,7 @@ impl CommittedLog {
             }
             *compared = next;
         }
-        Ok(())
+        fixed.stable.check(replica)
     }
 
     fn compare_compacted(

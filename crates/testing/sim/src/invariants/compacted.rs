@@ -1,12 +1,14 @@
 //! COMPACT: compaction changes no committed record. It removes a record only when a newer one with the same key is committed.
 //!
+//! An aborted record may go at any time, and a marker after all records of its transaction.
+//!
 //! Tombstones stay, because `delete.retention.ms` is longer than any run.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use records::Batch;
-use types::Offset;
+use types::{Offset, ProducerId};
 
 /// The committed part of a compacted log.
 #[derive(Debug, Default)]
@@ -16,12 +18,21 @@ pub(super) struct CompactedLog {
     newest: BTreeMap<Bytes, Offset>,
     /// Offsets that at least one replica has removed.
     removed: BTreeSet<Offset>,
+    /// The producer of each transactional record and marker.
+    producers: BTreeMap<Offset, ProducerId>,
+    /// Whether each marker is a commit.
+    markers: BTreeMap<(ProducerId, Offset), bool>,
 }
 
 impl CompactedLog {
     /// Compares a replica's committed batch with the known records. Returns the offsets of its records.
     pub(super) fn compare(&mut self, batch: &Batch) -> Result<Vec<Offset>, String> {
         let mut offsets = Vec::new();
+        let header = &batch.header;
+        if let Some(marker) = batch.end_transaction_marker().map_err(|error| error.to_string())? {
+            self.markers
+                .insert((header.producer_id, header.base_offset), marker.committed);
+        }
         for record in batch.records().map_err(|error| error.to_string())? {
             let record = record.map_err(|error| error.to_string())?;
             let key = record.key.clone().unwrap_or_default();
@@ -37,6 +48,9 @@ impl CompactedLog {
             let newest = self.newest.entry(key).or_default();
             *newest = record.offset.max(*newest);
             offsets.push(record.offset);
+            if header.is_transactional() {
+                self.producers.insert(record.offset, header.producer_id);
+            }
         }
         Ok(offsets)
     }
@@ -44,10 +58,15 @@ impl CompactedLog {
     /// Checks the records that a replica has removed between `from` and `to`. `offsets` are those that it still has there.
     pub(super) fn check_removed(&mut self, from: Offset, to: Offset, offsets: &BTreeSet<Offset>) -> Result<(), String> {
         for (offset, (key, value)) in self.records.range(from..to) {
+            let marker = self.marker_of(*offset);
             if offsets.contains(offset) {
+                if let Some((at, _)) = marker.filter(|(at, _)| *at < to && !offsets.contains(at)) {
+                    return Err(format!("the marker at {at} was removed before its record at {offset}"));
+                }
                 continue;
             }
-            if self.newest.get(key).is_none_or(|newest| newest <= offset) {
+            let is_marker_or_aborted = marker.is_some_and(|(at, committed)| at == *offset || !committed);
+            if !is_marker_or_aborted && self.newest.get(key).is_none_or(|newest| newest <= offset) {
                 return Err(format!(
                     "{key:?} = {value:?} at {offset} was removed, although no newer record has its key"
                 ));
@@ -55,6 +74,13 @@ impl CompactedLog {
             self.removed.insert(*offset);
         }
         Ok(())
+    }
+
+    /// The marker that ends the transaction of a record: its offset, and whether it is a commit.
+    fn marker_of(&self, offset: Offset) -> Option<(Offset, bool)> {
+        let producer = *self.producers.get(&offset)?;
+        let ((owner, at), committed) = self.markers.range((producer, offset)..).next()?;
+        (*owner == producer).then_some((*at, *committed))
     }
 
     /// Records that compaction has removed on any replica.

@@ -6,6 +6,7 @@ mod committed;
 mod committed_offsets;
 mod compacted;
 mod high_watermark;
+mod last_stable_offset;
 mod leader;
 mod levels;
 mod metadata;
@@ -30,7 +31,7 @@ pub(crate) use committed::CommittedLog;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
     /// The promise's id: ACK, COMPACT, VIS, HW-1 to HW-3, LEAD, META, IDEM, GRP-1, OWNER-1, MEMBER-1, REPLY-1, PID-7, CONN-2,
-    /// LISTEN-1, UPGRADE, LIVE, FAULT.
+    /// LISTEN-1, UPGRADE, TXN-1 to TXN-6, LIVE, FAULT.
     pub id: &'static str,
     /// The evidence.
     pub why: String,
@@ -100,6 +101,11 @@ impl Invariants {
             }
         }
         Ok(())
+    }
+
+    /// Makes the next check compare the compacted logs from their start.
+    pub(crate) fn compare_whole_logs(&mut self) {
+        self.committed.compare_whole_logs();
     }
 
     /// The host's power failed, so its logs may be shorter.

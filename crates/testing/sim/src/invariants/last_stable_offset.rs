@@ -1,0 +1,55 @@
+//! Checks TXN-5 on every replica. The last stable offset passes no transaction whose marker isn't below the replica's high watermark.
+//! It never goes back within a leadership.
+
+use std::collections::BTreeMap;
+
+use records::BatchHeader;
+use types::{LeaderEpoch, Offset, ProducerId};
+
+use super::Violation;
+use crate::fabric::NodeId;
+use crate::view::ReplicaView;
+
+/// The transactions in the committed part of one log.
+#[derive(Debug, Default)]
+pub(super) struct StableOffsets {
+    /// First offsets of the transactions without a marker.
+    open: BTreeMap<ProducerId, Offset>,
+    /// First offsets of the others, by the offset of their marker.
+    ended: BTreeMap<Offset, Offset>,
+    led: BTreeMap<(NodeId, LeaderEpoch), Offset>,
+}
+
+impl StableOffsets {
+    /// Takes the next committed batch.
+    pub(super) fn on_batch(&mut self, header: &BatchHeader) {
+        if header.is_control() {
+            let first = self.open.remove(&header.producer_id);
+            self.ended.extend(first.map(|first| (header.base_offset, first)));
+        } else if header.is_transactional() {
+            self.open.entry(header.producer_id).or_insert(header.base_offset);
+        }
+    }
+
+    /// Checks a replica whose committed batches are all known.
+    pub(super) fn check(&mut self, replica: &ReplicaView) -> Result<(), Violation> {
+        let stable = replica.last_stable_offset;
+        let broken = |what: String| {
+            Err(Violation::new(
+                "TXN-5",
+                format!("the last stable offset {what}: {replica:?}"),
+            ))
+        };
+        let ended_later = self.ended.range(replica.high_watermark..).map(|(_, first)| first);
+        if let Some(first) = ended_later.chain(self.open.values()).find(|first| **first < stable) {
+            return broken(format!("has passed the undecided transaction at {first}"));
+        }
+        if replica.is_leader
+            && let Some(before) = self.led.insert((replica.node, replica.leader_epoch), stable)
+            && before > stable
+        {
+            return broken(format!("went back from {before}"));
+        }
+        Ok(())
+    }
+}

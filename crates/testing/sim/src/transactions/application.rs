@@ -1,0 +1,127 @@
+//! The programs behind the transactional ids, with their own faults.
+
+use std::sync::atomic::Ordering;
+
+use rand::Rng;
+use rand::seq::SliceRandom;
+use types::ErrorCode;
+
+use super::ledger::Place;
+use super::producer::{Producer, TIMEOUT_MS};
+use super::router::Router;
+
+const COPY_JOB: &str = "copy-job";
+/// The transactional ids.
+pub(super) const IDS: [&str; 3] = ["writer-1", "writer-2", COPY_JOB];
+
+/// Runs one instance after the other, until the clients stop.
+pub(super) async fn run(router: Router, id: &'static str) {
+    let clients = router.client.clients.clone();
+    clients.writing.fetch_add(1, Ordering::Relaxed);
+    let mut producer = Producer::new(router, id);
+    while !clients.stopping() {
+        if transact(&mut producer, id).await.is_err() {
+            producer = producer.successor();
+        }
+        // Without a pause, the next transaction races the markers.
+        if producer.router.one_in(2) {
+            producer.router.client.rest(1..100).await;
+        }
+    }
+    clients.writing.fetch_sub(1, Ordering::Relaxed);
+}
+
+/// Runs one transaction. An error ends the instance.
+async fn transact(producer: &mut Producer, id: &str) -> Result<(), ErrorCode> {
+    producer.prepare().await?;
+    let has_begun = if id == COPY_JOB {
+        copy(producer).await
+    } else {
+        write(producer).await.map(|()| true)
+    };
+    match has_begun {
+        Ok(true) => finish(producer).await,
+        Ok(false) => Ok(()),
+        Err(_) => producer.recover().await,
+    }
+}
+
+async fn write(producer: &mut Producer) -> Result<(), ErrorCode> {
+    producer.begin(None);
+    let dice = &mut producer.router.client.dice;
+    // Each transaction has a record that compaction can't remove. It shows the result of an unanswered commit.
+    let mut places = vec![Place::Input];
+    places.extend(
+        Place::ALL
+            .into_iter()
+            .zip([0.2, 0.3, 0.7])
+            .filter(|(_, odds)| dice.random_bool(*odds))
+            .map(|(place, _)| place),
+    );
+    places.shuffle(dice);
+    for place in places {
+        let count = producer.router.client.dice.random_range(1..3);
+        producer.send(place, count).await?;
+    }
+    Ok(())
+}
+
+/// Writes one record for each record of the next input. False if there is no input.
+async fn copy(producer: &mut Producer) -> Result<bool, ErrorCode> {
+    let from = producer.router.stable_offset().await;
+    let node = producer.router.client.any_broker();
+    let fetched = producer.router.fetch(node, Place::Input, from, true).await;
+    let Some(input) = fetched.filter(|input| !input.range.is_empty()) else {
+        return Ok(false);
+    };
+    producer.begin(Some(input.range.clone()));
+    // After only markers and aborted records, the offset alone is the transaction.
+    if !input.records.is_empty() {
+        producer.send(Place::Output, input.records.len()).await?;
+    }
+    producer.send_offset(input.range.end).await?;
+    if producer.router.one_in(3) {
+        producer.router.fetch_offset(false).await;
+    }
+    Ok(true)
+}
+
+async fn finish(producer: &mut Producer) -> Result<(), ErrorCode> {
+    let count = |producer: &Producer, kind| *producer.router.ledger().faults.entry(kind).or_default() += 1;
+    match producer.router.client.dice.random_range(0..40) {
+        0..3 => {
+            count(producer, "zombie");
+            let successor = producer.successor();
+            tokio::spawn(continue_as_zombie(std::mem::replace(producer, successor)));
+            Ok(())
+        }
+        3 => {
+            count(producer, "pause around the timeout");
+            let timeout = u64::from(TIMEOUT_MS);
+            producer.router.client.rest(timeout - 100..timeout + 50).await;
+            if producer.send(Place::Output, 1).await.is_err() {
+                return producer.recover().await;
+            }
+            producer.end(true).await
+        }
+        // At the end of a run no successor starts, so only the timeout ends the transaction.
+        drawn if drawn < 6 || (drawn < 16 && producer.router.client.clients.stopping()) => {
+            count(producer, "abandoned transaction");
+            *producer = producer.successor();
+            Ok(())
+        }
+        drawn => producer.end(drawn >= 14).await,
+    }
+}
+
+/// Continues a transaction while the next instance starts.
+async fn continue_as_zombie(mut producer: Producer) {
+    let writing = producer.router.client.clients.writing.clone();
+    writing.fetch_add(1, Ordering::Relaxed);
+    producer.router.client.rest(0..80).await;
+    if producer.router.one_in(2) || producer.send(Place::Output, 1).await.is_ok() {
+        // The ledger knows whether this commit may succeed.
+        let _ = producer.end(true).await;
+    }
+    writing.fetch_sub(1, Ordering::Relaxed);
+}

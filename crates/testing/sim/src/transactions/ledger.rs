@@ -1,0 +1,142 @@
+//! The history of the transactional clients.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use types::{Offset, ProducerIdAndEpoch, TransactionVersion};
+
+use crate::clients::TOPIC;
+use crate::fabric::NodeId;
+
+/// The compacted topic.
+pub(crate) const TABLE: &str = "table";
+
+/// A partition of the workload.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Place {
+    /// The copy job reads it.
+    Input,
+    /// The copy job writes it.
+    Output,
+    /// It is compacted.
+    Table,
+}
+
+impl Place {
+    pub(super) const ALL: [Self; 3] = [Self::Input, Self::Output, Self::Table];
+
+    pub(super) fn topic(self) -> &'static str {
+        if self == Self::Table { TABLE } else { TOPIC }
+    }
+
+    pub(super) fn index(self) -> i32 {
+        i32::from(self == Self::Output)
+    }
+}
+
+/// An index into [`Ledger::transactions`]. It is the value of the transaction's records, and the metadata of its offsets.
+pub(super) type Number = usize;
+
+/// How far a client has ended a transaction.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Stage {
+    /// No commit was requested. The transaction is open, aborted or abandoned.
+    Uncommitted,
+    /// The commit was requested after a newer instance had its epoch.
+    Fenced,
+    /// The commit was requested, and may have either result.
+    Committing,
+    /// The commit was confirmed.
+    Committed,
+}
+
+#[derive(Debug)]
+pub(super) struct Transaction {
+    pub(super) id: &'static str,
+    pub(super) producer: ProducerIdAndEpoch,
+    pub(super) version: TransactionVersion,
+    pub(super) stage: Stage,
+    /// The offsets of the input that it copies.
+    pub(super) copies: Option<Range<Offset>>,
+}
+
+/// An acknowledged record.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Written {
+    pub(super) transaction: Number,
+    pub(super) key: usize,
+}
+
+/// The records that a consumer took from one response.
+#[derive(Debug, Clone)]
+pub(super) struct Fetched {
+    pub(super) node: NodeId,
+    pub(super) place: Place,
+    pub(super) read_committed: bool,
+    pub(super) range: Range<Offset>,
+    pub(super) high_watermark: Offset,
+    pub(super) records: BTreeMap<Offset, Number>,
+}
+
+/// The history. It stays empty in runs with the ordinary clients.
+#[derive(Debug, Default)]
+pub(crate) struct Ledger {
+    pub(super) transactions: Vec<Transaction>,
+    pub(super) written: BTreeMap<(Place, Offset), Written>,
+    pub(super) fetched: Vec<Fetched>,
+    /// Transactions of which read_committed got a record, or OffsetFetch an offset, with their stage at the first time.
+    pub(super) seen: BTreeMap<Number, Stage>,
+    /// The highest response to InitProducerId for each transactional id. No run is long enough to exhaust the epochs.
+    pub(super) newest: BTreeMap<&'static str, ProducerIdAndEpoch>,
+    /// The copy job's offset, once all replicas are read at the end.
+    pub(super) final_offset: Option<Offset>,
+    /// Faults of the clients, by kind.
+    pub(crate) faults: BTreeMap<&'static str, u64>,
+}
+
+impl Ledger {
+    pub(super) fn see(&mut self, number: Number) {
+        let stage = self
+            .transactions
+            .get(number)
+            .map_or(Stage::Uncommitted, |found| found.stage);
+        self.seen.entry(number).or_insert(stage);
+    }
+
+    pub(super) fn on_commit_sent(&mut self, number: Number) {
+        let transaction = &mut self.transactions[number];
+        let is_fenced = self.newest.get(transaction.id) > Some(&transaction.producer);
+        transaction.stage = if is_fenced { Stage::Fenced } else { Stage::Committing };
+    }
+
+    pub(super) fn on_commit_confirmed(&mut self, number: Number) {
+        self.see(number);
+        self.transactions[number].stage = Stage::Committed;
+    }
+
+    /// Whether a transactional id has committed the transaction `first`, or a later one.
+    pub(super) fn has_committed(&self, id: &str, first: Number) -> bool {
+        let mut later = self.transactions.iter().skip(first);
+        later.any(|transaction| transaction.id == id && transaction.stage == Stage::Committed)
+    }
+
+    /// Committed transactions.
+    pub(crate) fn commits(&self) -> usize {
+        self.seen.len()
+    }
+
+    /// All other transactions.
+    pub(crate) fn aborts(&self) -> usize {
+        self.transactions.len().saturating_sub(self.commits())
+    }
+
+    /// Acknowledged records.
+    pub(crate) fn acked(&self) -> u64 {
+        self.written.len() as u64
+    }
+
+    /// Records that consumers got.
+    pub(crate) fn consumed(&self) -> usize {
+        self.fetched.iter().map(|fetched| fetched.records.len()).sum()
+    }
+}

@@ -1,0 +1,151 @@
+//! Sends a request to its leader or coordinator, and repeats it after errors that Kafka's clients repeat.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use parking_lot::MutexGuard;
+use rand::Rng;
+use types::ErrorCode;
+use wire::messages::metadata_request::MetadataRequestTopic;
+use wire::messages::{FindCoordinatorRequest, MetadataRequest, TopicName};
+use wire::protocol::{Encodable, Request};
+
+use super::ledger::{Ledger, Place};
+use crate::clients::{Client, Clients, GROUP};
+use crate::fabric::NodeId;
+
+/// The request timeout. It is shorter than many faults, so that brokers get late copies of requests.
+pub(super) const ANSWER: Duration = Duration::from_millis(500);
+const METADATA_VERSION: i16 = 12;
+const FIND_VERSION: i16 = 3;
+
+/// The receiver of a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Target {
+    Leader(Place),
+    /// The coordinator of a transactional id.
+    Coordinator(&'static str),
+    /// The coordinator of the copy job's group.
+    Group,
+}
+
+/// A client that knows leaders and coordinators.
+#[derive(Debug)]
+pub(super) struct Router {
+    pub(super) client: Client,
+    nodes: BTreeMap<Target, NodeId>,
+    /// A request was repeated, so a broker may still carry out an earlier copy.
+    pub(super) has_repeated: bool,
+}
+
+impl Router {
+    pub(super) fn new(clients: Clients, seed: u64) -> Self {
+        Self {
+            client: Client::new(clients, seed),
+            nodes: BTreeMap::new(),
+            has_repeated: false,
+        }
+    }
+
+    /// A client with the same metadata, and connections of its own.
+    pub(super) fn another(&mut self) -> Self {
+        Self {
+            nodes: self.nodes.clone(),
+            ..Self::new(self.client.clients.clone(), self.client.dice.random())
+        }
+    }
+
+    pub(super) fn ledger(&self) -> MutexGuard<'_, Ledger> {
+        self.client.clients.ledger.lock()
+    }
+
+    pub(super) fn one_in(&mut self, cases: u32) -> bool {
+        self.client.dice.random_ratio(1, cases)
+    }
+
+    /// Reports a response that no correct cluster gives.
+    pub(super) fn odd(&self, what: String) {
+        self.client.clients.history.odd("FAULT", what);
+    }
+
+    /// Repeats a request until it succeeds, or fails with an error that ends the transaction.
+    pub(super) async fn ask<R: Request + Encodable>(
+        &mut self,
+        target: Target,
+        version: i16,
+        request: &R,
+        code_of: fn(&R::Response) -> Option<i16>,
+    ) -> Result<R::Response, ErrorCode> {
+        loop {
+            if let Some(node) = self.find(target).await {
+                if let Ok(response) = self.client.call(node, version, request, ANSWER).await {
+                    let code = ErrorCode::from_code(code_of(&response).unwrap_or(-1));
+                    tracing::debug!(now = ?self.client.clients.network.now(), ?target, node, api = R::KEY, version, %code, "response");
+                    match code {
+                        ErrorCode::None => return Ok(response),
+                        ErrorCode::ProducerFenced
+                        | ErrorCode::InvalidProducerEpoch
+                        | ErrorCode::InvalidTxnState
+                        | ErrorCode::TransactionAbortable
+                        | ErrorCode::OutOfOrderSequenceNumber
+                        | ErrorCode::UnstableOffsetCommit => return Err(code),
+                        ErrorCode::ConcurrentTransactions
+                        | ErrorCode::CoordinatorLoadInProgress
+                        | ErrorCode::CoordinatorNotAvailable
+                        | ErrorCode::NotCoordinator
+                        | ErrorCode::NotLeaderOrFollower
+                        | ErrorCode::LeaderNotAvailable
+                        | ErrorCode::NotEnoughReplicas
+                        | ErrorCode::NotEnoughReplicasAfterAppend
+                        | ErrorCode::UnknownTopicOrPartition
+                        | ErrorCode::RequestTimedOut
+                        | ErrorCode::KafkaStorageError => {}
+                        _ => self.odd(format!("node {node} answered API {} v{version} with {code}", R::KEY)),
+                    }
+                }
+                self.has_repeated = true;
+                self.nodes.remove(&target);
+            }
+            self.client.rest(10..120).await;
+        }
+    }
+
+    async fn find(&mut self, target: Target) -> Option<NodeId> {
+        if let Some(node) = self.nodes.get(&target) {
+            return Some(*node);
+        }
+        let found = match target {
+            Target::Leader(place) => self.find_leader(place).await,
+            Target::Coordinator(id) => self.find_coordinator(1, id).await,
+            Target::Group => self.find_coordinator(0, GROUP).await,
+        };
+        let node = found.filter(|node| *node > 0)?;
+        self.nodes.insert(target, node);
+        Some(node)
+    }
+
+    async fn find_leader(&mut self, place: Place) -> Option<NodeId> {
+        let topic = MetadataRequestTopic::default().with_name(Some(TopicName(place.topic().into())));
+        let request = MetadataRequest::default()
+            .with_topics(Some(vec![topic]))
+            .with_allow_auto_topic_creation(false);
+        let node = self.client.any_broker();
+        let response = self.client.call(node, METADATA_VERSION, &request, ANSWER).await.ok()?;
+        let mut partitions = response.topics.first()?.partitions.iter();
+        Some(
+            partitions
+                .find(|partition| partition.partition_index == place.index())?
+                .leader_id
+                .0,
+        )
+    }
+
+    async fn find_coordinator(&mut self, key_type: i8, key: &'static str) -> Option<NodeId> {
+        let request = FindCoordinatorRequest::default()
+            .with_key_type(key_type)
+            .with_key(key.into());
+        let node = self.client.any_broker();
+        let response = self.client.call(node, FIND_VERSION, &request, ANSWER).await.ok()?;
+        (response.error_code == 0).then_some(response.node_id.0)
+    }
+}
