@@ -11,8 +11,11 @@
 //! | ApiVersions | 5 | the cluster and node that the client expects (KIP-1242) | removed, see [`expected_node`] |
 //! | DescribeLogDirs | 5 | whether a directory is cordoned | always false |
 //! | DeleteGroups | 3 | a message for each group | always empty |
+//! | WriteTxnMarkers | 2 | the transaction version of each marker (KIP-1228) | a tagged field, see [`marker_transaction_version`] |
+//! | TxnOffsetCommit | 6 | topic ids instead of names (KIP-1319) | a reserved name, which the response repeats |
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use kafka_protocol::messages::write_txn_markers_request::WritableTxnMarker;
 use kafka_protocol::messages::{ApiKey, TopicName};
 use types::{TopicId, Uuid};
 
@@ -21,6 +24,9 @@ const BEFORE_METRICS: usize = 16 + 4 + 1 + 1;
 
 /// The first character of a name that stands for a topic id. The names of topics can't contain it.
 const ID_MARK: char = '\0';
+
+/// The tag that carries the transaction version of a marker through the codec.
+const TRANSACTION_VERSION_TAG: u16 = 10_000;
 
 /// A topic, by name or by id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,6 +45,15 @@ pub fn topic_reference(name: &TopicName) -> TopicReference<'_> {
     id.map_or(TopicReference::Name(text), |id| TopicReference::Id(TopicId(id)))
 }
 
+/// The transaction version of a decoded marker. It is 0 in WriteTxnMarkers v1.
+#[must_use]
+pub fn marker_transaction_version(marker: &WritableTxnMarker) -> i8 {
+    let field = marker.unknown_tagged_fields.get(&i32::from(TRANSACTION_VERSION_TAG));
+    field
+        .and_then(|field| field.first())
+        .map_or(0, |version| version.cast_signed())
+}
+
 fn name_of(id: Uuid) -> String {
     format!("{ID_MARK}{}", id.as_simple())
 }
@@ -51,6 +66,8 @@ pub(crate) fn codec_version(api_key: i16, version: i16) -> i16 {
         (Ok(ApiKey::DescribeLogDirs), 5) => 4,
         (Ok(ApiKey::DeleteGroups), 3) => 2,
         (Ok(ApiKey::AddRaftVoter), 1) => 0,
+        (Ok(ApiKey::WriteTxnMarkers), 2) => 1,
+        (Ok(ApiKey::TxnOffsetCommit), 6) => 5,
         _ => version,
     }
 }
@@ -86,15 +103,20 @@ pub(crate) fn request_for_codec(api_key: i16, version: i16, body: Bytes) -> Opti
             body.copy(4)?;
             body.string()?;
             body.string()?;
-            body.array(|topic| {
-                topic.id_to_name()?;
-                topic.array(|partition| {
-                    partition.copy(4 + 8 + 4)?;
-                    partition.string()?;
-                    partition.tags()
-                })?;
-                topic.tags()
-            })?;
+            body.array(Rewrite::topic_with_offsets)?;
+            body.rest()
+        }),
+        (Ok(ApiKey::TxnOffsetCommit), 6) => Rewrite::of(body, |body| {
+            body.string()?;
+            body.string()?;
+            body.copy(8 + 2 + 4)?;
+            body.string()?;
+            body.string()?;
+            body.array(Rewrite::topic_with_offsets)?;
+            body.rest()
+        }),
+        (Ok(ApiKey::WriteTxnMarkers), 2) => Rewrite::of(body, |body| {
+            body.array(Rewrite::marker)?;
             body.rest()
         }),
         (Ok(ApiKey::OffsetFetch), 10) => Rewrite::of(body, |body| {
@@ -172,6 +194,18 @@ pub(crate) fn response_from_codec(api_key: i16, version: i16, body: Bytes) -> Op
                 // Not cordoned.
                 directory.written.put_u8(0);
                 directory.tags()
+            })?;
+            body.rest()
+        }),
+        (Ok(ApiKey::TxnOffsetCommit), 6) => Rewrite::of(body, |body| {
+            body.copy(4)?;
+            body.array(|topic| {
+                topic.name_to_id()?;
+                topic.array(|partition| {
+                    partition.copy(4 + 2)?;
+                    partition.tags()
+                })?;
+                topic.tags()
             })?;
             body.rest()
         }),
@@ -274,6 +308,43 @@ impl Rewrite {
         Some(())
     }
 
+    fn name_to_id(&mut self) -> Option<()> {
+        let name = self.read_string()??;
+        let id = Uuid::parse_str(name.strip_prefix(ID_MARK)?).ok()?;
+        self.written.put_slice(id.as_bytes());
+        Some(())
+    }
+
+    /// A topic of OffsetCommit or TxnOffsetCommit.
+    fn topic_with_offsets(&mut self) -> Option<()> {
+        self.id_to_name()?;
+        self.array(|partition| {
+            partition.copy(4 + 8 + 4)?;
+            partition.string()?;
+            partition.tags()
+        })?;
+        self.tags()
+    }
+
+    /// A marker of WriteTxnMarkers. Its transaction version becomes its only tagged field.
+    fn marker(&mut self) -> Option<()> {
+        self.copy(8 + 2 + 1)?;
+        self.array(|topic| {
+            topic.string()?;
+            topic.array(|partition| partition.copy(4))?;
+            topic.tags()
+        })?;
+        self.copy(4)?;
+        self.put_uvarint(1);
+        self.put_uvarint(TRANSACTION_VERSION_TAG.into());
+        self.put_uvarint(1);
+        self.copy(1)?;
+        let end = self.written.len();
+        self.tags()?;
+        self.written.truncate(end);
+        Some(())
+    }
+
     /// A compact array, null or not.
     fn array(&mut self, mut element: impl FnMut(&mut Self) -> Option<()>) -> Option<()> {
         let count = self.uvarint()?;
@@ -302,9 +373,12 @@ mod tests {
     use kafka_protocol::messages::describe_log_dirs_response::{
         DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
     };
+    use kafka_protocol::messages::txn_offset_commit_response::{
+        TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
+    };
     use kafka_protocol::messages::{
         AddRaftVoterRequest, DeleteGroupsResponse, DescribeLogDirsResponse, GroupId, OffsetCommitRequest,
-        PushTelemetryRequest,
+        PushTelemetryRequest, TxnOffsetCommitRequest, TxnOffsetCommitResponse, WriteTxnMarkersRequest,
     };
     use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
@@ -334,6 +408,45 @@ mod tests {
         for end in 0..body.len() - 1 {
             assert!(request_for_codec(8, 10, body.slice(..end)).is_none(), "cut at {end}");
         }
+    }
+
+    #[test]
+    fn a_commit_in_a_transaction_names_its_topics_by_id_in_both_directions() {
+        let head = b"\x02x\x02g\0\0\0\0\0\0\0\x09\0\x01\0\0\0\x05\x02m\0\x02";
+        let offsets = b"\x02\0\0\0\x03\0\0\0\0\0\0\0\x2a\0\0\0\x01\0\0\0\0";
+        let body = [&head[..], &[7; 16], offsets].concat();
+        let request: TxnOffsetCommitRequest = crate::decode_body(6, body.into()).unwrap();
+        let topic = &request.topics[0];
+        assert_eq!(
+            topic_reference(&topic.name),
+            TopicReference::Id(TopicId(Uuid::from_bytes([7; 16])))
+        );
+        assert_eq!((request.generation_id, topic.partitions[0].committed_offset), (5, 42));
+
+        let topic = TxnOffsetCommitResponseTopic::default()
+            .with_name(topic.name.clone())
+            .with_partitions(vec![TxnOffsetCommitResponsePartition::default().with_error_code(3)]);
+        let response = TxnOffsetCommitResponse::default().with_topics(vec![topic]);
+        let frame = crate::encode_response(28, 6, 0, &response).unwrap().to_bytes();
+        assert_eq!(
+            frame[9..],
+            [&b"\0\0\0\0\x02"[..], &[7; 16], b"\x02\0\0\0\0\0\x03\0\0\0"].concat()
+        );
+    }
+
+    #[test]
+    fn each_marker_keeps_its_transaction_version() {
+        let marker = b"\0\0\0\0\0\0\0\x09\0\x01\x01\x02\x02t\x02\0\0\0\x03\0\0\0\0\x04";
+        let versions = |version, parts: &[&[u8]]| -> Vec<i8> {
+            let request: WriteTxnMarkersRequest = crate::decode_body(version, parts.concat().into()).unwrap();
+            request.markers.iter().map(marker_transaction_version).collect()
+        };
+        // The first marker also has an unknown tagged field.
+        assert_eq!(
+            versions(2, &[&[3], marker, &[2, 1, 5, 1, 9], marker, &[1, 0, 0]]),
+            [2, 1]
+        );
+        assert_eq!(versions(1, &[&[2], marker, &[0, 0]]), [0]);
     }
 
     #[test]

@@ -29,7 +29,7 @@ pub use api_versions::api_versions_fallback;
 pub use apis::{
     ApiKey, ServedApi, advertised_min_version, request_header_version, response_header_version, served_api, served_apis,
 };
-pub use beyond_codec::{TopicReference, expected_node, topic_reference};
+pub use beyond_codec::{TopicReference, expected_node, marker_transaction_version, topic_reference};
 pub use client::{ApiRange, Client, ClientError};
 pub use decode_guard::{DECODED_ELEMENTS_MAX, GuardError, Violation, check_body};
 pub use fetch_response::{

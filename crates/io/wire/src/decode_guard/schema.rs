@@ -141,6 +141,10 @@ pub(super) const fn int32s(name: &'static str) -> Field {
     Field::new(name, Kind::FixedArray(4))
 }
 
+pub(super) const fn int64s(name: &'static str) -> Field {
+    Field::new(name, Kind::FixedArray(8))
+}
+
 pub(super) const fn strings(name: &'static str) -> Field {
     Field::new(name, Kind::StringArray)
 }

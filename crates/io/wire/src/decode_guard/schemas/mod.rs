@@ -7,6 +7,7 @@ mod groups;
 mod node;
 mod records;
 mod topics;
+mod transactions;
 
 use kafka_protocol::messages::ApiKey;
 
@@ -34,6 +35,11 @@ pub(super) fn of(api_key: i16) -> Option<&'static Schema> {
         ApiKey::DeleteRecords => &records::DELETE_RECORDS,
         ApiKey::InitProducerId => &records::INIT_PRODUCER_ID,
         ApiKey::OffsetForLeaderEpoch => &records::OFFSET_FOR_LEADER_EPOCH,
+        ApiKey::AddPartitionsToTxn => &transactions::ADD_PARTITIONS_TO_TXN,
+        ApiKey::AddOffsetsToTxn => &transactions::ADD_OFFSETS_TO_TXN,
+        ApiKey::EndTxn => &transactions::END_TXN,
+        ApiKey::WriteTxnMarkers => &transactions::WRITE_TXN_MARKERS,
+        ApiKey::TxnOffsetCommit => &transactions::TXN_OFFSET_COMMIT,
         ApiKey::DescribeAcls => &node::DESCRIBE_ACLS,
         ApiKey::CreateAcls => &node::CREATE_ACLS,
         ApiKey::DeleteAcls => &node::DELETE_ACLS,
@@ -55,6 +61,8 @@ pub(super) fn of(api_key: i16) -> Option<&'static Schema> {
         ApiKey::DescribeCluster => &node::DESCRIBE_CLUSTER,
         ApiKey::DescribeProducers => &records::DESCRIBE_PRODUCERS,
         ApiKey::UnregisterBroker => &node::UNREGISTER_BROKER,
+        ApiKey::DescribeTransactions => &transactions::DESCRIBE_TRANSACTIONS,
+        ApiKey::ListTransactions => &transactions::LIST_TRANSACTIONS,
         ApiKey::ConsumerGroupHeartbeat => &groups::CONSUMER_GROUP_HEARTBEAT,
         ApiKey::ConsumerGroupDescribe => &groups::CONSUMER_GROUP_DESCRIBE,
         ApiKey::GetTelemetrySubscriptions => &node::GET_TELEMETRY_SUBSCRIPTIONS,
