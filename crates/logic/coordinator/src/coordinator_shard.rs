@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use types::{ErrorCode, Offset, TimestampMs};
+use types::{ErrorCode, Offset, ProducerId, TimestampMs};
 
 use crate::{CoordinatorRecord, CoordinatorResponse, Effects, RecordError, Reply, ReplyToken};
 
@@ -11,7 +11,7 @@ pub type ShardEffects<Shard> = Effects<<Shard as CoordinatorShard>::Response, <S
 
 /// The state of one partition of a coordinator's topic, and the decisions on it.
 ///
-/// Durable state changes only in [`CoordinatorShard::replay`]. Everything else is rebuilt when another broker becomes
+/// Durable state changes only when records are replayed. Everything else is rebuilt when another broker becomes
 /// the coordinator.
 pub trait CoordinatorShard: Debug + Send + 'static {
     /// A request that the shard decides.
@@ -31,6 +31,23 @@ pub trait CoordinatorShard: Debug + Send + 'static {
     /// # Errors
     /// The bytes aren't a record of this coordinator. The state is as before, and the runtime goes on.
     fn replay(&mut self, key: &[u8], value: Option<&[u8]>, offset: Offset) -> Result<(), RecordError>;
+
+    /// Applies a record of the producer's open transaction. A coordinator whose log has no transactions needn't implement it.
+    ///
+    /// # Errors
+    /// As [`CoordinatorShard::replay`].
+    fn replay_in_transaction(
+        &mut self,
+        _producer: ProducerId,
+        _key: &[u8],
+        _value: Option<&[u8]>,
+        _offset: Offset,
+    ) -> Result<(), RecordError> {
+        Ok(())
+    }
+
+    /// Applies the marker that ends the producer's transaction.
+    fn replay_marker(&mut self, _producer: ProducerId, _committed: bool, _offset: Offset) {}
 
     /// The whole log was replayed. The shard begins to decide.
     fn on_load_finished(&mut self, now: TimestampMs, cluster: &Self::Cluster) -> ShardEffects<Self>;

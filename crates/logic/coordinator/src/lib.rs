@@ -31,6 +31,10 @@
 //!    decided.
 //! 8. **Unload.** [`on_unload`] responds to everything parked. Then the shard is dropped.
 //!
+//! A request may come with a producer's transaction, or with its marker. Step 3 then appends the records in that
+//! transaction, or appends the marker. [`CoordinatorShard::replay_in_transaction`] and [`CoordinatorShard::replay_marker`]
+//! replay them.
+//!
 //! A shard may park the [`ReplyToken`] of a request, as JoinGroup and SyncGroup do: the reply is in the effects of a later
 //! call. The runtime chooses tokens, unique while unanswered. It drops a reply to a closed connection.
 //!

@@ -155,6 +155,50 @@ impl Refusals {
         .error_code);
     }
 
+    async fn on_transactions(&mut self) {
+        let error = ErrorCode::TransactionalIdAuthorizationFailed;
+        let id = || TransactionalId(text("x"));
+        let request = InitProducerIdRequest::default().with_transactional_id(Some(id()));
+        self.expect(error, 4, request, |r| r.error_code).await;
+        let added = add_partitions_to_txn_request::AddPartitionsToTxnTopic::default()
+            .with_name(topic("a"))
+            .with_partitions(vec![0]);
+        let request = AddPartitionsToTxnRequest::default()
+            .with_v3_and_below_transactional_id(id())
+            .with_v3_and_below_topics(vec![added]);
+        self.expect(error, 3, request, |r| {
+            r.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
+        })
+        .await;
+        let request = AddOffsetsToTxnRequest::default().with_transactional_id(id());
+        self.expect(error, 4, request, |r| r.error_code).await;
+        let request = EndTxnRequest::default().with_transactional_id(id());
+        self.expect(error, 5, request, |r| r.error_code).await;
+        let partition = txn_offset_commit_request::TxnOffsetCommitRequestPartition::default();
+        let committed = txn_offset_commit_request::TxnOffsetCommitRequestTopic::default()
+            .with_name(topic("a"))
+            .with_partitions(vec![partition]);
+        let request = TxnOffsetCommitRequest::default()
+            .with_transactional_id(id())
+            .with_topics(vec![committed]);
+        self.expect(error, 5, request, |r| r.topics[0].partitions[0].error_code)
+            .await;
+        let request = DescribeTransactionsRequest::default().with_transactional_ids(vec![id()]);
+        self.expect(error, 0, request, |r| r.transaction_states[0].error_code)
+            .await;
+
+        let error = ErrorCode::ClusterAuthorizationFailed;
+        self.expect(error, 4, AddPartitionsToTxnRequest::default(), |r| r.error_code)
+            .await;
+        let marked = write_txn_markers_request::WritableTxnMarkerTopic::default()
+            .with_name(topic("a"))
+            .with_partition_indexes(vec![0]);
+        let marker = write_txn_markers_request::WritableTxnMarker::default().with_topics(vec![marked]);
+        let request = WriteTxnMarkersRequest::default().with_markers(vec![marker]);
+        self.expect(error, 1, request, |r| r.markers[0].topics[0].partitions[0].error_code)
+            .await;
+    }
+
     async fn on_topics(&mut self) {
         let error = ErrorCode::TopicAuthorizationFailed;
         macro_rules! expect {
@@ -255,8 +299,10 @@ async fn every_request_with_a_rule_is_refused_to_a_client_without_permissions() 
     refusals.on_cluster().await;
     refusals.on_groups().await;
     refusals.on_topics().await;
-    // A list has no entry for a group that the client may not describe, and no error.
+    refusals.on_transactions().await;
+    // A list has no entry for a group or a transactional id that the client may not describe, and no error.
     refusals.keys.insert(ApiKey::ListGroups as i16);
+    refusals.keys.insert(ApiKey::ListTransactions as i16);
     let open = TABLE.iter().filter(|row| !refusals.keys.contains(&(row.key as i16)));
     let open: Vec<&str> = open.map(|row| row.name).collect();
     let everyones = [

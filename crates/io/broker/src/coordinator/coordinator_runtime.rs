@@ -12,8 +12,9 @@ use super::coordinator_kind::{CoordinatorKind, Request, Response, Topic};
 use super::load_round::LoadRound;
 use super::partition_log::PartitionLog;
 use super::shard_clock::ShardClock;
-use super::shard_handle::ShardHandle;
+use super::shard_handle::{ShardHandle, Write};
 use super::shard_task::ShardTask;
+use crate::partition::Partition;
 use crate::replicas::ReplicaManager;
 
 /// A shard led here. Dropping it ends its task.
@@ -70,9 +71,25 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
         partition: PartitionIndex,
         request: Request<Kind>,
     ) -> Result<Response<Kind>, ErrorCode> {
+        self.ask_to_write(partition, request, Write::Records).await
+    }
+
+    /// As [`Self::ask`], also for a request that belongs to a producer's transaction.
+    pub(super) async fn ask_to_write(
+        &self,
+        partition: PartitionIndex,
+        request: Request<Kind>,
+        write: Write,
+    ) -> Result<Response<Kind>, ErrorCode> {
         let handle = self.shards.read().get(&partition).map(|shard| shard.handle.clone());
         let handle = handle.ok_or(ErrorCode::NotCoordinator)?;
-        handle.ask(request, self.kind.commit_timeout()).await
+        handle.ask(request, write, self.kind.commit_timeout()).await
+    }
+
+    /// The partition of a shard that is led here.
+    pub(super) fn led_partition(&self, partition: PartitionIndex) -> Option<Arc<Partition>> {
+        let topic_id = self.shards.read().get(&partition)?.topic_id;
+        self.replicas.partition(TopicIdPartition { topic_id, partition })
     }
 
     /// Sends a request to every shard led here.

@@ -7,7 +7,7 @@
 use coordinator::CoordinatorShard;
 use records::{Tail, batches};
 use thiserror::Error;
-use types::Offset;
+use types::{Offset, ProducerId};
 
 use super::shard_log::ShardLog;
 
@@ -52,12 +52,24 @@ pub(super) async fn load(log: &dyn ShardLog, shard: &mut impl CoordinatorShard) 
             };
             let batch = batch.map_err(damaged)?;
             batch.check_crc().map_err(damaged)?;
-            // Offset commits in transactions aren't supported, so their batches and markers are skipped.
-            if !batch.header.is_control() && !batch.header.is_transactional() {
+            let producer = batch.header.producer_id;
+            if let Some(marker) = batch.end_transaction_marker().map_err(damaged)? {
+                if batch.header.base_offset >= at {
+                    shard.replay_marker(producer, marker.committed, batch.header.base_offset);
+                    replayed += 1;
+                }
+            } else if !batch.header.is_control() {
+                let transaction = batch.header.is_transactional().then_some(producer);
                 for record in batch.records().map_err(damaged)? {
                     let record = record.map_err(damaged)?;
                     if record.offset >= at {
-                        replay(shard, record.key.as_deref(), record.value.as_deref(), record.offset);
+                        replay(
+                            shard,
+                            transaction,
+                            record.key.as_deref(),
+                            record.value.as_deref(),
+                            record.offset,
+                        );
                         replayed += 1;
                     }
                 }
@@ -80,12 +92,22 @@ pub(super) async fn load(log: &dyn ShardLog, shard: &mut impl CoordinatorShard) 
 }
 
 /// Replays one record. A record that the coordinator can't read is logged and skipped.
-pub(super) fn replay(shard: &mut impl CoordinatorShard, key: Option<&[u8]>, value: Option<&[u8]>, offset: Offset) {
+pub(super) fn replay(
+    shard: &mut impl CoordinatorShard,
+    transaction: Option<ProducerId>,
+    key: Option<&[u8]>,
+    value: Option<&[u8]>,
+    offset: Offset,
+) {
     let Some(key) = key else {
         tracing::warn!(%offset, "coordinator record without a key skipped");
         return;
     };
-    if let Err(error) = shard.replay(key, value, offset) {
+    let result = match transaction {
+        Some(producer) => shard.replay_in_transaction(producer, key, value, offset),
+        None => shard.replay(key, value, offset),
+    };
+    if let Err(error) = result {
         tracing::error!(%offset, %error, "unreadable coordinator record skipped");
     }
 }

@@ -7,11 +7,12 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use partition::{Acks, AdmissionRefusal};
 use records::Batch;
-use types::{ErrorCode, LeaderEpoch, Offset};
+use types::{ErrorCode, LeaderEpoch, Offset, TransactionMarker};
 
-use super::shard_log::{LogOffsets, ReadChunk, ShardLog};
+use super::shard_log::{InTransaction, LogOffsets, ReadChunk, ShardLog};
+use crate::apis::KafkaError;
 use crate::blocking::BlockingPool;
-use crate::partition::{AppendError, Partition, ReadWaiter};
+use crate::partition::{AppendError, Appended, Partition, ReadWaiter};
 
 /// Bytes of one read while a shard loads: few disk accesses, and little beside the memory of the shard.
 const LOAD_CHUNK_BYTES: usize = 4 << 20;
@@ -37,6 +38,13 @@ impl PartitionLog {
             armed: AtomicBool::new(false),
         }
     }
+
+    fn offset_of(&self, result: Result<Appended, AppendError>) -> Result<Offset, ErrorCode> {
+        result.map(|appended| appended.base_offset).map_err(|error| {
+            tracing::debug!(topic = %self.partition.topic(), %error, "coordinator records not appended");
+            code_of(&error)
+        })
+    }
 }
 
 impl ShardLog for PartitionLog {
@@ -49,14 +57,16 @@ impl ShardLog for PartitionLog {
         })
     }
 
-    fn append(&self, batch: &Batch) -> Result<Offset, ErrorCode> {
-        self.partition
-            .append(batch.clone(), Acks::All, Some(self.leader_epoch))
-            .map(|appended| appended.base_offset)
-            .map_err(|error| {
-                tracing::debug!(topic = %self.partition.topic(), %error, "coordinator records not appended");
-                code_of(&error)
-            })
+    fn append(&self, batch: &Batch, transaction: Option<InTransaction>) -> Result<Offset, ErrorCode> {
+        let (batch, epoch) = (batch.clone(), Some(self.leader_epoch));
+        self.offset_of(match transaction {
+            Some(InTransaction { guard, .. }) => self.partition.append_in_transaction(batch, Acks::All, epoch, guard),
+            None => self.partition.append(batch, Acks::All, epoch),
+        })
+    }
+
+    fn append_marker(&self, marker: &TransactionMarker) -> Result<Offset, ErrorCode> {
+        self.offset_of(self.partition.append_marker(marker, Some(self.leader_epoch)))
     }
 
     fn read(&self, from: Offset) -> BoxFuture<'_, Result<ReadChunk, String>> {
@@ -96,7 +106,8 @@ fn code_of(error: &AppendError) -> ErrorCode {
             ErrorCode::NotLeaderOrFollower
         }
         AppendError::Refused(AdmissionRefusal::NotEnoughReplicas { .. }) => ErrorCode::NotEnoughReplicas,
-        AppendError::Refused(AdmissionRefusal::Sequence(_)) | AppendError::Invalid(_) => ErrorCode::UnknownServerError,
+        AppendError::Refused(AdmissionRefusal::Sequence(error)) => error.code(),
+        AppendError::Invalid(_) => ErrorCode::UnknownServerError,
         AppendError::DiskFull(_) | AppendError::Log(_) => ErrorCode::KafkaStorageError,
     }
 }

@@ -7,9 +7,10 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::mpsc::error::SendTimeoutError;
 use tokio::sync::{Notify, mpsc, oneshot};
-use types::ErrorCode;
+use types::{ErrorCode, TransactionMarker};
 
 use super::coordinator_kind::{CoordinatorKind, Request, Response, Topic};
+use super::shard_log::InTransaction;
 
 /// The phase of a shard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,10 +62,22 @@ impl<Kind: CoordinatorKind> ShardState<Kind> {
     }
 }
 
+/// What the task appends for a request.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Write {
+    /// The records that the shard returns.
+    Records,
+    /// The same, in a producer's transaction.
+    RecordsIn(InTransaction),
+    /// A transaction marker. The shard returns no records.
+    Marker(TransactionMarker),
+}
+
 /// One request and the channel for its response.
 #[derive(Debug)]
 pub(super) struct Operation<Kind: CoordinatorKind> {
     pub(super) request: Request<Kind>,
+    pub(super) write: Write,
     pub(super) response: oneshot::Sender<Response<Kind>>,
 }
 
@@ -92,6 +105,7 @@ impl<Kind: CoordinatorKind> ShardHandle<Kind> {
     pub(super) async fn ask(
         self,
         request: Request<Kind>,
+        write: Write,
         queue_timeout: Duration,
     ) -> Result<Response<Kind>, ErrorCode> {
         match self.state.phase() {
@@ -100,7 +114,11 @@ impl<Kind: CoordinatorKind> ShardHandle<Kind> {
             Phase::Over => return Err(ErrorCode::NotCoordinator),
         }
         let (response, responded) = oneshot::channel();
-        let operation = Operation { request, response };
+        let operation = Operation {
+            request,
+            write,
+            response,
+        };
         match self.operations.send_timeout(operation, queue_timeout).await {
             Ok(()) => {}
             Err(SendTimeoutError::Timeout(_)) => return Err(ErrorCode::CoordinatorNotAvailable),

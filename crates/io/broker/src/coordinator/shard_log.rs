@@ -4,8 +4,9 @@ use std::fmt::Debug;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use partition::VerificationGuard;
 use records::Batch;
-use types::{ErrorCode, Offset};
+use types::{ErrorCode, Offset, ProducerIdAndEpoch, TransactionMarker};
 
 /// The offsets of the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,6 +28,14 @@ pub(crate) struct ReadChunk {
     pub(crate) next: Offset,
 }
 
+/// The transaction that a batch is appended in.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct InTransaction {
+    pub(crate) producer: ProducerIdAndEpoch,
+    /// `None` if the transaction was open in this log already.
+    pub(crate) guard: Option<VerificationGuard>,
+}
+
 /// One partition of a coordinator's topic, as its leader in one leader epoch.
 pub(crate) trait ShardLog: Debug + Send + Sync + 'static {
     /// The log's offsets, or `None` when the leadership is over (CO-1).
@@ -36,7 +45,13 @@ pub(crate) trait ShardLog: Debug + Send + Sync + 'static {
     ///
     /// # Errors
     /// Nothing was written. The code is the one that Produce would return.
-    fn append(&self, batch: &Batch) -> Result<Offset, ErrorCode>;
+    fn append(&self, batch: &Batch, transaction: Option<InTransaction>) -> Result<Offset, ErrorCode>;
+
+    /// Appends a transaction marker, and returns its offset.
+    ///
+    /// # Errors
+    /// As [`ShardLog::append`].
+    fn append_marker(&self, marker: &TransactionMarker) -> Result<Offset, ErrorCode>;
 
     /// Reads committed batches from an offset on. The chunk is empty if there are none.
     ///

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::{CoordinatorRecord, CoordinatorResponse, CoordinatorShard, Reply, ReplyToken, ShardEffects, Wait};
-use records::{Batch, BatchBuilder, NewRecord};
+use records::{Batch, BatchBuilder, NO_SEQUENCE, NewRecord};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until};
-use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex};
+use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TransactionMarker};
 
 use super::coordinator_kind::{CoordinatorKind, Response};
 use super::held_replies::HeldReplies;
@@ -19,8 +19,8 @@ use super::image_view::{ImageSource, ImageView};
 use super::load_round::LoadRound;
 use super::loader::{LoadError, load, replay};
 use super::shard_clock::ShardClock;
-use super::shard_handle::{Operation, Phase, ShardHandle, ShardState};
-use super::shard_log::ShardLog;
+use super::shard_handle::{Operation, Phase, ShardHandle, ShardState, Write};
+use super::shard_log::{InTransaction, ShardLog};
 use super::shard_metrics::ShardMetrics;
 
 /// Operations that wait for a shard. A request that finds the queue full waits for a place, up to the commit timeout.
@@ -208,7 +208,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         self.image.update(self.images.image());
         let cluster = Kind::cluster(&self.image);
         let effects = self.shard.decide(self.clock.now(), token, operation.request, cluster);
-        self.execute(effects);
+        self.execute_as(operation.write, effects);
     }
 
     /// Removes the shard's records about deleted topics. After a refused append this is repeated, before any other record
@@ -220,7 +220,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
             return;
         }
         let records = self.shard.on_topics_deleted(&topics);
-        if let Err(error) = self.append(&records) {
+        if let Err(error) = self.append(&records, None) {
             let partition = self.partition.0;
             tracing::debug!(topic = Kind::TOPIC, partition, %error, "records about deleted topics not removed, retrying");
             self.state.deleted_topics.lock().extend(topics);
@@ -254,11 +254,21 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         }
         let effects = self.shard.on_committed(self.clock.now(), high_watermark);
         self.execute(effects);
+        self.kind.on_committed(self.partition, &mut self.shard);
+    }
+
+    fn execute(&mut self, effects: ShardEffects<Kind::Shard>) {
+        self.execute_as(Write::Records, effects);
     }
 
     /// Appends, replays and replies, as the contract of the `coordinator` crate says.
-    fn execute(&mut self, effects: ShardEffects<Kind::Shard>) {
-        let effects = match self.append(&effects.records) {
+    fn execute_as(&mut self, write: Write, effects: ShardEffects<Kind::Shard>) {
+        let appended = match write {
+            Write::Records => self.append(&effects.records, None),
+            Write::RecordsIn(transaction) => self.append(&effects.records, Some(transaction)),
+            Write::Marker(marker) => self.append_marker(&marker),
+        };
+        let effects = match appended {
             Ok(()) => effects,
             Err(error) => {
                 let cluster = Kind::cluster(&self.image);
@@ -277,8 +287,15 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         }
     }
 
+    fn append_marker(&mut self, marker: &TransactionMarker) -> Result<(), ErrorCode> {
+        let offset = self.log.append_marker(marker)?;
+        self.shard.replay_marker(marker.producer.id, marker.committed, offset);
+        Ok(())
+    }
+
     /// Appends the records as one batch and replays them. Only tombstones may be too many for one batch.
-    fn append(&mut self, records: &[CoordinatorRecord]) -> Result<(), ErrorCode> {
+    fn append(&mut self, records: &[CoordinatorRecord], transaction: Option<InTransaction>) -> Result<(), ErrorCode> {
+        let producer_id = transaction.map(|transaction| transaction.producer.id);
         let all_tombstones = records.iter().all(|record| record.value.is_none());
         let per_batch = if all_tombstones {
             TOMBSTONES_PER_BATCH
@@ -286,23 +303,38 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
             records.len().max(1)
         };
         for records in records.chunks(per_batch) {
-            let batch = self.batch_of(records).map_err(|error| {
+            let batch = self.batch_of(records, transaction).map_err(|error| {
                 let partition = self.partition.0;
                 tracing::error!(topic = Kind::TOPIC, partition, %error, "building a batch of coordinator records failed");
                 ErrorCode::UnknownServerError
             })?;
-            let mut offset = self.log.append(&batch)?;
+            let mut offset = self.log.append(&batch, transaction)?;
             for record in records {
-                replay(&mut self.shard, Some(&record.key), record.value.as_deref(), offset);
+                replay(
+                    &mut self.shard,
+                    producer_id,
+                    Some(&record.key),
+                    record.value.as_deref(),
+                    offset,
+                );
                 offset = offset.next();
             }
         }
         Ok(())
     }
 
-    fn batch_of(&self, records: &[CoordinatorRecord]) -> Result<Batch, records::BatchError> {
+    fn batch_of(
+        &self,
+        records: &[CoordinatorRecord],
+        transaction: Option<InTransaction>,
+    ) -> Result<Batch, records::BatchError> {
         let timestamp = self.clock.now();
         let mut builder = BatchBuilder::new();
+        if let Some(InTransaction { producer, .. }) = transaction {
+            builder = builder
+                .producer(producer.id, producer.epoch, NO_SEQUENCE)
+                .transactional(true);
+        }
         for record in records {
             let (key, value) = (Some(record.key.clone()), record.value.clone());
             builder.append(NewRecord {

@@ -4,6 +4,7 @@ mod classic;
 mod config;
 mod consumer;
 mod operations;
+mod pending_offsets;
 pub mod record;
 mod shard;
 mod undo;

@@ -83,6 +83,14 @@ operations! {
     OffsetCommit(request: OffsetCommitRequest) -> OffsetCommitResponse {
         shard.offset_commit(now, token, request, cluster)
     }
+    /// TxnOffsetCommit.
+    TxnOffsetCommit(request: OffsetCommitRequest) -> TxnOffsetCommitResponse {
+        shard.txn_offset_commit(now, token, request, cluster)
+    }
+    /// Waits for the transaction marker that the runtime appends with this request.
+    CompleteTransaction(_request: ()) -> CompleteTransactionResponse {
+        GroupEffects::read(token, CompleteTransactionResponse(Ok(())))
+    }
     /// OffsetFetch of one group.
     OffsetFetch(request: OffsetFetchRequest) -> OffsetFetchResponse {
         shard.offset_fetch(token, request)

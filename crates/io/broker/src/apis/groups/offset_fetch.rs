@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use access::{Operation, Resource};
-use coordinator::{FetchedOffset, OffsetFetchRequest, OffsetFetchResponse, TopicPartitions};
+use coordinator::{FetchedOffset, OffsetFetchRequest, OffsetFetchResponse, Stability, TopicPartitions};
 use futures::future::join_all;
 use metadata::MetadataImage;
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName};
@@ -21,7 +21,7 @@ use super::group_answers::{ask, owned, pick, wire_group};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, text, topic_name, wire_topic};
 use crate::context::{ApiRequest, BrokerContext};
-use crate::coordinator::GroupRequest;
+use crate::coordinator::{GroupRequest, TRANSACTIONS_TOPIC};
 
 const FIRST_VERSION_WITH_GROUPS: i16 = 8;
 const FIRST_VERSION_WITH_MEMBERS: i16 = 9;
@@ -34,6 +34,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let version = header.api_version;
     let body: messages::OffsetFetchRequest = decode(&header, request.body)?;
+    let stability = stability(&broker, body.require_stable);
     if version >= FIRST_VERSION_WITH_GROUPS {
         let image = broker.host.image.load_full();
         let known = |group: &OffsetFetchRequestGroup| -> Option<Vec<TopicPartitions>> {
@@ -51,7 +52,14 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             let member_id = owned(group.member_id.clone()).filter(|id| !id.is_empty());
             let member = member_id.filter(|_| version >= FIRST_VERSION_WITH_MEMBERS);
             let member = member.map(|id| (id, group.member_epoch));
-            fetch(&broker, &access, group.group_id.0.to_string(), topics.clone(), member)
+            fetch(
+                &broker,
+                &access,
+                group.group_id.0.to_string(),
+                topics.clone(),
+                member,
+                stability,
+            )
         });
         let answers = join_all(asked).await.into_iter().zip(&topics);
         let groups = answers.zip(&body.groups).map(|((answer, topics), asked)| {
@@ -71,7 +79,15 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .map(|topic| partitions(&topic.name, &topic.partition_indexes))
             .collect()
     });
-    let mut answer = fetch(&broker, &access, body.group_id.0.to_string(), topics.clone(), None).await;
+    let mut answer = fetch(
+        &broker,
+        &access,
+        body.group_id.0.to_string(),
+        topics.clone(),
+        None,
+        stability,
+    )
+    .await;
     if version < FIRST_VERSION_WITH_ERROR && !answer.error.is_none() {
         // Before version 2, the response has no field for the group's error. Every partition carries it instead.
         answer.offsets = failed(topics.clone().unwrap_or_default(), answer.error);
@@ -80,18 +96,32 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &to_response(answer, topics.as_deref(), version))
 }
 
+/// Without its lease, this broker may lack offsets that a transaction has committed at a new coordinator. A job that
+/// began at the old offsets would write its output twice. A refusal would stop all consumers while the controllers are down.
+fn stability(broker: &BrokerContext, require_stable: bool) -> Stability {
+    if !require_stable {
+        Stability::NotRequired
+    } else if broker.host.lease.is_over() && broker.host.image.load().topic(TRANSACTIONS_TOPIC).is_some() {
+        Stability::RequiredWithProof
+    } else {
+        Stability::Required
+    }
+}
+
 async fn fetch(
     broker: &BrokerContext,
     access: &RequestAccess<'_>,
     group_id: String,
     topics: Option<Vec<TopicPartitions>>,
     member: Option<(String, i32)>,
+    stability: Stability,
 ) -> OffsetFetchResponse {
     let all_topics = topics.is_none();
     let asked = OffsetFetchRequest {
         group_id: group_id.clone(),
         topics,
         member,
+        stability,
     };
     let answer = match access.check(Operation::Describe, Resource::group(&group_id)) {
         Ok(()) => ask(broker, &group_id, GroupRequest::OffsetFetch(asked), pick!(OffsetFetch)).await,
@@ -330,5 +360,20 @@ mod tests {
             ("t".to_owned(), 1, 41),
             ("u".to_owned(), 7, 47),
         ]
+    }
+
+    #[tokio::test]
+    async fn a_stable_fetch_needs_proof_only_without_a_lease_in_a_cluster_with_transactions() {
+        for (topic, expected) in [
+            ("t", Stability::Required),
+            (TRANSACTIONS_TOPIC, Stability::RequiredWithProof),
+        ] {
+            let lone = crate::apis::fixture::LoneBroker::with_topics(&[topic]).await;
+            let broker = lone.context();
+            assert_eq!(stability(broker, true), Stability::Required);
+            broker.host.lease.renew(tokio::time::Instant::now());
+            assert_eq!(stability(broker, true), expected);
+            assert_eq!(stability(broker, false), Stability::NotRequired);
+        }
     }
 }

@@ -5,13 +5,21 @@ use std::time::Duration;
 
 use coordinator::{
     AssignorKind, ClusterView, GroupConfig, GroupProgress, GroupRequest, GroupResponse, GroupShard, ListGroupsRequest,
+    OffsetCommitRequest, OffsetCommitResponse,
 };
 use metadata::{ImageDelta, MetadataImage};
-use types::{ErrorCode, LeaderEpoch, PartitionIndex, TopicName};
+use partition::VerificationGuard;
+use records::NO_SEQUENCE;
+use types::{
+    ErrorCode, LeaderEpoch, PartitionIndex, ProducerIdAndEpoch, TopicName, TransactionMarker, TransactionVersion,
+};
 
+use crate::apis::KafkaError;
 use crate::coordinator::coordinator_kind::CoordinatorKind;
 use crate::coordinator::coordinator_runtime::CoordinatorRuntime;
 use crate::coordinator::image_view::ImageView;
+use crate::coordinator::shard_handle::Write;
+use crate::coordinator::shard_log::InTransaction;
 use crate::coordinator::shard_metrics::LoadMetrics;
 use crate::metadata::ImageListener;
 use crate::metrics::BrokerMetrics;
@@ -113,6 +121,70 @@ impl GroupCoordinator {
         request: GroupRequest,
     ) -> Result<GroupResponse, ErrorCode> {
         self.runtime.ask(partition, request).await
+    }
+
+    /// Takes the guard for offsets in a transaction. `None` if the transaction is open in this partition already.
+    ///
+    /// # Errors
+    /// NOT_COORDINATOR, or INVALID_PRODUCER_EPOCH for a fenced producer.
+    pub(crate) fn begin_verification(
+        &self,
+        partition: PartitionIndex,
+        producer: ProducerIdAndEpoch,
+        version: TransactionVersion,
+    ) -> Result<Option<VerificationGuard>, ErrorCode> {
+        let partition = self.runtime.led_partition(partition).ok_or(ErrorCode::NotCoordinator)?;
+        let guard = partition.begin_verification(producer, NO_SEQUENCE, version);
+        guard.map_err(|error| match error.code() {
+            ErrorCode::NotLeaderOrFollower => ErrorCode::NotCoordinator,
+            code => code,
+        })
+    }
+
+    /// Commits offsets in a transaction, with the result of [`Self::begin_verification`].
+    ///
+    /// # Errors
+    /// As [`CoordinatorRuntime::ask`].
+    pub(crate) async fn commit_in_transaction(
+        &self,
+        partition: PartitionIndex,
+        producer: ProducerIdAndEpoch,
+        guard: Option<VerificationGuard>,
+        request: OffsetCommitRequest,
+    ) -> Result<OffsetCommitResponse, ErrorCode> {
+        let request = GroupRequest::TxnOffsetCommit(request);
+        let write = Write::RecordsIn(InTransaction { producer, guard });
+        match self.runtime.ask_to_write(partition, request, write).await? {
+            GroupResponse::TxnOffsetCommit(response) => Ok(response.0),
+            _ => Err(ErrorCode::UnknownServerError),
+        }
+    }
+
+    /// Ends a transaction in one shard, and waits until the marker is committed.
+    ///
+    /// # Errors
+    /// The codes of WriteTxnMarkers.
+    pub(crate) async fn write_marker(
+        &self,
+        partition: PartitionIndex,
+        marker: TransactionMarker,
+    ) -> Result<(), ErrorCode> {
+        let request = GroupRequest::CompleteTransaction(());
+        let result = match self
+            .runtime
+            .ask_to_write(partition, request, Write::Marker(marker))
+            .await
+        {
+            Ok(GroupResponse::CompleteTransaction(response)) => response.0,
+            Ok(_) => Err(ErrorCode::UnknownServerError),
+            Err(error) => Err(error),
+        };
+        result.map_err(|error| match error {
+            ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable | ErrorCode::CoordinatorLoadInProgress => {
+                ErrorCode::NotLeaderOrFollower
+            }
+            _ => error,
+        })
     }
 
     /// The members and offsets of the groups in all loaded shards.

@@ -3,13 +3,17 @@ use std::time::Duration;
 
 use coordinator::{
     GroupConfig, GroupRequest, GroupResponse, HeartbeatRequest, OffsetCommitRequest, OffsetFetchRequest,
-    OffsetToCommit, TopicPartitions,
+    OffsetToCommit, Stability, TopicPartitions,
 };
 use tokio::sync::oneshot;
-use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName};
+use types::{
+    ErrorCode, LeaderEpoch, Offset, PartitionIndex, ProducerIdAndEpoch, TopicName, TransactionMarker,
+    TransactionVersion,
+};
 
 use super::group_coordinator::GroupKind;
-use crate::coordinator::shard_handle::Phase;
+use crate::coordinator::shard_handle::{Phase, Write};
+use crate::coordinator::shard_log::InTransaction;
 use crate::coordinator::tests::{FakeLog, LedShard};
 use crate::metrics::BrokerMetrics;
 
@@ -39,15 +43,7 @@ impl Shard {
     }
 
     async fn committed_offset(&self) -> Offset {
-        let request = OffsetFetchRequest {
-            group_id: "g".to_owned(),
-            topics: Some(vec![TopicPartitions {
-                topic: TopicName::new("t"),
-                partitions: vec![PartitionIndex(0)],
-            }]),
-            member: None,
-        };
-        match self.send(GroupRequest::OffsetFetch(request)).await.await.unwrap() {
+        match self.send(fetch(Stability::NotRequired)).await.await.unwrap() {
             GroupResponse::OffsetFetch(answer) => answer.offsets[0].offset,
             other => panic!("{other:?}"),
         }
@@ -72,10 +68,24 @@ fn commit(offset: i64) -> GroupRequest {
     })
 }
 
+fn fetch(stability: Stability) -> GroupRequest {
+    GroupRequest::OffsetFetch(OffsetFetchRequest {
+        group_id: "g".to_owned(),
+        topics: Some(vec![TopicPartitions {
+            topic: TopicName::new("t"),
+            partitions: vec![PartitionIndex(0)],
+        }]),
+        member: None,
+        stability,
+    })
+}
+
 fn error_of(answer: GroupResponse) -> ErrorCode {
     match answer {
         GroupResponse::OffsetCommit(answer) => answer.partitions[0].error,
         GroupResponse::Heartbeat(answer) => answer.error,
+        GroupResponse::OffsetFetch(answer) => answer.offsets.first().map_or(answer.error, |offset| offset.error),
+        GroupResponse::CompleteTransaction(answer) => answer.0.err().unwrap_or(ErrorCode::None),
         other => panic!("{other:?}"),
     }
 }
@@ -260,4 +270,73 @@ async fn a_dropped_coordinator_ends_its_shards() {
     let LedShard { handle, task, .. } = shard;
     drop(handle);
     task.await.unwrap();
+}
+
+async fn failed_over(shard: Shard) -> Shard {
+    shard.log.commit_all();
+    shard.log.depose();
+    shard.task.await.unwrap();
+    shard.log.elect();
+    let next = Shard::start(&shard.log);
+    next.active().await;
+    next
+}
+
+/// redpanda#5543, KAFKA-17507.
+#[tokio::test(start_paused = true)]
+async fn pending_offsets_wait_for_their_marker_at_the_next_coordinator() {
+    let producer = ProducerIdAndEpoch::new(4, 0);
+    for (committed, expected) in [(true, Offset(7)), (false, Offset(-1))] {
+        let shard = Shard::start(&Arc::default());
+        let GroupRequest::OffsetCommit(request) = commit(7) else {
+            unreachable!()
+        };
+        let write = Write::RecordsIn(InTransaction { producer, guard: None });
+        // The response is the timeout, because the log commits nothing yet.
+        shard
+            .send_as(write, GroupRequest::TxnOffsetCommit(request))
+            .await
+            .await
+            .unwrap();
+
+        let shard = failed_over(shard).await;
+        let marker = TransactionMarker {
+            producer,
+            committed,
+            coordinator_epoch: 0,
+            version: TransactionVersion::V1,
+        };
+        let write_marker = async || {
+            let request = GroupRequest::CompleteTransaction(());
+            error_of(shard.send_as(Write::Marker(marker), request).await.await.unwrap())
+        };
+        shard.log.refuse(ErrorCode::TransactionCoordinatorFenced);
+        assert_eq!(write_marker().await, ErrorCode::TransactionCoordinatorFenced);
+        let stable = shard.send(fetch(Stability::Required)).await.await.unwrap();
+        assert_eq!(error_of(stable), ErrorCode::UnstableOffsetCommit);
+        assert_eq!(shard.committed_offset().await, Offset(-1));
+
+        shard.log.refuse(None);
+        assert_eq!(
+            write_marker().await,
+            ErrorCode::CoordinatorNotAvailable,
+            "the marker isn't committed"
+        );
+        shard.log.commit_all();
+        assert_eq!(shard.committed_offset().await, expected);
+        let shard = failed_over(shard).await;
+        assert_eq!(shard.committed_offset().await, expected);
+        let stable = shard.send(fetch(Stability::Required)).await.await.unwrap();
+        assert_eq!(error_of(stable), ErrorCode::None);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_coordinator_without_a_lease_returns_stable_offsets_only_if_its_log_still_commits() {
+    let shard = Shard::start(&Arc::default());
+    let isolated = shard.write(fetch(Stability::RequiredWithProof)).await;
+    assert_eq!(error_of(isolated.await.unwrap()), ErrorCode::CoordinatorNotAvailable);
+    let followed = shard.write(fetch(Stability::RequiredWithProof)).await;
+    shard.log.commit_all();
+    assert_eq!(error_of(followed.await.unwrap()), ErrorCode::None);
 }

@@ -4,11 +4,11 @@ use bytes::{Bytes, BytesMut};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use records::Batch;
+use records::{Batch, BatchBuilder, EndTransactionMarker};
 use tokio::sync::Notify;
-use types::{ErrorCode, LeaderEpoch, Offset};
+use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TransactionMarker};
 
-use crate::coordinator::shard_log::{LogOffsets, ReadChunk, ShardLog};
+use crate::coordinator::shard_log::{InTransaction, LogOffsets, ReadChunk, ShardLog};
 
 /// A log in memory. Its high watermark moves when the test says so.
 #[derive(Debug, Default)]
@@ -75,7 +75,7 @@ impl ShardLog for FakeLog {
         })
     }
 
-    fn append(&self, batch: &Batch) -> Result<Offset, ErrorCode> {
+    fn append(&self, batch: &Batch, _: Option<InTransaction>) -> Result<Offset, ErrorCode> {
         let mut inner = self.inner.lock();
         if let Some(error) = inner.refuse {
             inner.refused += 1;
@@ -86,6 +86,15 @@ impl ShardLog for FakeLog {
         inner.end = stamped.header.next_offset().0;
         inner.batches.push(stamped);
         Ok(at)
+    }
+
+    fn append_marker(&self, marker: &TransactionMarker) -> Result<Offset, ErrorCode> {
+        let record = EndTransactionMarker {
+            committed: marker.committed,
+            coordinator_epoch: marker.coordinator_epoch,
+        };
+        let builder = BatchBuilder::end_transaction(marker.producer.id, marker.producer.epoch, record, TimestampMs(0));
+        self.append(&Batch::parse(&builder.finish().unwrap()).unwrap(), None)
     }
 
     /// Reads one batch at a time, so that loading takes several reads.

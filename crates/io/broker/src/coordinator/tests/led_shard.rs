@@ -12,7 +12,7 @@ use crate::apis::fixture;
 use crate::coordinator::coordinator_kind::{CoordinatorKind, Request, Response};
 use crate::coordinator::image_view::ImageSource;
 use crate::coordinator::shard_clock::ShardClock;
-use crate::coordinator::shard_handle::{Operation, Phase, ShardHandle};
+use crate::coordinator::shard_handle::{Operation, Phase, ShardHandle, Write};
 use crate::coordinator::shard_log::ShardLog;
 use crate::coordinator::shard_task::ShardTask;
 
@@ -74,10 +74,23 @@ impl<Kind: CoordinatorKind> LedShard<Kind> {
 
     /// Queues a request, without waiting for its response.
     pub(in crate::coordinator) async fn send(&self, request: Request<Kind>) -> oneshot::Receiver<Response<Kind>> {
+        self.send_as(Write::Records, request).await
+    }
+
+    /// The same, also for a request that belongs to a transaction.
+    pub(in crate::coordinator) async fn send_as(
+        &self,
+        write: Write,
+        request: Request<Kind>,
+    ) -> oneshot::Receiver<Response<Kind>> {
         let (response, responded) = oneshot::channel();
         self.handle
             .operations
-            .send(Operation { request, response })
+            .send(Operation {
+                request,
+                write,
+                response,
+            })
             .await
             .unwrap();
         responded

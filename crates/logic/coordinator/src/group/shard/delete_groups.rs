@@ -70,11 +70,9 @@ impl GroupShard {
     }
 
     fn add_offset_tombstones(&self, group_id: &str, records: &mut Vec<CoordinatorRecord>) {
-        for (topic, partitions) in self.offsets.get(group_id).into_iter().flatten() {
-            for partition in partitions.keys() {
-                let key = RecordKey::encode_offset_commit(group_id, topic, *partition);
-                records.push(CoordinatorRecord { key, value: None });
-            }
+        for (topic, partition) in self.partitions_with_offsets(group_id) {
+            let key = RecordKey::encode_offset_commit(group_id, topic, partition);
+            records.push(CoordinatorRecord { key, value: None });
         }
     }
 }

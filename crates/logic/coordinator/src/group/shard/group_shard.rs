@@ -1,9 +1,10 @@
 //! The groups of one partition of `__consumer_offsets`.
 //!
-//! Durable state (`metadata`, `offsets`) changes only in `replay`. Everything else is rebuilt from it when another
-//! broker becomes the coordinator. Invariants, checked by `check_invariants`:
+//! Durable state (`metadata`, `offsets`, `pending_offsets`) changes only by replay. Everything else is rebuilt from it
+//! when another broker becomes the coordinator. Invariants, checked by `check_invariants`:
 //! - SHARD-1: a group's generation is never below the one in its last record.
-//! - SHARD-2: the committed offset of a partition is that of its last record, and its group exists.
+//! - SHARD-2: the committed offset of a partition is that of its last record outside of open and aborted transactions.
+//!   Every committed or pending offset has a group.
 //! - SHARD-3: every parked token gets exactly one reply, and no token is parked twice.
 //! - SHARD-4: members of a Stable group have exactly the assignment of the group's last record, of the same generation.
 //! - SHARD-5 to SHARD-8 are in `classic/classic_group.rs`.
@@ -17,6 +18,7 @@ use types::{Offset, PartitionIndex, TimestampMs, TopicName};
 
 use crate::group::classic::{ClassicGroup, GroupId, Turn};
 use crate::group::consumer::{ConsumerGroup, ConsumerTimers};
+use crate::group::pending_offsets::PendingOffsets;
 use crate::group::record::{CommittedOffset, GroupMetadata};
 use crate::{GroupConfig, GroupEffects};
 
@@ -30,6 +32,7 @@ pub struct GroupShard {
     /// The last metadata record of each group.
     pub(super) metadata: BTreeMap<GroupId, GroupMetadata>,
     pub(super) offsets: BTreeMap<GroupId, GroupOffsets>,
+    pub(super) pending_offsets: PendingOffsets,
     /// Offset of the last record replayed.
     pub(super) last_offset: Option<Offset>,
     /// From `on_load_finished` to `on_unload`.
@@ -55,6 +58,7 @@ impl GroupShard {
             config,
             metadata: BTreeMap::new(),
             offsets: BTreeMap::new(),
+            pending_offsets: PendingOffsets::default(),
             last_offset: None,
             active: false,
             groups: BTreeMap::new(),
@@ -75,6 +79,33 @@ impl GroupShard {
             .flat_map(BTreeMap::values)
             .map(BTreeMap::len)
             .sum()
+    }
+
+    /// Whether the group has committed or pending offsets.
+    pub(super) fn has_offsets(&self, group_id: &str) -> bool {
+        self.offsets.contains_key(group_id) || self.pending_offsets.has_group(group_id)
+    }
+
+    /// The groups with committed or pending offsets, each once.
+    pub(super) fn groups_with_offsets(&self) -> impl Iterator<Item = &GroupId> {
+        let pending = self.pending_offsets.group_ids();
+        self.offsets
+            .keys()
+            .chain(pending.filter(|id| !self.offsets.contains_key(*id)))
+    }
+
+    /// The partitions in which the group has a committed or a pending offset, each once.
+    pub(super) fn partitions_with_offsets(&self, group_id: &str) -> impl Iterator<Item = (&TopicName, PartitionIndex)> {
+        let topics = self.offsets.get(group_id);
+        let committed = topics
+            .into_iter()
+            .flatten()
+            .flat_map(|(topic, partitions)| partitions.keys().map(move |partition| (topic, *partition)));
+        let pending = self
+            .pending_offsets
+            .partitions_of(group_id)
+            .filter(move |(topic, partition)| topics.and_then(|topics| topics.get(topic)?.get(partition)).is_none());
+        committed.chain(pending.map(|(topic, partition)| (topic, *partition)))
     }
 
     pub(super) fn turn(&self, now: TimestampMs) -> Turn {
@@ -104,7 +135,7 @@ impl GroupShard {
 
     pub(super) fn is_unused(&self, group: &ClassicGroup) -> bool {
         let is_empty = group.state == crate::GroupState::Empty && group.pending.is_empty();
-        is_empty && !self.metadata.contains_key(&group.id) && !self.offsets.contains_key(&group.id)
+        is_empty && !self.metadata.contains_key(&group.id) && !self.has_offsets(&group.id)
     }
 
     pub(super) fn arm(&mut self, group_id: &str) {
@@ -153,6 +184,7 @@ impl GroupShard {
     pub fn same_durable_state(&self, other: &Self) -> bool {
         self.metadata == other.metadata
             && self.offsets == other.offsets
+            && self.pending_offsets == other.pending_offsets
             && self.consumer_groups == other.consumer_groups
     }
 }

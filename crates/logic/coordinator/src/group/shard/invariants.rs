@@ -59,7 +59,7 @@ impl GroupShard {
             }
         }
         let known = |id: &GroupId| self.groups.contains_key(id) || self.consumer_groups.contains_key(id);
-        if let Some(group_id) = self.offsets.keys().find(|id| self.active && !known(id)) {
+        if let Some(group_id) = self.groups_with_offsets().find(|id| self.active && !known(id)) {
             let detail = "offsets without a group";
             return Err(BrokenInvariant {
                 rule: "SHARD-2",

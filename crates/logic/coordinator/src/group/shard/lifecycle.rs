@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use types::{ErrorCode, Offset, TimestampMs, TopicName};
+use types::{ErrorCode, Offset, ProducerId, TimestampMs, TopicName};
 
 use super::GroupShard;
 use crate::effects::{append_error_for_clients, refused_replies};
@@ -26,7 +26,23 @@ impl CoordinatorShard for GroupShard {
 
     fn replay(&mut self, key: &[u8], value: Option<&[u8]>, offset: Offset) -> Result<(), RecordError> {
         self.last_offset = self.last_offset.max(Some(offset));
-        self.replay_record(key, value, offset)
+        self.replay_record(None, key, value, offset)
+    }
+
+    fn replay_in_transaction(
+        &mut self,
+        producer: ProducerId,
+        key: &[u8],
+        value: Option<&[u8]>,
+        offset: Offset,
+    ) -> Result<(), RecordError> {
+        self.last_offset = self.last_offset.max(Some(offset));
+        self.replay_record(Some(producer), key, value, offset)
+    }
+
+    fn replay_marker(&mut self, producer: ProducerId, committed: bool, offset: Offset) {
+        self.last_offset = self.last_offset.max(Some(offset));
+        self.complete_transaction(producer, committed);
     }
 
     /// Every member gets a full session.
@@ -36,7 +52,7 @@ impl CoordinatorShard for GroupShard {
             self.groups
                 .insert(id.clone(), ClassicGroup::from_record(id.clone(), record, now));
         }
-        for id in self.offsets.keys() {
+        for id in self.offsets.keys().chain(self.pending_offsets.group_ids()) {
             if self.consumer_groups.contains_key(id) {
                 continue;
             }
@@ -183,17 +199,26 @@ impl CoordinatorShard for GroupShard {
 
     /// A topic created again under the same name must not begin with the old topic's committed offsets.
     fn missing_topics(&self, cluster: &dyn ClusterView) -> Vec<TopicName> {
-        let topics = self.offsets.values().flat_map(BTreeMap::keys);
+        let pending = self
+            .pending_offsets
+            .group_ids()
+            .flat_map(|id| self.pending_offsets.partitions_of(id));
+        let topics = self
+            .offsets
+            .values()
+            .flat_map(BTreeMap::keys)
+            .chain(pending.map(|(topic, _)| topic));
         let missing: BTreeSet<&TopicName> = topics.filter(|topic| cluster.topic(topic).is_none()).collect();
         missing.into_iter().cloned().collect()
     }
 
     fn on_topics_deleted(&self, topics: &[TopicName]) -> Vec<CoordinatorRecord> {
         let mut records = Vec::new();
-        for (group_id, offsets) in &self.offsets {
-            for topic in topics {
-                for partition in offsets.get(topic).into_iter().flat_map(|partitions| partitions.keys()) {
-                    let key = RecordKey::encode_offset_commit(group_id, topic, *partition);
+        let deleted: BTreeSet<&TopicName> = topics.iter().collect();
+        for group_id in self.groups_with_offsets() {
+            for (topic, partition) in self.partitions_with_offsets(group_id) {
+                if deleted.contains(topic) {
+                    let key = RecordKey::encode_offset_commit(group_id, topic, partition);
                     records.push(CoordinatorRecord { key, value: None });
                 }
             }

@@ -1,6 +1,7 @@
 //! A shard of groups: its state, replay, and one file per operation with its request and response.
 
 mod classic_member;
+mod complete_transaction;
 mod consumer_draft;
 mod consumer_group_describe;
 mod consumer_group_heartbeat;
@@ -27,7 +28,9 @@ mod replay;
 mod static_member;
 mod sync_group;
 mod tick;
+mod txn_offset_commit;
 
+pub use complete_transaction::CompleteTransactionResponse;
 pub use consumer_group_describe::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribedConsumer};
 pub use consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 pub use delete_groups::DeleteGroupsResponse;
@@ -41,5 +44,6 @@ pub use leave_group::{LeaveGroupRequest, LeaveGroupResponse, LeavingMember, Left
 pub use list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
 pub use offset_commit::{OffsetCommitRequest, OffsetCommitResponse, OffsetToCommit, PartitionResult};
 pub use offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
-pub use offset_fetch::{FetchedOffset, OffsetFetchRequest, OffsetFetchResponse, TopicPartitions};
+pub use offset_fetch::{FetchedOffset, OffsetFetchRequest, OffsetFetchResponse, Stability, TopicPartitions};
 pub use sync_group::{MemberAssignment, SyncGroupRequest, SyncGroupResponse};
+pub use txn_offset_commit::TxnOffsetCommitResponse;

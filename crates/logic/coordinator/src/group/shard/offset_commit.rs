@@ -72,6 +72,15 @@ impl CoordinatorResponse for OffsetCommitResponse {
     }
 }
 
+/// The kind of client that commits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Committer {
+    /// A consumer or an administrator.
+    Consumer,
+    /// A producer in a transaction. It needn't name a member (KIP-447), and may commit during a rebalance.
+    Producer,
+}
+
 /// Since this version an unknown group has an error of its own (KIP-848).
 const FIRST_VERSION_WITH_GROUP_ID_NOT_FOUND: i16 = 9;
 
@@ -87,11 +96,23 @@ impl GroupShard {
         request: OffsetCommitRequest,
         cluster: &dyn ClusterView,
     ) -> GroupEffects {
-        let mut effects = GroupEffects::default();
-        let verdict = self.validate_offset_commit(&request, cluster);
+        let verdict = self.validate_offset_commit(&request, Committer::Consumer, cluster);
         if verdict.is_ok() {
             self.restart_session_of_committer(now, &request);
         }
+        let (mut effects, response) = self.write_offsets(now, request, verdict);
+        effects.reply_committed(token, response);
+        effects
+    }
+
+    /// The records of a validated commit, and the result for each partition.
+    pub(super) fn write_offsets(
+        &mut self,
+        now: TimestampMs,
+        request: OffsetCommitRequest,
+        verdict: Result<(), ErrorCode>,
+    ) -> (GroupEffects, OffsetCommitResponse) {
+        let mut effects = GroupEffects::default();
         let expire_timestamp = (request.retention_time_ms != -1).then(|| now.plus_ms(request.retention_time_ms));
         let mut partitions = Vec::with_capacity(request.offsets.len());
         for OffsetToCommit {
@@ -134,11 +155,10 @@ impl GroupShard {
                 error,
             });
         }
-        effects.reply_committed(token, OffsetCommitResponse { partitions });
         if self.expiry_at.is_none() && !effects.records.is_empty() {
             self.expiry_at = Some(now.plus_ms(self.config.offsets_retention_check_interval_ms.max(1)));
         }
-        effects
+        (effects, OffsetCommitResponse { partitions })
     }
 
     /// A commit renews the session of a member that is busy with records.
@@ -154,22 +174,29 @@ impl GroupShard {
         metadata.encode_utf16().count() > limit || metadata.len() > MAX_STRING_BYTES
     }
 
-    fn validate_offset_commit(
+    pub(super) fn validate_offset_commit(
         &self,
         request: &OffsetCommitRequest,
+        committer: Committer,
         cluster: &dyn ClusterView,
     ) -> Result<(), ErrorCode> {
         if request.group_id.len() > MAX_STRING_BYTES {
             return Err(ErrorCode::InvalidGroupId);
         }
+        let is_producer = committer == Committer::Producer;
+        let names_member =
+            request.generation_id >= 0 || !request.member_id.is_empty() || request.group_instance_id.is_some();
+        if is_producer && !names_member {
+            return Ok(());
+        }
         if let Some(group) = self.consumer_groups.get(request.group_id.as_str()) {
-            return self.validate_member_commit(group, request, cluster);
+            return self.validate_member_commit(group, request, committer, cluster);
         }
         let Some(group) = self.groups.get(request.group_id.as_str()) else {
             return if request.generation_id < 0 {
                 // Replaying the commit creates a simple group.
                 Ok(())
-            } else if request.api_version >= FIRST_VERSION_WITH_GROUP_ID_NOT_FOUND {
+            } else if is_producer || request.api_version >= FIRST_VERSION_WITH_GROUP_ID_NOT_FOUND {
                 Err(ErrorCode::GroupIdNotFound)
             } else {
                 Err(ErrorCode::IllegalGeneration)
@@ -178,7 +205,7 @@ impl GroupShard {
         if request.generation_id < 0 && group.state == GroupState::Empty {
             return Ok(());
         }
-        if request.generation_id >= 0 || !request.member_id.is_empty() || request.group_instance_id.is_some() {
+        if names_member {
             group.validate_member(&request.member_id, request.group_instance_id.as_deref())?;
             if request.generation_id != group.generation {
                 return Err(ErrorCode::IllegalGeneration);
@@ -187,7 +214,7 @@ impl GroupShard {
             // Only members may commit for a group that has members.
             return Err(ErrorCode::UnknownMemberId);
         }
-        if group.state == GroupState::CompletingRebalance {
+        if group.state == GroupState::CompletingRebalance && !is_producer {
             return Err(ErrorCode::RebalanceInProgress);
         }
         Ok(())
@@ -199,6 +226,7 @@ impl GroupShard {
         &self,
         group: &ConsumerGroup,
         request: &OffsetCommitRequest,
+        committer: Committer,
         cluster: &dyn ClusterView,
     ) -> Result<(), ErrorCode> {
         if request.generation_id < 0 && group.members.is_empty() {
@@ -207,7 +235,8 @@ impl GroupShard {
         // The instance id isn't checked: a replaced member is unknown by its member id.
         let member = group.members.get(&request.member_id);
         let member = member.ok_or(ErrorCode::UnknownMemberId)?;
-        if member.subscription.classic.is_none() && request.api_version < FIRST_VERSION_WITH_MEMBER_EPOCHS {
+        let is_too_old = committer == Committer::Consumer && request.api_version < FIRST_VERSION_WITH_MEMBER_EPOCHS;
+        if member.subscription.classic.is_none() && is_too_old {
             return Err(ErrorCode::UnsupportedVersion);
         }
         let may_commit = |offset: &OffsetToCommit| {

@@ -36,7 +36,7 @@ impl CoordinatorResponse for OffsetDeleteResponse {
 }
 
 impl GroupShard {
-    /// Deletes committed offsets. A partition without an offset is a success, as in Kafka.
+    /// Deletes committed and pending offsets. A partition without an offset is a success, as in Kafka.
     pub fn offset_delete(&self, token: ReplyToken, request: OffsetDeleteRequest) -> GroupEffects {
         let consumers = self.consumer_groups.get(request.group_id.as_str());
         let refusal = match self.groups.get(request.group_id.as_str()) {
@@ -68,7 +68,9 @@ impl GroupShard {
             };
             let committed = held.and_then(|topics| topics.get(&each.topic));
             for partition in each.partitions {
-                if !subscribed && committed.is_some_and(|committed| committed.contains_key(&partition)) {
+                let exists = committed.is_some_and(|committed| committed.contains_key(&partition))
+                    || self.pending_offsets.contains(&request.group_id, &each.topic, partition);
+                if !subscribed && exists {
                     let key = RecordKey::encode_offset_commit(&request.group_id, &each.topic, partition);
                     effects.records.push(CoordinatorRecord { key, value: None });
                 }

@@ -6,6 +6,8 @@
 //! - for a stable group of consumers: from the commit, in topics that no member is subscribed to;
 //! - for a consumer group: from the commit, in topics that no member is subscribed to;
 //! - for any other group: never.
+//!
+//! A pending offset keeps its partition's committed offset and its group (KAFKA-19163).
 
 use std::borrow::Cow;
 
@@ -102,11 +104,12 @@ impl GroupShard {
         is_needed: impl Fn(&TopicName) -> bool,
         is_expired: impl Fn(&CommittedOffset) -> bool,
     ) -> bool {
-        let mut all_expired = true;
+        let mut all_expired = !self.pending_offsets.has_group(group_id);
         for (topic, partitions) in self.offsets.get(group_id).into_iter().flatten() {
             let needed = is_needed(topic);
             for (partition, committed) in partitions {
-                if records.len() < limit && !needed && is_expired(committed) {
+                let is_pending = self.pending_offsets.contains(group_id, topic, *partition);
+                if records.len() < limit && !needed && !is_pending && is_expired(committed) {
                     let key = RecordKey::encode_offset_commit(group_id, topic, *partition);
                     records.push(CoordinatorRecord { key, value: None });
                 } else {

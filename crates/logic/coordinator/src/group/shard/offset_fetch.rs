@@ -1,11 +1,10 @@
-//! OffsetFetch: a group's committed offsets. The response waits until every offset in it is committed in the log, so
-//! that it is always stable (KIP-447).
+//! OffsetFetch: a group's committed offsets. The response waits until every offset in it is committed in the log.
 
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName};
 
 use super::GroupShard;
-use crate::group::record::CommittedOffset;
-use crate::{CoordinatorResponse, GroupEffects, ReplyToken};
+use crate::group::record::{CommittedOffset, RecordKey};
+use crate::{CoordinatorRecord, CoordinatorResponse, GroupEffects, ReplyToken};
 
 /// Some partitions of a topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,6 +24,20 @@ pub struct OffsetFetchRequest {
     pub topics: Option<Vec<TopicPartitions>>,
     /// The requesting member and its epoch (v9, KIP-848). `None` for administrators and classic members.
     pub member: Option<(String, i32)>,
+    /// What the client needs to know about transactions.
+    pub stability: Stability,
+}
+
+/// Whether OffsetFetch may return an offset that a transaction replaces.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Stability {
+    /// The last committed offset will do.
+    NotRequired,
+    /// A partition with a pending offset gets `UNSTABLE_OFFSET_COMMIT` (KIP-447).
+    Required,
+    /// The same, at a broker that may have lost the leadership without knowing it. A new committed record proves that no
+    /// other coordinator has newer offsets.
+    RequiredWithProof,
 }
 
 /// The committed offset of a partition, if there is one.
@@ -77,6 +90,22 @@ impl GroupShard {
             return GroupEffects::read(token, response);
         }
         let held = self.offsets.get(request.group_id.as_str());
+        let read = |topic: &TopicName, partition, committed| {
+            #[cfg(feature = "bugs")]
+            if bugs::is_planted(bugs::Bug::PendingOffsetsShown) {
+                let pending = self.pending_offsets.latest(&request.group_id, topic, partition);
+                return fetched(topic, partition, pending.or(committed));
+            }
+            if request.stability != Stability::NotRequired
+                && self.pending_offsets.contains(&request.group_id, topic, partition)
+            {
+                return FetchedOffset {
+                    error: ErrorCode::UnstableOffsetCommit,
+                    ..fetched(topic, partition, None)
+                };
+            }
+            fetched(topic, partition, committed)
+        };
         let mut offsets = Vec::new();
         match request.topics {
             Some(topics) => {
@@ -84,26 +113,32 @@ impl GroupShard {
                     let partitions = held.and_then(|topics| topics.get(&topic.topic));
                     for partition in topic.partitions {
                         let committed = partitions.and_then(|partitions| partitions.get(&partition));
-                        offsets.push(fetched(&topic.topic, partition, committed));
+                        offsets.push(read(&topic.topic, partition, committed));
                     }
                 }
             }
             None => {
                 for (topic, partitions) in held.into_iter().flatten() {
                     for (partition, committed) in partitions {
-                        offsets.push(fetched(topic, *partition, Some(committed)));
+                        offsets.push(read(topic, *partition, Some(committed)));
                     }
                 }
             }
         }
-        GroupEffects::read(
+        let mut effects = GroupEffects::read(
             token,
             OffsetFetchResponse {
                 group_id: request.group_id,
                 error: ErrorCode::None,
                 offsets,
             },
-        )
+        );
+        if request.stability == Stability::RequiredWithProof {
+            // No topic has the empty name, so this tombstone changes nothing.
+            let key = RecordKey::encode_offset_commit("", &TopicName::new(""), PartitionIndex(0));
+            effects.records.push(CoordinatorRecord { key, value: None });
+        }
+        effects
     }
 
     /// A member with a stale epoch must not begin at the offset of the partition's next reader.

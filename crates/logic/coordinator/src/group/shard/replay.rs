@@ -3,18 +3,20 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use types::{Offset, TimestampMs};
+use types::{Offset, ProducerId, TimestampMs};
 
 use super::GroupShard;
 use crate::GroupState;
 use crate::encoding::RecordError;
-use crate::group::classic::ClassicGroup;
+use crate::group::classic::{ClassicGroup, GroupId};
+use crate::group::pending_offsets::ReadPartition;
 use crate::group::record::{CommittedOffset, GroupMetadata, RecordKey};
 
 impl GroupShard {
-    /// Applies one record. Keys of share and streams groups are skipped.
+    /// Applies one record. Only offsets can be part of a transaction. Keys of share and streams groups are skipped.
     pub(super) fn replay_record(
         &mut self,
+        transaction: Option<ProducerId>,
         key: &[u8],
         value: Option<&[u8]>,
         offset: Offset,
@@ -24,30 +26,15 @@ impl GroupShard {
                 group_id,
                 topic,
                 partition,
-            } => {
-                if let Some(value) = value {
-                    let committed = CommittedOffset::decode(value)?;
-                    self.materialize_simple_group(&group_id, &committed);
-                    let id = self.group_id(&group_id);
-                    self.offsets
-                        .entry(id)
-                        .or_default()
-                        .entry(topic)
-                        .or_default()
-                        .insert(partition, committed);
-                } else if let Some(topics) = self.offsets.get_mut(group_id.as_str()) {
-                    if let Some(partitions) = topics.get_mut(&topic) {
-                        partitions.remove(&partition);
-                        if partitions.is_empty() {
-                            topics.remove(&topic);
-                        }
-                    }
-                    if topics.is_empty() {
-                        self.offsets.remove(group_id.as_str());
-                    }
-                    self.remove_if_unused(&group_id);
-                }
-            }
+            } => match value {
+                Some(value) => self.replay_offset(
+                    transaction,
+                    &group_id,
+                    (topic, partition),
+                    CommittedOffset::decode(value)?,
+                ),
+                None => self.replay_offset_tombstone(&group_id, &(topic, partition)),
+            },
             RecordKey::GroupMetadata { group_id } => match value {
                 Some(value) => self.replay_group(&group_id, GroupMetadata::decode(value)?, offset),
                 None => self.replay_group_tombstone(&group_id),
@@ -56,6 +43,46 @@ impl GroupShard {
             consumer => self.replay_consumer(consumer, value)?,
         }
         Ok(())
+    }
+
+    fn replay_offset(
+        &mut self,
+        transaction: Option<ProducerId>,
+        group_id: &str,
+        partition: ReadPartition,
+        offset: CommittedOffset,
+    ) {
+        self.materialize_simple_group(group_id, &offset);
+        let id = self.group_id(group_id);
+        if let Some(producer) = transaction {
+            self.pending_offsets.add(producer, id, partition, offset);
+        } else {
+            self.pending_offsets.supersede(group_id, &partition);
+            self.set_offset(id, partition, offset);
+        }
+    }
+
+    pub(super) fn set_offset(&mut self, group_id: GroupId, (topic, partition): ReadPartition, offset: CommittedOffset) {
+        let topics = self.offsets.entry(group_id).or_default();
+        topics.entry(topic).or_default().insert(partition, offset);
+    }
+
+    /// Also removes pending offsets, because compaction removes their records.
+    fn replay_offset_tombstone(&mut self, group_id: &str, key: &ReadPartition) {
+        self.pending_offsets.remove(group_id, key);
+        let (topic, partition) = key;
+        if let Some(topics) = self.offsets.get_mut(group_id) {
+            if let Some(partitions) = topics.get_mut(topic) {
+                partitions.remove(partition);
+                if partitions.is_empty() {
+                    topics.remove(topic);
+                }
+            }
+            if topics.is_empty() {
+                self.offsets.remove(group_id);
+            }
+        }
+        self.remove_if_unused(group_id);
     }
 
     /// The group's id. All maps share one allocation of it.
@@ -79,7 +106,7 @@ impl GroupShard {
 
     /// The offsets of a removed consumer group remain as a simple group, until they expire.
     pub(super) fn materialize_if_offsets(&mut self, group_id: &str) {
-        if self.active && self.offsets.contains_key(group_id) && !self.groups.contains_key(group_id) {
+        if self.active && self.has_offsets(group_id) && !self.groups.contains_key(group_id) {
             let id = self.group_id(group_id);
             let since = self.last_commit_of(group_id);
             self.groups.insert(id.clone(), ClassicGroup::new(id, since));
@@ -125,7 +152,7 @@ impl GroupShard {
             .get(group_id)
             .is_some_and(|group| group.state == GroupState::Empty)
         {
-            if self.offsets.contains_key(group_id) {
+            if self.has_offsets(group_id) {
                 if let Some(group) = self.groups.get_mut(group_id) {
                     *group = ClassicGroup::new(group.id.clone(), group.current_state_timestamp.unwrap_or_default());
                 }

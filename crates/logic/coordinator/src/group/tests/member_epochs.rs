@@ -42,6 +42,7 @@ fn commit(group: &mut Group, member_id: &str, epoch: i32, partitions: &[Partitio
 
 fn fetch(group: &mut Group, member_id: &str, epoch: i32) -> ErrorCode {
     let request = OffsetFetchRequest {
+        stability: crate::Stability::NotRequired,
         group_id: "g".into(),
         topics: None,
         member: Some((member_id.into(), epoch)),

@@ -10,3 +10,4 @@ mod random_consumers;
 mod random_members;
 mod shell;
 mod static_members;
+mod transactions;

@@ -40,6 +40,7 @@ fn fetch(shell: &mut Shell, topics: Option<Vec<TopicPartitions>>) -> Vec<Fetched
     let effects = shell.shard.offset_fetch(
         token,
         OffsetFetchRequest {
+            stability: crate::Stability::NotRequired,
             group_id: "g".into(),
             topics,
             member: None,
@@ -88,6 +89,7 @@ fn a_commit_is_acknowledged_and_read_only_once_it_is_committed() {
     let effects = shell.shard.offset_fetch(
         read,
         OffsetFetchRequest {
+            stability: crate::Stability::NotRequired,
             group_id: "g".into(),
             topics: None,
             member: None,

@@ -332,6 +332,7 @@ impl World {
         let effects = self.shell.shard.offset_fetch(
             token,
             OffsetFetchRequest {
+                stability: crate::Stability::NotRequired,
                 group_id: "g".into(),
                 topics: None,
                 member: None,

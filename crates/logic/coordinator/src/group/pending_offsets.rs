@@ -1,0 +1,148 @@
+//! Offsets of open transactions. They count once their producer's commit marker is replayed.
+//!
+//! Of two commits for a partition, the later record in the log wins, whatever the order of the markers (KAFKA-5247).
+//! Compaction keeps the same record, so a compacted log replays to the same offsets.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use types::{PartitionIndex, ProducerId, TopicName};
+
+use super::classic::GroupId;
+use super::record::CommittedOffset;
+
+/// A partition that a group reads.
+pub(super) type ReadPartition = (TopicName, PartitionIndex);
+
+/// The last commit of one transaction for one partition.
+#[derive(Debug, PartialEq, Eq)]
+struct PendingOffset {
+    producer: ProducerId,
+    /// `None` once a later record has won. The partition stays unstable until the marker, as in Kafka.
+    offset: Option<CommittedOffset>,
+}
+
+/// The pending offsets of one shard.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct PendingOffsets {
+    /// Each list is in the order of the log. No map and no list is empty.
+    groups: BTreeMap<GroupId, BTreeMap<ReadPartition, Vec<PendingOffset>>>,
+    /// What each open transaction has in `groups`, so that a marker needs no search.
+    producers: BTreeMap<ProducerId, BTreeSet<(GroupId, ReadPartition)>>,
+}
+
+impl PendingOffsets {
+    /// Adds an offset. It replaces an earlier one of the same transaction.
+    pub(super) fn add(
+        &mut self,
+        producer: ProducerId,
+        group_id: GroupId,
+        partition: ReadPartition,
+        offset: CommittedOffset,
+    ) {
+        self.producers
+            .entry(producer)
+            .or_default()
+            .insert((group_id.clone(), partition.clone()));
+        let list = self.groups.entry(group_id).or_default().entry(partition).or_default();
+        list.retain(|pending| pending.producer != producer);
+        list.push(PendingOffset {
+            producer,
+            offset: Some(offset),
+        });
+    }
+
+    /// A commit outside of a transaction wins over all that are pending.
+    pub(super) fn supersede(&mut self, group_id: &str, partition: &ReadPartition) {
+        for pending in self.list_mut(group_id, partition).into_iter().flatten() {
+            pending.offset = None;
+        }
+    }
+
+    /// Removes the pending offsets of all transactions for a partition.
+    pub(super) fn remove(&mut self, group_id: &str, partition: &ReadPartition) {
+        let Some(partitions) = self.groups.get_mut(group_id) else {
+            return;
+        };
+        for pending in partitions.remove(partition).into_iter().flatten() {
+            if let Some(keys) = self.producers.get_mut(&pending.producer) {
+                keys.remove(&(group_id.into(), partition.clone()));
+                if keys.is_empty() {
+                    self.producers.remove(&pending.producer);
+                }
+            }
+        }
+        if partitions.is_empty() {
+            self.groups.remove(group_id);
+        }
+    }
+
+    /// Ends a transaction. Returns its partitions, each with its new committed offset if that changes.
+    pub(super) fn complete(
+        &mut self,
+        producer: ProducerId,
+        committed: bool,
+    ) -> Vec<(GroupId, ReadPartition, Option<CommittedOffset>)> {
+        let keys = self.producers.remove(&producer).into_iter().flatten();
+        keys.map(|(group_id, partition)| {
+            let offset = self.complete_partition(producer, &group_id, &partition, committed);
+            (group_id, partition, offset)
+        })
+        .collect()
+    }
+
+    fn complete_partition(
+        &mut self,
+        producer: ProducerId,
+        group_id: &str,
+        partition: &ReadPartition,
+        committed: bool,
+    ) -> Option<CommittedOffset> {
+        let list = self.list_mut(group_id, partition)?;
+        let position = list.iter().position(|pending| pending.producer == producer)?;
+        let offset = list.remove(position).offset.filter(|_| committed);
+        if committed {
+            for earlier in list.iter_mut().take(position) {
+                earlier.offset = None;
+            }
+        }
+        if list.is_empty() {
+            self.remove(group_id, partition);
+        }
+        offset
+    }
+
+    fn list_mut(&mut self, group_id: &str, partition: &ReadPartition) -> Option<&mut Vec<PendingOffset>> {
+        self.groups.get_mut(group_id)?.get_mut(partition)
+    }
+
+    fn list(&self, group_id: &str, topic: &TopicName, partition: PartitionIndex) -> Option<&Vec<PendingOffset>> {
+        self.groups.get(group_id)?.get(&(topic.clone(), partition))
+    }
+
+    pub(super) fn contains(&self, group_id: &str, topic: &TopicName, partition: PartitionIndex) -> bool {
+        self.list(group_id, topic, partition).is_some()
+    }
+
+    /// The last pending offset of a partition, unless a later record has won.
+    #[cfg(feature = "bugs")]
+    pub(super) fn latest(
+        &self,
+        group_id: &str,
+        topic: &TopicName,
+        partition: PartitionIndex,
+    ) -> Option<&CommittedOffset> {
+        self.list(group_id, topic, partition)?.last()?.offset.as_ref()
+    }
+
+    pub(super) fn has_group(&self, group_id: &str) -> bool {
+        self.groups.contains_key(group_id)
+    }
+
+    pub(super) fn group_ids(&self) -> impl Iterator<Item = &GroupId> {
+        self.groups.keys()
+    }
+
+    pub(super) fn partitions_of<'a>(&'a self, group_id: &str) -> impl Iterator<Item = &'a ReadPartition> + use<'a> {
+        self.groups.get(group_id).into_iter().flat_map(BTreeMap::keys)
+    }
+}

@@ -1,0 +1,33 @@
+//! The marker that ends a transaction. It applies in every state of a group.
+
+use types::{ErrorCode, ProducerId};
+
+use super::GroupShard;
+use crate::CoordinatorResponse;
+
+/// The response to a marker, after the shard has replayed it and the log has committed it (KAFKA-17507).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct CompleteTransactionResponse(pub Result<(), ErrorCode>);
+
+impl CoordinatorResponse for CompleteTransactionResponse {
+    fn with_error(self, error: ErrorCode) -> Self {
+        Self(Err(error))
+    }
+}
+
+impl GroupShard {
+    /// Commits or drops the producer's pending offsets.
+    pub(super) fn complete_transaction(&mut self, producer: ProducerId, committed: bool) {
+        let mut group_ids = Vec::new();
+        for (group_id, partition, offset) in self.pending_offsets.complete(producer, committed) {
+            if let Some(offset) = offset {
+                self.set_offset(group_id.clone(), partition, offset);
+            }
+            group_ids.push(group_id);
+        }
+        group_ids.dedup();
+        for group_id in group_ids {
+            self.remove_if_unused(&group_id);
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! TxnOffsetCommit: offsets that count only if the producer's transaction commits. The runtime appends their records in
+//! that transaction.
+
+use types::{ErrorCode, TimestampMs};
+
+use super::GroupShard;
+use super::offset_commit::Committer;
+use crate::{ClusterView, CoordinatorResponse, GroupEffects, OffsetCommitRequest, OffsetCommitResponse, ReplyToken};
+
+/// Since this version producers know `GROUP_ID_NOT_FOUND` and `STALE_MEMBER_EPOCH` (KIP-1319).
+const FIRST_VERSION_WITH_EXACT_ERRORS: i16 = 6;
+
+/// The response to TxnOffsetCommit.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TxnOffsetCommitResponse(pub OffsetCommitResponse);
+
+impl CoordinatorResponse for TxnOffsetCommitResponse {
+    fn with_error(self, error: ErrorCode) -> Self {
+        Self(self.0.with_error(error))
+    }
+}
+
+impl GroupShard {
+    /// Writes pending offsets. The request's version is that of TxnOffsetCommit.
+    pub fn txn_offset_commit(
+        &mut self,
+        now: TimestampMs,
+        token: ReplyToken,
+        request: OffsetCommitRequest,
+        cluster: &dyn ClusterView,
+    ) -> GroupEffects {
+        let verdict = match self.validate_offset_commit(&request, Committer::Producer, cluster) {
+            Err(ErrorCode::GroupIdNotFound | ErrorCode::StaleMemberEpoch)
+                if request.api_version < FIRST_VERSION_WITH_EXACT_ERRORS =>
+            {
+                Err(ErrorCode::IllegalGeneration)
+            }
+            verdict => verdict,
+        };
+        let (mut effects, response) = self.write_offsets(now, request, verdict);
+        effects.reply_committed(token, TxnOffsetCommitResponse(response));
+        effects
+    }
+}

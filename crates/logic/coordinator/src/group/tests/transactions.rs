@@ -1,0 +1,268 @@
+//! Offsets in transactions.
+
+use proptest::prelude::*;
+use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, ProducerId, TimestampMs, TopicName};
+
+use super::cluster::TestCluster;
+use super::consumer_groups::{Group, joining};
+use super::shell::{Shell, join};
+use crate::group::record::CommittedOffset;
+use crate::*;
+
+const NOW: TimestampMs = TimestampMs(0);
+const TOKEN: ReplyToken = ReplyToken(0);
+const PRODUCER: ProducerId = ProducerId(1);
+
+#[derive(Debug, Clone)]
+enum Entry {
+    Record(Option<ProducerId>, CoordinatorRecord),
+    Marker(ProducerId, bool),
+}
+
+impl Entry {
+    fn replay(&self, shard: &mut GroupShard, at: usize) {
+        let at = Offset(at.try_into().unwrap());
+        match self {
+            Self::Record(None, record) => shard.replay(&record.key, record.value.as_deref(), at).unwrap(),
+            Self::Record(Some(producer), record) => shard
+                .replay_in_transaction(*producer, &record.key, record.value.as_deref(), at)
+                .unwrap(),
+            Self::Marker(producer, committed) => shard.replay_marker(*producer, *committed, at),
+        }
+    }
+}
+
+/// A shard and its log. All records are about partition 0 of topic `t` in group `g`.
+struct Logged {
+    shard: GroupShard,
+    log: Vec<Entry>,
+}
+
+impl Logged {
+    fn load(log: Vec<Entry>) -> Self {
+        let mut shard = GroupShard::new(GroupConfig::default());
+        for (at, entry) in log.iter().enumerate() {
+            entry.replay(&mut shard, at);
+        }
+        assert!(shard.on_load_finished(NOW, &TestCluster::default()).is_empty());
+        shard.check_invariants().unwrap();
+        Self { shard, log }
+    }
+
+    fn push(&mut self, entry: Entry) {
+        entry.replay(&mut self.shard, self.log.len());
+        self.log.push(entry);
+        self.shard.check_invariants().unwrap();
+    }
+
+    fn append(&mut self, producer: Option<ProducerId>, records: Vec<CoordinatorRecord>) {
+        for record in records {
+            self.push(Entry::Record(producer, record));
+        }
+    }
+
+    fn commit(&mut self, producer: Option<ProducerId>, offset: i64) {
+        let request = match producer {
+            Some(_) => GroupRequest::TxnOffsetCommit(request(offset)),
+            None => GroupRequest::OffsetCommit(request(offset)),
+        };
+        let effects = self.shard.decide(NOW, TOKEN, request, &TestCluster::default());
+        assert_eq!(effects.records.len(), 1);
+        self.append(producer, effects.records);
+    }
+
+    fn fetch(&self, stability: Stability) -> (i64, ErrorCode) {
+        let request = OffsetFetchRequest {
+            group_id: "g".into(),
+            topics: Some(topics()),
+            member: None,
+            stability,
+        };
+        match &self.shard.offset_fetch(TOKEN, request).replies[0].response {
+            GroupResponse::OffsetFetch(response) => (response.offsets[0].offset.0, response.offsets[0].error),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    /// Whether the entry is a record that counts. `None` while its transaction is open.
+    fn counts(&self, at: usize) -> Option<bool> {
+        match &self.log[at] {
+            Entry::Record(None, _) => Some(true),
+            Entry::Record(Some(producer), _) => self.log[at..].iter().find_map(|entry| match entry {
+                Entry::Marker(ended, committed) if ended == producer => Some(*committed),
+                _ => None,
+            }),
+            Entry::Marker(..) => Some(false),
+        }
+    }
+
+    fn last_that_counts(&self, end: usize) -> Option<usize> {
+        (0..end).rfind(|at| self.counts(*at) == Some(true))
+    }
+
+    /// Below the last stable offset, only the markers and the last record that counts remain.
+    fn compacted(&self) -> Vec<Entry> {
+        let stable = (0..self.log.len()).take_while(|at| self.counts(*at).is_some()).count();
+        let last = self.last_that_counts(stable);
+        let entries = self.log.iter().enumerate();
+        let kept =
+            entries.filter(|(at, entry)| *at >= stable || Some(*at) == last || matches!(entry, Entry::Marker(..)));
+        kept.map(|(_, entry)| entry.clone()).collect()
+    }
+
+    /// The offset in a record, or -1 for a tombstone.
+    fn offset_at(&self, at: usize) -> Option<i64> {
+        let Entry::Record(_, record) = &self.log[at] else {
+            return None;
+        };
+        Some(
+            record
+                .value
+                .as_ref()
+                .map_or(-1, |value| CommittedOffset::decode(value).unwrap().offset.0),
+        )
+    }
+}
+
+fn topics() -> Vec<TopicPartitions> {
+    vec![TopicPartitions {
+        topic: TopicName::new("t"),
+        partitions: vec![PartitionIndex(0)],
+    }]
+}
+
+fn request(offset: i64) -> OffsetCommitRequest {
+    OffsetCommitRequest {
+        api_version: 5,
+        group_id: "g".into(),
+        generation_id: -1,
+        member_id: String::new(),
+        group_instance_id: None,
+        retention_time_ms: -1,
+        offsets: vec![OffsetToCommit {
+            topic: TopicName::new("t"),
+            partition: PartitionIndex(0),
+            offset: Offset(offset),
+            leader_epoch: LeaderEpoch::NONE,
+            metadata: None,
+        }],
+    }
+}
+
+proptest! {
+    /// KAFKA-5247, redpanda#10669.
+    #[test]
+    fn the_last_committed_record_wins_live_and_after_any_load(
+        steps in prop::collection::vec((0..8, 0..3_i64), 1..30),
+    ) {
+        let mut live = Logged::load(Vec::new());
+        for (offset, (step, producer)) in (0..).zip(steps) {
+            match step {
+                0 => live.commit(None, offset),
+                1 => live.append(None, live.shard.on_topics_deleted(&[TopicName::new("t")])),
+                2..5 => live.commit(Some(ProducerId(producer)), offset),
+                _ => live.push(Entry::Marker(ProducerId(producer), step > 5)),
+            }
+            let end = live.log.len();
+            let expected = live.last_that_counts(end).and_then(|at| live.offset_at(at)).unwrap_or(-1);
+            let mut since_tombstone = (0..end).rev().take_while(|at| live.offset_at(*at) != Some(-1));
+            let is_pending = since_tombstone.any(|at| live.counts(at).is_none());
+            let stable = if is_pending { (-1, ErrorCode::UnstableOffsetCommit) } else { (expected, ErrorCode::None) };
+            for each in [&live, &Logged::load(live.log.clone()), &Logged::load(live.compacted())] {
+                prop_assert!(each.shard.same_durable_state(&live.shard));
+                prop_assert_eq!(each.fetch(Stability::NotRequired), (expected, ErrorCode::None));
+                prop_assert_eq!(each.fetch(Stability::Required), stable);
+                prop_assert_eq!(each.shard.entry_count(), usize::from(is_pending || expected >= 0));
+            }
+        }
+    }
+}
+
+#[test]
+fn a_deleted_offset_group_or_topic_does_not_return_with_the_marker() {
+    let deletions: [fn(&GroupShard) -> Vec<CoordinatorRecord>; 3] = [
+        |shard| {
+            let (group_id, topics) = ("g".into(), topics());
+            shard
+                .offset_delete(TOKEN, OffsetDeleteRequest { group_id, topics })
+                .records
+        },
+        |shard| shard.delete_groups(TOKEN, vec!["g".into()]).records,
+        |shard| shard.on_topics_deleted(&shard.missing_topics(&TestCluster::default())),
+    ];
+    for delete in deletions {
+        let mut live = Logged::load(Vec::new());
+        live.commit(Some(PRODUCER), 7);
+        live.append(None, delete(&live.shard));
+        live.push(Entry::Marker(PRODUCER, true));
+        assert_eq!(live.fetch(Stability::Required), (-1, ErrorCode::None));
+        assert_eq!(live.shard.entry_count(), 0);
+    }
+}
+
+/// KAFKA-19163.
+#[test]
+fn nothing_expires_while_an_offset_is_pending() {
+    for has_committed in [false, true] {
+        let mut shell = Shell::stable(GroupConfig::default(), &["a"]);
+        shell.leave(&[("a", None)]);
+        let mut live = Logged::load(
+            shell
+                .log
+                .into_iter()
+                .map(|record| Entry::Record(None, record))
+                .collect(),
+        );
+        if has_committed {
+            live.commit(None, 3);
+        }
+        live.commit(Some(PRODUCER), 7);
+        let retention = shell.config.offsets_retention_ms;
+        assert!(live.shard.tick(NOW.plus_ms(2 * retention), &shell.cluster).is_empty());
+        live.push(Entry::Marker(PRODUCER, false));
+        let expired = live.shard.tick(NOW.plus_ms(3 * retention), &shell.cluster);
+        live.append(None, expired.records);
+        assert_eq!(live.shard.entry_count(), 0);
+    }
+}
+
+fn verdict(shell: &mut Shell, api_version: i16, member_id: &str, generation_id: i32) -> ErrorCode {
+    let request = OffsetCommitRequest {
+        api_version,
+        generation_id,
+        member_id: member_id.into(),
+        ..request(7)
+    };
+    let effects = shell.shard.txn_offset_commit(shell.now, TOKEN, request, &shell.cluster);
+    let GroupResponse::TxnOffsetCommit(response) = &effects.replies[0].response else {
+        panic!("{effects:?}");
+    };
+    let error = response.0.partitions[0].error;
+    assert_eq!(effects.records.len(), usize::from(error.is_none()));
+    error
+}
+
+#[test]
+fn a_classic_member_is_checked_only_if_named_and_may_commit_during_a_rebalance() {
+    let mut shell = Shell::new(GroupConfig::default());
+    assert_eq!(verdict(&mut shell, 5, "a", 1), ErrorCode::IllegalGeneration);
+    assert_eq!(verdict(&mut shell, 6, "a", 1), ErrorCode::GroupIdNotFound);
+    shell.join(join("", "a"));
+    shell.pass(6_000);
+    assert_eq!(shell.describe().state, GroupState::CompletingRebalance);
+    assert_eq!(verdict(&mut shell, 5, "", -1), ErrorCode::None);
+    assert_eq!(verdict(&mut shell, 5, "a", 1), ErrorCode::None);
+    assert_eq!(verdict(&mut shell, 5, "a", 0), ErrorCode::IllegalGeneration);
+    assert_eq!(verdict(&mut shell, 5, "b", 1), ErrorCode::UnknownMemberId);
+}
+
+#[test]
+fn a_stale_member_epoch_has_its_own_error_from_version_6() {
+    let mut group = Group::new(&[("t", 1)]);
+    let epoch = group.send(&joining("a", &["t"])).member_epoch;
+    let shell = &mut group.shell;
+    assert_eq!(verdict(shell, 3, "", -1), ErrorCode::None);
+    assert_eq!(verdict(shell, 3, "a", epoch), ErrorCode::None);
+    assert_eq!(verdict(shell, 5, "a", epoch - 1), ErrorCode::IllegalGeneration);
+    assert_eq!(verdict(shell, 6, "a", epoch - 1), ErrorCode::StaleMemberEpoch);
+}
