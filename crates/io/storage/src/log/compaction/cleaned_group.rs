@@ -149,6 +149,8 @@ impl Log {
         };
         self.segments.replace_closed(first, group.replaced.len(), installed);
         self.durability.on_names_changed();
+        // The tail may still have aborted records, which the new index no longer lists.
+        self.tail.release_below(end);
         self.aborted.replace(base_offset..end, &group.aborted);
         self.cleaner.on_installed();
         Ok(deletion)

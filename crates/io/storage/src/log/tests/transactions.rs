@@ -262,6 +262,23 @@ fn compaction_keeps_the_committed_values_after_a_crash_at_any_step() {
 }
 
 #[test]
+fn compacted_aborted_records_are_not_read_from_the_tail() {
+    let entries = [Put(1, 1), Abort(1), Put(1, 2), Commit(1)];
+    let mut config = config();
+    config.tail_cache_bytes = 10_000;
+    let mut log = open(&MemoryFileSystem::new(), &config, unclean(Offset(0)));
+    write(&mut log, &entries);
+    log.roll(NOW).unwrap();
+    log.flush_now().unwrap();
+    assert!(log.tail_bytes() > 0);
+    for number in 0..2 {
+        compact(&mut log, number, true).unwrap();
+    }
+    assert_eq!(log.aborted_transactions(Offset(0), Offset(4)), []);
+    assert_holds(&log, &entries);
+}
+
+#[test]
 fn a_marker_outlives_its_records_its_horizon_lagging_replicas_and_its_producer() {
     let entries = [
         Put(1, 1),
