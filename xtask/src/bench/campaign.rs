@@ -89,13 +89,18 @@ pub(crate) fn bench(root: &Path, options: &Options) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Checks the names of measurements. Returns all measurements if there are no names.
+/// Checks the names of measurements, which may end in `*`. Returns all measurements if there are no names.
 fn wanted(only: &[String]) -> anyhow::Result<Vec<&'static str>> {
     let all = measurements();
-    if let Some(name) = only.iter().find(|name| !all.contains(&name.as_str())) {
+    let selects = |given: &str, name: &str| {
+        given
+            .strip_suffix('*')
+            .map_or(given == name, |start| name.starts_with(start))
+    };
+    if let Some(name) = only.iter().find(|given| !all.iter().any(|name| selects(given, name))) {
         bail!("there is no measurement {name}, only {}", all.join(", "));
     }
-    let is_wanted = |name: &&str| only.is_empty() || only.iter().any(|wanted| wanted == name);
+    let is_wanted = |name: &&str| only.is_empty() || only.iter().any(|given| selects(given, name));
     Ok(all.into_iter().filter(is_wanted).collect())
 }
 

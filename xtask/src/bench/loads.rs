@@ -87,7 +87,11 @@ impl Loaded<'_> {
             "topics-10000",
             "many",
         ];
-        if session.wanted.iter().all(|name| unloaded.contains(name)) {
+        if session
+            .wanted
+            .iter()
+            .all(|name| unloaded.contains(name) || name.starts_with("txn-"))
+        {
             return Ok(());
         }
         session.say("warm-up", "…");
@@ -376,7 +380,7 @@ impl Loaded<'_> {
     }
 
     /// Waits until the machine is idle, runs a measurement, and stores its results.
-    fn measured(
+    pub(super) fn measured(
         &self,
         name: &'static str,
         results: &mut Results,
@@ -402,7 +406,7 @@ impl Loaded<'_> {
     }
 
     /// Runs `work` with a new topic, which is deleted afterwards.
-    fn on_topic(&self, name: &str, work: impl FnOnce(&str) -> anyhow::Result<()>) -> anyhow::Result<()> {
+    pub(super) fn on_topic(&self, name: &str, work: impl FnOnce(&str) -> anyhow::Result<()>) -> anyhow::Result<()> {
         self.create(name, PARTITIONS)?;
         work(&format!("bench-{name}"))?;
         self.delete(name)
@@ -432,7 +436,7 @@ impl Loaded<'_> {
         ])
     }
 
-    fn bench(&self, arguments: &[&str]) -> anyhow::Result<Value> {
+    pub(super) fn bench(&self, arguments: &[&str]) -> anyhow::Result<Value> {
         self.klamm(&[&["bench"], arguments].concat())
     }
 
@@ -473,7 +477,7 @@ impl Loaded<'_> {
     }
 }
 
-fn number(result: &Value, key: &str) -> f64 {
+pub(super) fn number(result: &Value, key: &str) -> f64 {
     result[key].as_f64().unwrap_or(f64::NAN)
 }
 

@@ -111,6 +111,7 @@ klamm bench consume -b HOST:PORT,… --records 1000000
 klamm bench fan-out -b HOST:PORT,… --consumers 20 --rate 1000 --duration 15s
 klamm bench connections -b HOST:PORT,… --connections 1000 --every 100ms --duration 15s     # five records of 100 B a batch
 klamm bench topics -b HOST:PORT,… --partitions 1000      # 3000, 10000
+klamm bench transactions -b HOST:PORT,… --producers 50 --records 100 --offsets --duration 8s     # records of 100 B
 ```
 
 *Kafka's own benchmark* is `ProducerPerformance --record-size 1024 --num-records 500000 --throughput -1` with `acks=all linger.ms=10
@@ -127,6 +128,9 @@ batch.size=131072 buffer.memory=67108864`.
 - Topics have twelve partitions, for the end-to-end measurement one. The records are JSON-like text, the same for both systems. Producers use
   `linger.ms=10`. For latencies they use 0 and at most five requests in flight, as Kafka's own producer does. At the fixed rate, four records
   are sent every 2 ms, as by Kafka's own benchmark. A record's latency starts at its planned sending time, so a delayed client hides nothing.
+- Transactions use Klamm's own client with the protocol of KIP-890, unless a row names KIP-98, after a warm-up of 30 s. It retries with the Java
+  client's backoffs. A commit is the request EndTxn. A producer begins its next transaction at once, while the markers of the last are written.
+  Apache Kafka then waits 20 ms (`add.partitions.to.txn.retry.backoff.ms`), which limits the rate of a single producer.
 - The time for 1,000 partitions ends when each has acknowledged a record. Metadata that lists them isn't a proof.
 - Some brokers can't keep up with twenty consumers or a thousand connections on such a machine. So the result is the brokers' CPU time per
   thousand operations, not per second.

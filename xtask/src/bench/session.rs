@@ -77,6 +77,8 @@ impl Session<'_> {
             session: self,
             nodes: &nodes,
         };
+        // The internal topics of transactions would add 100 partitions to the restarts.
+        loaded.transactions(results)?;
         loaded.create_topics(results)?;
         self.many(&mut nodes, results)?;
         nodes.stop()?;

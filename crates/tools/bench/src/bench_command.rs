@@ -10,6 +10,7 @@ use super::fan_out::FanOutArgs;
 use super::latency::LatencyArgs;
 use super::produce::ProduceArgs;
 use super::topics::TopicsArgs;
+use super::transactions::TransactionsArgs;
 
 /// `klamm bench`.
 #[derive(Debug, Subcommand)]
@@ -28,6 +29,8 @@ pub enum BenchCommand {
     Connections(ConnectionsArgs),
     /// Create many partitions: time until each has acknowledged a record.
     Topics(TopicsArgs),
+    /// Commit one transaction after the other: transactions per second and the time of a commit.
+    Transactions(TransactionsArgs),
 }
 
 impl BenchCommand {
@@ -41,6 +44,7 @@ impl BenchCommand {
             Self::FanOut(args) => args.run(),
             Self::Connections(args) => args.run(),
             Self::Topics(args) => args.run(),
+            Self::Transactions(args) => args.run(),
         }
     }
 }

@@ -1,7 +1,7 @@
-//! `klamm bench`: measures the speed of any Kafka cluster through librdkafka.
+//! `klamm bench`: measures the speed of any Kafka cluster, mostly through librdkafka.
 //!
-//! * `produce`, `consume`, `latency`, `end_to_end`, `fan_out`, `connections`, `topics`: one benchmark each, with its
-//!   options and its result.
+//! * `produce`, `consume`, `latency`, `end_to_end`, `fan_out`, `connections`, `topics`, `transactions`: one benchmark
+//!   each, with its options and its result.
 //! * `target`: the shared options and the topic. Unless a topic is named, it is created for the run and deleted
 //!   afterwards.
 //! * `sender`: the producer and its delivery reports. `reader`: the consumer. `payloads`: the records.
@@ -24,5 +24,6 @@ mod sender;
 mod target;
 mod throughput;
 mod topics;
+mod transactions;
 
 pub use bench_command::BenchCommand;

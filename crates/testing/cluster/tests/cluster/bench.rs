@@ -3,7 +3,7 @@
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use cluster::{Cluster, TopicSpec, klamm_binary, wait_until};
+use cluster::{Cluster, ClusterBuilder, TopicSpec, klamm_binary, wait_until};
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -107,6 +107,29 @@ fn every_measurement_counts_what_it_did_and_leaves_no_topic_behind() {
     assert!(created > 0.0 && acknowledged > created, "{topics}");
 
     wait_for_no_topics(&cluster);
+}
+
+#[test]
+fn transactions_of_both_protocols_commit_the_records_that_they_count() {
+    let builder = ClusterBuilder::new(3).property("transaction.state.log.num.partitions", "3");
+    let cluster = builder.start().unwrap();
+    cluster.create_topic(&TopicSpec::new("mine", 2, 3)).unwrap();
+    // Each transaction has three batches, so one partition gets two.
+    let load = "transactions --topic mine --producers 2 --records 5 --size 40000 --count 20 --offsets";
+    for (option, protocol) in [("", "KIP-890"), (" --protocol 1", "KIP-98")] {
+        let result = bench(&cluster, &format!("{load}{option}").split(' ').collect::<Vec<_>>());
+        assert!(
+            result["protocol"] == protocol && result["transactions"] == 4,
+            "{result}"
+        );
+        check_percentiles(&result["commitMs"]);
+    }
+    // Each producer commits an additional transaction before the measurement.
+    wait_until("60 committed records", 60, || {
+        let read = cluster.klamm(&["consume", "mine", "--from-beginning", "--exit-at-end"])?;
+        Ok((String::from_utf8(read.stdout)?.lines().count() == 60).then_some(()))
+    })
+    .unwrap();
 }
 
 #[test]

@@ -1,0 +1,70 @@
+//! The measurements of transactions, on running nodes.
+
+use serde_json::Value;
+
+use super::loads::{Loaded, number};
+use super::results::Results;
+
+/// The name of each measurement, and its options of `klamm bench transactions`.
+const LOADS: [(&str, &str); 7] = [
+    ("txn-1", "--records 1"),
+    ("txn-100-offsets", "--records 100 --offsets"),
+    ("txn-10000", "--records 10000"),
+    ("txn-50x1", "--producers 50 --records 1"),
+    ("txn-50x100-offsets", "--producers 50 --records 100 --offsets"),
+    (
+        "txn-50x100-kip98",
+        "--producers 50 --records 100 --offsets --protocol 1",
+    ),
+    ("txn-50x10000", "--producers 50 --records 10000"),
+];
+/// The warm-up creates the internal topics, and lets the JVM compile the code of both protocols. Options and seconds.
+const WARM_UP: [(&str, u64); 2] = [
+    ("--producers 50 --offsets --protocol 1", 10),
+    ("--producers 50 --offsets", 20),
+];
+/// A measurement ends after this time or this number of records (1 GB).
+const SECONDS: u64 = 8;
+const RECORDS: u64 = 10_000_000;
+
+impl Loaded<'_> {
+    pub(super) fn transactions(&self, results: &mut Results) -> anyhow::Result<()> {
+        let wanted: Vec<_> = LOADS.into_iter().filter(|(name, _)| self.session.wants(name)).collect();
+        if wanted.is_empty() {
+            return Ok(());
+        }
+        self.on_topic("transactions", |topic| {
+            for (options, seconds) in WARM_UP {
+                self.transact(topic, options, seconds)?;
+            }
+            for (name, options) in wanted {
+                let run = || self.transact(topic, options, SECONDS);
+                self.measured(name, results, run, |result, cost| {
+                    // The CPU time includes each producer's first transaction, which the result leaves out.
+                    let all = number(result, "transactions") + number(result, "producers");
+                    vec![
+                        ("rate", number(result, "transactionsPerSecond")),
+                        ("cpu", cost.broker_cpu / all * 1e3),
+                        ("p99", number(&result["commitMs"], "p99")),
+                    ]
+                })?;
+            }
+            Ok(())
+        })
+    }
+
+    fn transact(&self, topic: &str, options: &str, seconds: u64) -> anyhow::Result<Value> {
+        let (duration, count) = (self.session.seconds(seconds), self.session.scaled(RECORDS));
+        let mut arguments = vec![
+            "transactions",
+            "--topic",
+            topic,
+            "--duration",
+            &duration,
+            "--count",
+            &count,
+        ];
+        arguments.extend(options.split(' '));
+        self.bench(&arguments)
+    }
+}
