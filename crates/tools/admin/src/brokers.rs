@@ -46,7 +46,7 @@ impl Brokers {
     }
 
     /// Updates the list of brokers, and returns the Metadata response for `topics`. `None` means all topics.
-    pub(crate) async fn refresh(&mut self, topics: Option<Vec<MetadataRequestTopic>>) -> Result<MetadataResponse> {
+    pub async fn refresh(&mut self, topics: Option<Vec<MetadataRequestTopic>>) -> Result<MetadataResponse> {
         let metadata = self.call_any(&metadata_request(topics)).await?;
         // An empty list would leave no broker to ask again.
         if !metadata.brokers.is_empty() {

@@ -53,6 +53,9 @@ pub struct ConsumeArgs {
     /// Stop at the end of all partitions
     #[arg(short, long)]
     exit_at_end: bool,
+    /// With read_uncommitted, also print the records of open and aborted transactions
+    #[arg(long, value_name = "LEVEL", default_value = "read_committed", value_parser = ["read_committed", "read_uncommitted"])]
+    isolation_level: String,
     /// Any property of librdkafka; may be given more than once
     #[arg(short = 'X', long = "property", value_name = "KEY=VALUE", value_parser = parse_pair)]
     properties: Vec<(String, String)>,
@@ -128,6 +131,7 @@ impl ConsumeArgs {
                 if self.from_beginning { "earliest" } else { "latest" },
             )
             .set("enable.partition.eof", if self.exit_at_end { "true" } else { "false" })
+            .set("isolation.level", &self.isolation_level)
             .set("allow.auto.create.topics", "false")
             .set("socket.timeout.ms", self.connection.timeout_ms().max(1_000).to_string())
             .set("fetch.wait.max.ms", "100");

@@ -6,6 +6,18 @@ pub(super) fn padded<'a>(cells: impl IntoIterator<Item = (&'a str, usize)>) -> S
     cells.collect::<Vec<_>>().join(" ")
 }
 
+/// A table whose cells are padded to their column's width. Every cell ends with a tab, even the last one.
+pub(super) fn tabbed<const N: usize>(rows: &[[String; N]]) -> String {
+    let widths: Vec<usize> = (0..N)
+        .map(|column| width(0, rows.iter().filter_map(|row| row.get(column)).map(String::as_str)))
+        .collect();
+    let lines = rows.iter().map(|row| {
+        let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}\t"));
+        cells.collect::<String>()
+    });
+    lines.collect::<Vec<_>>().join("\n")
+}
+
 /// The width of the widest text, at least `least`.
 pub(super) fn width<'a>(least: usize, texts: impl IntoIterator<Item = &'a str>) -> usize {
     let widths = texts.into_iter().map(|text| text.chars().count());

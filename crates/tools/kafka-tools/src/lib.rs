@@ -36,6 +36,7 @@ mod tool;
 mod tool_table;
 mod topic_filter;
 mod topics;
+mod transactions;
 mod workloads;
 
 pub use tool::{HELP, called, names};

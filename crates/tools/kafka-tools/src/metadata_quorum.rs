@@ -12,6 +12,7 @@ use types::DirectoryId;
 use wire::messages::DescribeClusterRequest;
 use wire::messages::describe_quorum_response::{Node, PartitionData, ReplicaState};
 
+use super::columns::tabbed;
 use super::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
 use super::options::{OptionSpec, Options, UsageError, flag, value};
 
@@ -180,21 +181,7 @@ fn replication_table(quorum: &PartitionData, now: Option<i64>) -> Result<String>
         .filter(|voter| voter.replica_id != leader.replica_id);
     rows.extend(followers.map(|voter| row(voter, "Follower")));
     rows.extend(quorum.observers.iter().map(|observer| row(observer, "Observer")));
-    let widths: Vec<usize> = (0..head.len())
-        .map(|column| {
-            rows.iter()
-                .filter_map(|row| row.get(column))
-                .map(String::len)
-                .max()
-                .unwrap_or_default()
-        })
-        .collect();
-    let lines = rows.iter().map(|row| {
-        // Every column ends with a tab, even the last one.
-        let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}\t"));
-        cells.collect::<String>()
-    });
-    Ok(lines.collect::<Vec<_>>().join("\n"))
+    Ok(tabbed(&rows))
 }
 
 #[cfg(test)]

@@ -16,8 +16,8 @@ use super::tool_table::{LIKE_ARGPARSE, TOOLS, Tool, UNSERVED};
 pub const HELP: &str = "Kafka's own tools are included, with Kafka's options and output: `klamm kafka-topics …`, or a link of that \
 name to this program.\nThey are kafka-broker-api-versions, -client-metrics, -cluster, -configs, -console-consumer, -console-producer, \
 -consumer-groups, -consumer-perf-test, -delete-records, -dump-log, -e2e-latency, -features, -get-offsets, -groups, -leader-election, \
--log-dirs, -metadata-quorum, -producer-perf-test, -reassign-partitions, -run-class, -topics, -verifiable-consumer and \
--verifiable-producer.";
+-log-dirs, -metadata-quorum, -producer-perf-test, -reassign-partitions, -run-class, -topics, -transactions, \
+-verifiable-consumer and -verifiable-producer.";
 
 /// The release of Kafka whose tools these imitate.
 const KAFKA_VERSION: &str = "4.3.1";

@@ -10,7 +10,7 @@ use super::workloads::{consumer_perf_test, e2e_latency, producer_perf_test, veri
 use super::{
     broker_api_versions, client_metrics, cluster, configs, console_consumer, console_producer, consumer_groups,
     delete_records, dump_log, features, get_offsets, groups, leader_election, log_dirs, metadata_quorum,
-    reassign_partitions, topics,
+    reassign_partitions, topics, transactions,
 };
 
 /// A tool that Klamm has.
@@ -166,6 +166,13 @@ pub(super) const TOOLS: &[Tool] = &[
         run: |options, runtime| runtime.block_on(topics::run(options)),
     },
     Tool {
+        name: "kafka-transactions",
+        class: "TransactionsCommand",
+        about: "Shows and ends transactions: list, describe, describe-producers, find-hanging, abort, forceTerminateTransaction.",
+        options: transactions::OPTIONS,
+        run: |options, runtime| runtime.block_on(transactions::run(options)),
+    },
+    Tool {
         name: "kafka-verifiable-consumer",
         class: "VerifiableConsumer",
         about: "Reads records in a group and prints each event as JSON.",
@@ -216,7 +223,6 @@ pub(super) const UNSERVED: &[(&str, &str)] = &[
     ("kafka-share-groups", SHARE_GROUPS),
     ("kafka-streams-application-reset", JAVA_CLIENT),
     ("kafka-streams-groups", "Klamm has no streams groups yet"),
-    ("kafka-transactions", "Klamm has no transactions yet"),
     ("kafka-verifiable-share-consumer", SHARE_GROUPS),
     ("trogdor", JAVA_CLIENT),
 ];

@@ -89,6 +89,16 @@ impl TransactionMetadata {
     /// # Errors
     /// The value is damaged, or has an unknown version.
     pub fn decode(value: &[u8]) -> Result<Self, RecordError> {
+        let mut metadata = Self::decode_as_stored(value)?;
+        metadata.previous_producer_id.take_if(|id| *id == metadata.producer.id);
+        Ok(metadata)
+    }
+
+    /// Like [`Self::decode`], but a first producer id stays its own predecessor.
+    ///
+    /// # Errors
+    /// As [`Self::decode`].
+    pub fn decode_as_stored(value: &[u8]) -> Result<Self, RecordError> {
         let mut reader = Reader::new(value);
         reader.flexible = match reader.i16()? {
             0 => false,
@@ -108,7 +118,7 @@ impl TransactionMetadata {
         };
         let id = |field: &mut Reader<'_>| field.i64().ok().filter(|id| *id >= 0).map(ProducerId);
         reader.tags(|tag, field| match tag {
-            PREVIOUS_PRODUCER_ID => metadata.previous_producer_id = id(field).filter(|id| *id != metadata.producer.id),
+            PREVIOUS_PRODUCER_ID => metadata.previous_producer_id = id(field),
             NEXT_PRODUCER_ID => metadata.next_producer_id = id(field),
             CLIENT_TRANSACTION_VERSION => {
                 metadata.version = TransactionVersion::v2_if(field.i16().is_ok_and(|version| version >= 2))

@@ -25,6 +25,7 @@ mod restored;
 mod roles;
 mod shutdown;
 mod throttles;
+mod transaction_tools;
 mod upgrade;
 mod verify;
 mod wiped;

@@ -1,4 +1,4 @@
-//! FindCoordinator: the broker that handles a group's requests.
+//! FindCoordinator: the broker that handles the requests of a group or a transactional id.
 
 use anyhow::{Context as _, Result};
 use wire::messages::FindCoordinatorRequest;
@@ -8,6 +8,10 @@ use super::retry::retrying;
 use crate::brokers::Brokers;
 use crate::error_advice::refusal;
 
+/// The key types of FindCoordinator, with their names in messages.
+const GROUP: (i8, &str) = (0, "group");
+const TRANSACTION: (i8, &str) = (1, "transactional id");
+
 /// Runs `attempt` with the id of the group's coordinator. While the coordinator loads, moves or is unreachable, the
 /// lookup and the attempt are repeated until the command's timeout.
 pub async fn at_coordinator<T>(
@@ -16,21 +20,34 @@ pub async fn at_coordinator<T>(
     mut attempt: impl AsyncFnMut(&mut Brokers, i32) -> Result<T>,
 ) -> Result<T> {
     retrying(brokers, async |brokers| {
-        let coordinator = coordinator_of(brokers, group).await?;
+        let coordinator = coordinator_of(brokers, GROUP, group).await?;
         attempt(brokers, coordinator).await
     })
     .await
 }
 
-async fn coordinator_of(brokers: &mut Brokers, group: &str) -> Result<i32> {
-    let key = StrBytes::from_string(group.to_owned());
+/// Like [`at_coordinator`], for a transactional id.
+pub async fn at_transaction_coordinator<T>(
+    brokers: &mut Brokers,
+    id: &str,
+    mut attempt: impl AsyncFnMut(&mut Brokers, i32) -> Result<T>,
+) -> Result<T> {
+    retrying(brokers, async |brokers| {
+        let coordinator = coordinator_of(brokers, TRANSACTION, id).await?;
+        attempt(brokers, coordinator).await
+    })
+    .await
+}
+
+async fn coordinator_of(brokers: &mut Brokers, (key_type, kind): (i8, &str), id: &str) -> Result<i32> {
+    let key = StrBytes::from_string(id.to_owned());
     let request = FindCoordinatorRequest::default()
-        .with_key_type(0)
+        .with_key_type(key_type)
         .with_coordinator_keys(vec![key]);
     let response = brokers.call_any(&request).await?;
     let found = response.coordinators.into_iter().next();
     let found = found.context("the response contains no coordinator")?;
-    let what = format!("finding the coordinator of group {group}");
+    let what = format!("finding the coordinator of {kind} {id}");
     if let Some(error) = refusal(&what, found.error_code, found.error_message.as_deref()) {
         return Err(error);
     }

@@ -8,11 +8,11 @@ mod offsets;
 mod retry;
 
 pub use commit::commit_offsets;
-pub use coordinator::at_coordinator;
+pub use coordinator::{at_coordinator, at_transaction_coordinator};
 pub use listing::{ListedGroup, listed_groups};
 pub use members::{GroupMember, classic_assignment, members_of};
 pub use offsets::{
     CommittedOffset, EARLIEST, FoundOffsets, LATEST, TopicPartition, age_ms, committed_offsets, current_leaders,
     leaders, offsets_at, topic_name,
 };
-pub use retry::ensure_coordinator_ready;
+pub use retry::{ensure_coordinator_ready, retrying};

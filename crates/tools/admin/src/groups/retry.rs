@@ -1,4 +1,4 @@
-//! Repeats the requests of group commands while a coordinator loads, moves or is unreachable.
+//! Repeats requests while a coordinator loads, moves or is unreachable.
 
 use std::time::Duration;
 
@@ -15,10 +15,7 @@ use crate::explain::io_kind;
 const BACKOFF: Duration = Duration::from_millis(100);
 
 /// Repeats `attempt` after retriable errors. When the command's timeout has passed, it returns the last error.
-pub(super) async fn retrying<T>(
-    brokers: &mut Brokers,
-    mut attempt: impl AsyncFnMut(&mut Brokers) -> Result<T>,
-) -> Result<T> {
+pub async fn retrying<T>(brokers: &mut Brokers, mut attempt: impl AsyncFnMut(&mut Brokers) -> Result<T>) -> Result<T> {
     let deadline = Instant::now() + brokers.timeout();
     loop {
         match attempt(brokers).await {
@@ -41,7 +38,10 @@ fn is_retriable(error: &Error) -> bool {
     if let Some(refusal) = error.downcast_ref::<Refusal>() {
         return matches!(
             ErrorCode::from_code(refusal.code()),
-            ErrorCode::CoordinatorLoadInProgress | ErrorCode::CoordinatorNotAvailable | ErrorCode::NotCoordinator
+            ErrorCode::CoordinatorLoadInProgress
+                | ErrorCode::CoordinatorNotAvailable
+                | ErrorCode::NotCoordinator
+                | ErrorCode::ConcurrentTransactions
         );
     }
     io_kind(error).is_some()

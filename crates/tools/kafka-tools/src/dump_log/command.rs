@@ -34,7 +34,7 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
     ),
     optional("value-decoder-class", "class", "The same for values."),
     flag("offsets-decoder", "Decode the records of __consumer_offsets."),
-    flag("transaction-log-decoder", "Not supported."),
+    flag("transaction-log-decoder", "Decode the records of __transaction_state."),
     flag("cluster-metadata-decoder", "Not supported."),
     flag("remote-log-metadata-decoder", "Not supported."),
     flag("share-group-state-decoder", "Not supported."),
@@ -43,7 +43,6 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
 pub(crate) fn run(options: &Options) -> Result<ExitCode> {
     options.require(&["files"])?;
     options.refuse(&[
-        "transaction-log-decoder",
         "cluster-metadata-decoder",
         "remote-log-metadata-decoder",
         "share-group-state-decoder",

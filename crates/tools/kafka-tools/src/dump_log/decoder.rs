@@ -3,13 +3,16 @@
 use anyhow::{Context as _, Result, bail};
 use records::Record;
 
-use super::group_records;
+use super::{group_records, transaction_records};
 use crate::options::Options;
+
+/// Decodes the offset, key and value of a record in an internal topic.
+type DecodeInternal = fn(i64, &[u8], Option<&[u8]>) -> Result<(String, Option<String>)>;
 
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Decoder {
     Classes { key: Class, value: Class },
-    Offsets,
+    Internal(DecodeInternal),
 }
 
 /// The decoders in `org.apache.kafka.tools.api`.
@@ -24,7 +27,10 @@ impl Decoder {
     /// `None`: keys and values aren't printed.
     pub(super) fn of(options: &Options) -> Result<Option<Self>> {
         if options.has("offsets-decoder") {
-            return Ok(Some(Self::Offsets));
+            return Ok(Some(Self::Internal(group_records::decode)));
+        }
+        if options.has("transaction-log-decoder") {
+            return Ok(Some(Self::Internal(transaction_records::decode)));
         }
         let key = Class::of(options.value("key-decoder-class")?)?;
         let value = Class::of(options.value("value-decoder-class")?)?;
@@ -40,12 +46,12 @@ impl Decoder {
                 key.decode(record.key.as_deref())?,
                 value.decode(record.value.as_deref())?,
             )),
-            Self::Offsets => {
+            Self::Internal(decode) => {
                 let key = record
                     .key
                     .as_deref()
                     .with_context(|| format!("the record at offset {offset} has no key"))?;
-                let (key, value) = group_records::decode(offset, key, record.value.as_deref())
+                let (key, value) = decode(offset, key, record.value.as_deref())
                     .unwrap_or_else(|error| (format!("Error at offset {offset}, skipping. {error}"), None));
                 Ok((Some(key), value))
             }

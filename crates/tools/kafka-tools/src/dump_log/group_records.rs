@@ -55,7 +55,7 @@ pub(super) fn decode(offset: i64, key: &[u8], value: Option<&[u8]>) -> Result<(S
     Ok((key.to_string(), Some(value)))
 }
 
-fn version_of(mut bytes: &[u8]) -> Result<i16> {
+pub(super) fn version_of(mut bytes: &[u8]) -> Result<i16> {
     Ok(bytes.try_get_i16()?)
 }
 

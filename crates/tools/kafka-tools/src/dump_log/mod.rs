@@ -7,5 +7,6 @@ mod group_records;
 mod indexes;
 mod producers;
 mod segment;
+mod transaction_records;
 
 pub(super) use command::{OPTIONS, run};

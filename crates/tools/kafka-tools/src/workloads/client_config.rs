@@ -75,6 +75,13 @@ impl JavaProperties {
             .map(|(_, value)| value.as_str())
     }
 
+    /// Removes a property, and returns its value.
+    pub(super) fn take(&mut self, key: &str) -> Option<String> {
+        let value = self.get(key).map(str::to_owned);
+        self.0.retain(|(name, _)| name != key);
+        value
+    }
+
     /// Like Java, enables idempotence unless another property conflicts with it.
     pub(super) fn with_default_idempotence(self) -> Self {
         if self.get("enable.idempotence").is_some() {
@@ -99,7 +106,7 @@ impl JavaProperties {
     fn config(&self) -> Result<ClientConfig> {
         ensure!(
             self.get("transactional.id").is_none(),
-            "transactional.id is not supported by klamm"
+            "transactional.id is only supported by kafka-producer-perf-test"
         );
         let properties: Result<Vec<_>> = self.0.iter().map(|(key, value)| translate(key, value)).collect();
         let mut config = ClientConfig::new();

@@ -10,5 +10,6 @@ mod latencies;
 mod payloads;
 pub(super) mod producer_perf_test;
 mod sender;
+mod transactions;
 pub(super) mod verifiable_consumer;
 pub(super) mod verifiable_producer;

@@ -14,6 +14,7 @@ use super::client_config::{CLIENT_CONFIG, JavaProperties, deprecated};
 use super::latencies::Latencies;
 use super::payloads::Payloads;
 use super::sender::{Outcome, Sender, throttle};
+use super::transactions::Transactions;
 use crate::connect::BOOTSTRAP_SERVER;
 use crate::options::{OptionSpec, Options, flag, several, value};
 
@@ -37,13 +38,17 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
     ),
     value("producer.config", "file", "(DEPRECATED) Same as --command-config."),
     flag("print-metrics", "Not supported."),
-    value("transactional-id", "id", "Not supported."),
-    value("transaction-duration-ms", "ms", "Not supported."),
+    value("transactional-id", "id", "Send in transactions with this id."),
+    value(
+        "transaction-duration-ms",
+        "ms",
+        "Send in transactions of this length. Default: 3000.",
+    ),
 ];
 
 pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
     options.require(&["topic", "num-records", "throughput"])?;
-    options.refuse(&["print-metrics", "transactional-id", "transaction-duration-ms"])?;
+    options.refuse(&["print-metrics"])?;
     let topic = options.value("topic")?.unwrap_or_default();
     let count: u64 = options.number("num-records")?.unwrap_or_default();
     let rate: f64 = options.number("throughput")?.unwrap_or_default();
@@ -69,9 +74,14 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
     {
         ensure!(property.contains('='), "Invalid property: {property}");
     }
-    let properties = JavaProperties::producer()
+    let mut properties = JavaProperties::producer()
         .with("client.id", "perf-producer-client")
         .with_given(options)?;
+    let mut transactions = Transactions::of(options, &mut properties)?;
+    let mut config = properties.with_default_idempotence().reach(runtime)?;
+    if let Some(transactions) = &transactions {
+        transactions.configure(&mut config)?;
+    }
     let stats = Arc::new(Mutex::new(Stats {
         interval,
         total: Period::new()?,
@@ -81,9 +91,7 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
         failed: 0,
     }));
     let reported = Arc::clone(&stats);
-    let sender = Sender::new(properties, topic, runtime, move |sent, outcome| {
-        reported.lock().add(&sent, outcome)
-    })?;
+    let sender = Sender::with_config(&config, topic, move |sent, outcome| reported.lock().add(&sent, outcome))?;
     if warmup > 0 {
         write_line(&format!(
             "Warmup first {warmup} records. Steady state results will print after the complete test summary."
@@ -97,6 +105,9 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
         if number == warmup {
             stats.lock().steady.restart();
         }
+        if let Some(transactions) = &mut transactions {
+            transactions.before_record(&sender)?;
+        }
         let payload = payloads.make(number);
         let sent = Sent {
             at: Instant::now(),
@@ -104,6 +115,9 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
             is_steady: warmup > 0 && number >= warmup,
         };
         sender.send(BaseRecord::with_opaque_to(topic, Box::new(sent)).payload(payload));
+    }
+    if transactions.is_some() {
+        sender.commit_transaction()?;
     }
     sender.flush();
     let stats = stats.lock();

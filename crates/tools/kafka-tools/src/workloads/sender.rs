@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use admin::clients::UnreachableNote;
 use anyhow::{Context as _, Result};
 use rdkafka::client::ClientContext;
+use rdkafka::config::ClientConfig;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::{DeliveryResult, Message as _};
 use rdkafka::producer::{BaseRecord, Producer as _, ProducerContext, ThreadedProducer};
@@ -54,7 +55,15 @@ impl<T: Send + Sync> Sender<T> {
         runtime: &Runtime,
         report: impl Fn(T, Outcome) + Send + Sync + 'static,
     ) -> Result<Self> {
-        let config = properties.with_default_idempotence().reach(runtime)?;
+        Self::with_config(&properties.with_default_idempotence().reach(runtime)?, topic, report)
+    }
+
+    /// Like [`Self::new`], with librdkafka's configuration, which may have a transactional id.
+    pub(super) fn with_config(
+        config: &ClientConfig,
+        topic: &str,
+        report: impl Fn(T, Outcome) + Send + Sync + 'static,
+    ) -> Result<Self> {
         let reports = Reports {
             report: Box::new(report),
             unreachable: UnreachableNote::default(),
@@ -69,7 +78,19 @@ impl<T: Send + Sync> Sender<T> {
         for _ in 0..2 {
             sender.0.client().fetch_metadata(Some(topic), PATIENCE)?;
         }
+        if config.get("transactional.id").is_some() {
+            sender.0.init_transactions(PATIENCE)?;
+        }
         Ok(sender)
+    }
+
+    pub(super) fn begin_transaction(&self) -> Result<()> {
+        Ok(self.0.begin_transaction()?)
+    }
+
+    pub(super) fn commit_transaction(&self) -> Result<()> {
+        self.flush();
+        Ok(self.0.commit_transaction(PATIENCE)?)
     }
 
     /// Queues a record. Waits while the queue is full, unless the record doesn't even fit into an empty queue.

@@ -1,0 +1,122 @@
+//! `kafka-transactions` ends transactions that block `read_committed` consumers.
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use anyhow::ensure;
+use cluster::{Cluster, ClusterBuilder, TopicSpec, wait_until};
+use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
+
+const TOPIC: &str = "held";
+const PATIENCE: Duration = Duration::from_secs(60);
+
+fn one_node() -> Cluster {
+    let cluster = ClusterBuilder::new(1)
+        .property("transaction.state.log.num.partitions", "1")
+        .property("transaction.state.log.replication.factor", "1")
+        .property("transaction.state.log.min.isr", "1")
+        .start()
+        .unwrap();
+    cluster.create_topic(&TopicSpec::new(TOPIC, 1, 1)).unwrap();
+    cluster
+}
+
+/// Opens a transaction with one record, whose value is the id. The record is an hour old for `find-hanging`.
+fn open_transaction(cluster: &Cluster, id: &str) -> BaseProducer {
+    let mut config = cluster.client();
+    config
+        .set("transactional.id", id)
+        .set("transaction.timeout.ms", "900000");
+    let producer: BaseProducer = config.create().unwrap();
+    producer.init_transactions(PATIENCE).unwrap();
+    producer.begin_transaction().unwrap();
+    let time = i64::try_from(UNIX_EPOCH.elapsed().unwrap().as_millis()).unwrap() - 3_600_000;
+    producer
+        .send(BaseRecord::<(), str>::to(TOPIC).payload(id).timestamp(time))
+        .unwrap();
+    producer.flush(PATIENCE).unwrap();
+    producer
+}
+
+/// The lines that a command prints, with single spaces between their cells.
+fn run(cluster: &Cluster, line: &str) -> anyhow::Result<Vec<String>> {
+    let line = format!("{line} --bootstrap-server {}", cluster.bootstrap());
+    let output = cluster.klamm(&line.split(' ').collect::<Vec<_>>())?;
+    ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let text = String::from_utf8(output.stdout)?;
+    Ok(text
+        .lines()
+        .map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "))
+        .collect())
+}
+
+/// The rows that `kafka-transactions` prints, without the headings.
+fn transactions(cluster: &Cluster, command: &str) -> anyhow::Result<Vec<String>> {
+    let lines = run(cluster, &format!("kafka-transactions {command}"))?;
+    Ok(lines.into_iter().skip(1).collect())
+}
+
+fn read(cluster: &Cluster, level: &str) -> Vec<String> {
+    run(
+        cluster,
+        &format!("consume held --from-beginning --exit-at-end --isolation-level {level}"),
+    )
+    .unwrap()
+}
+
+/// Commits a transaction, and waits for its marker.
+fn commit(cluster: &Cluster, id: &str) {
+    open_transaction(cluster, id).commit_transaction(PATIENCE).unwrap();
+    wait_until("the marker", 60, || {
+        let rows = transactions(cluster, &format!("describe --transactional-id {id}"))?;
+        Ok(rows[0].contains("CompleteCommit").then_some(()))
+    })
+    .unwrap();
+}
+
+#[test]
+fn a_transaction_that_its_coordinator_has_lost_is_found_and_aborted() {
+    let cluster = one_node();
+    commit(&cluster, "before");
+    drop(open_transaction(&cluster, "lost"));
+    commit(&cluster, "after");
+    let hanging = || transactions(&cluster, "find-hanging --broker-id 1");
+    assert!(hanging().unwrap().is_empty(), "the coordinator still knows it");
+
+    run(&cluster, "kafka-topics --delete --topic __transaction_state").unwrap();
+    let found = wait_until("a hanging transaction", 60, || Ok(hanging()?.pop())).unwrap();
+    let cells: Vec<&str> = found.split(' ').collect();
+    assert_eq!((cells[0], cells[1], cells[5]), (TOPIC, "0", "2"));
+    let older = transactions(&cluster, "find-hanging --topic held --max-transaction-timeout 600");
+    assert!(older.unwrap().is_empty());
+    assert_eq!(read(&cluster, "read_committed"), ["before"]);
+
+    let abort = |offset| {
+        transactions(
+            &cluster,
+            &format!("abort --topic held --partition 0 --start-offset {offset}"),
+        )
+    };
+    for wrong in [-1, 0, 3] {
+        assert!(abort(wrong).unwrap_err().to_string().contains("Could not find"));
+    }
+    abort(2).unwrap();
+    assert!(hanging().unwrap().is_empty());
+    assert_eq!(read(&cluster, "read_committed"), ["before", "after"]);
+    assert_eq!(read(&cluster, "read_uncommitted"), ["before", "lost", "after"]);
+}
+
+#[test]
+fn a_terminated_transaction_is_aborted_and_its_producer_is_fenced() {
+    let cluster = one_node();
+    let stuck = open_transaction(&cluster, "stuck");
+    commit(&cluster, "after");
+    let described = transactions(&cluster, "describe --transactional-id stuck").unwrap();
+    assert!(
+        described[0].contains(" Ongoing 900000 ") && described[0].ends_with(" held-0"),
+        "{described:?}"
+    );
+
+    transactions(&cluster, "forceTerminateTransaction --transactionalId stuck").unwrap();
+    stuck.commit_transaction(PATIENCE).unwrap_err();
+    assert_eq!(read(&cluster, "read_committed"), ["after"]);
+}

@@ -1,0 +1,48 @@
+//! The records of `__transaction_state` as JSON, with the field names of Kafka's schemas.
+
+use anyhow::Result;
+use coordinator::transaction::{TransactionMetadata, TransactionState, decode_key};
+use serde_json::Value;
+use types::TransactionVersion;
+
+use super::group_records::version_of;
+use crate::json_text::{Object, object};
+
+/// The texts of the key and of the value.
+pub(super) fn decode(offset: i64, key: &[u8], value: Option<&[u8]>) -> Result<(String, Option<String>)> {
+    let kind = version_of(key)?;
+    let Some(id) = decode_key(key)? else {
+        return Ok((
+            format!("Unknown record type {kind} at offset {offset}, skipping."),
+            None,
+        ));
+    };
+    let key = object("type", kind.to_string()).with_json("data", object("transactionalId", id));
+    let value = match value {
+        Some(value) => object("version", version_of(value)?.to_string())
+            .with_json("data", transaction(&TransactionMetadata::decode_as_stored(value)?))
+            .to_string(),
+        None => "<DELETE>".to_owned(),
+    };
+    Ok((key.to_string(), Some(value)))
+}
+
+fn transaction(value: &TransactionMetadata) -> Object {
+    let (previous, next) = (value.previous_producer_id, value.next_producer_id);
+    let data = object("producerId", value.producer.id.0)
+        .with_if(previous.is_some(), "previousProducerId", previous.map(|id| id.0))
+        .with_if(next.is_some(), "nextProducerId", next.map(|id| id.0))
+        .with("producerEpoch", value.producer.epoch.0)
+        .with("transactionTimeoutMs", value.timeout_ms)
+        .with("transactionStatus", value.state as i8);
+    let data = if value.state == TransactionState::Empty {
+        data.with("transactionPartitions", Value::Null)
+    } else {
+        let topics = value.topics().into_iter();
+        let topics = topics.map(|(topic, indexes)| object("topic", topic.as_str()).with("partitionIds", indexes));
+        data.with_list("transactionPartitions", topics)
+    };
+    data.with("transactionLastUpdateTimestampMs", value.updated.0)
+        .with("transactionStartTimestampMs", value.started.0)
+        .with_if(value.version == TransactionVersion::V2, "clientTransactionVersion", 2)
+}

@@ -1,0 +1,121 @@
+//! The options of `kafka-transactions`, and the choice of its command.
+
+use std::process::ExitCode;
+use std::str::FromStr;
+
+use admin::brokers::Brokers;
+use admin::error_advice::Refusal;
+use admin::output::write_line;
+use anyhow::{Result, anyhow};
+
+use super::{coordinators, hanging, producers};
+use crate::columns::tabbed;
+use crate::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
+use crate::options::{OptionSpec, Options, UsageError, value};
+
+pub(crate) const OPTIONS: &[OptionSpec] = &[
+    BOOTSTRAP_SERVER,
+    COMMAND_CONFIG,
+    value("duration-filter", "ms", "list: only transactions older than this."),
+    value("transactional-id-pattern", "regex", "list: only ids that match."),
+    value("transactional-id", "id", "describe: the transactional id."),
+    value("transactionalId", "id", "forceTerminateTransaction: the id."),
+    value("topic", "topic", "describe-producers, find-hanging, abort: the topic."),
+    value("partition", "number", "The partition of --topic."),
+    value(
+        "broker-id",
+        "id",
+        "describe-producers, find-hanging: ask this broker's replicas, not the leaders.",
+    ),
+    value(
+        "max-transaction-timeout",
+        "minutes",
+        "find-hanging: skip producers that wrote within this time. Default: 15.",
+    ),
+    value("start-offset", "offset", "abort: the transaction's first offset."),
+    value("producer-id", "id", "abort: instead of --start-offset."),
+    value("producer-epoch", "epoch", "abort: needed with --producer-id."),
+    value("coordinator-epoch", "epoch", "abort: needed with --producer-id."),
+];
+
+#[derive(Clone, Copy)]
+enum Command {
+    List,
+    Describe,
+    DescribeProducers,
+    Abort,
+    FindHanging,
+    ForceTerminate,
+}
+
+/// Each command with its name and its own options.
+#[rustfmt::skip]
+const COMMANDS: [(Command, &str, &[&str]); 6] = [
+    (Command::List, "list", &["duration-filter", "transactional-id-pattern"]),
+    (Command::Describe, "describe", &["transactional-id"]),
+    (Command::DescribeProducers, "describe-producers", &["topic", "partition", "broker-id"]),
+    (Command::Abort, "abort", &["topic", "partition", "start-offset", "producer-id", "producer-epoch", "coordinator-epoch"]),
+    (Command::FindHanging, "find-hanging", &["topic", "partition", "broker-id", "max-transaction-timeout"]),
+    (Command::ForceTerminate, "forceTerminateTransaction", &["transactionalId"]),
+];
+
+pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
+    let command = command_of(options)?;
+    let connection = connection(options)?;
+    let brokers = &mut Brokers::reach(&connection).await?;
+    let done = match command {
+        Command::List => coordinators::list(brokers, options).await,
+        Command::Describe => coordinators::describe(brokers, options).await,
+        Command::DescribeProducers => producers::describe(brokers, options).await,
+        Command::Abort => producers::abort(brokers, options).await,
+        Command::FindHanging => hanging::find(brokers, options).await,
+        Command::ForceTerminate => coordinators::terminate(brokers, options, connection.timeout()).await,
+    };
+    match done {
+        // Kafka's tool prints these errors to standard error. So they can name the operation and the error code.
+        Err(error) if error.is::<Refusal>() => Err(anyhow!("{error:#}")),
+        done => done.map(|()| ExitCode::SUCCESS),
+    }
+}
+
+fn command_of(options: &Options) -> Result<Command> {
+    let Some((command, _, own)) = COMMANDS.iter().find(|(_, name, _)| options.words() == [*name]) else {
+        let names = COMMANDS.map(|(_, name, _)| name).join(", ");
+        return Err(UsageError::of(format!("kafka-transactions takes one of {names}")));
+    };
+    let mut all = COMMANDS.iter().flat_map(|(_, _, names)| *names);
+    match all.find(|name| options.has(name) && !own.contains(name)) {
+        Some(name) => Err(UsageError::of(format!("unrecognized arguments: '--{name}'"))),
+        None => Ok(*command),
+    }
+}
+
+pub(super) fn required_text<'a>(options: &'a Options, name: &'a str) -> Result<&'a str> {
+    options.value(name)?.ok_or_else(|| missing(name))
+}
+
+pub(super) fn required_number<T: FromStr>(options: &Options, name: &str) -> Result<T> {
+    options.number(name)?.ok_or_else(|| missing(name))
+}
+
+fn missing(name: &str) -> anyhow::Error {
+    UsageError::of(format!("Missing required argument --{name}"))
+}
+
+/// A time or an offset. The protocol's -1 is printed as `None`.
+pub(super) fn or_none(value: i64) -> String {
+    if value < 0 {
+        "None".to_owned()
+    } else {
+        value.to_string()
+    }
+}
+
+pub(super) fn now_ms() -> Result<i64> {
+    Ok(i64::try_from(std::time::UNIX_EPOCH.elapsed()?.as_millis())?)
+}
+
+pub(super) fn print_table<const N: usize>(head: [&str; N], rows: impl IntoIterator<Item = [String; N]>) -> Result<()> {
+    let all = std::iter::once(head.map(str::to_owned)).chain(rows);
+    write_line(&tabbed(&all.collect::<Vec<_>>()))
+}

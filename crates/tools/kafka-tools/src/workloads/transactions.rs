@@ -1,0 +1,63 @@
+//! The transactions of `kafka-producer-perf-test`. Each is committed after a fixed time.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
+use rdkafka::config::ClientConfig;
+
+use super::client_config::JavaProperties;
+use super::sender::Sender;
+use crate::options::Options;
+
+/// The defaults of `--transaction-duration-ms` and of `transaction.timeout.ms`.
+const DURATION_MS: u64 = 3_000;
+const TIMEOUT_MS: u64 = 60_000;
+
+pub(super) struct Transactions {
+    id: String,
+    duration: Duration,
+    open_since: Option<Instant>,
+}
+
+impl Transactions {
+    /// Either option or the property `transactional.id` enables transactions. The property is taken out.
+    pub(super) fn of(options: &Options, properties: &mut JavaProperties) -> Result<Option<Self>> {
+        let duration = options.number("transaction-duration-ms")?;
+        ensure!(
+            duration != Some(0),
+            "--transaction-duration-ms should be greater than zero."
+        );
+        let property = properties.take("transactional.id");
+        let id = options.value("transactional-id")?.map(str::to_owned).or(property);
+        Ok((id.is_some() || duration.is_some()).then(|| Self {
+            id: id.unwrap_or_else(|| format!("performance-producer-{:x}", rand::random::<u64>())),
+            duration: Duration::from_millis(duration.unwrap_or(DURATION_MS)),
+            open_since: None,
+        }))
+    }
+
+    pub(super) fn configure(&self, config: &mut ClientConfig) -> Result<()> {
+        let time = |key| {
+            config
+                .get(key)
+                .map_or(Ok(TIMEOUT_MS), str::parse)
+                .with_context(|| format!("{key} isn't a number"))
+        };
+        // Unlike Java, librdkafka refuses a delivery timeout above the transaction's.
+        let delivery = time("delivery.timeout.ms")?.min(time("transaction.timeout.ms")?);
+        config.set("delivery.timeout.ms", delivery.to_string());
+        config.set("transactional.id", &self.id);
+        Ok(())
+    }
+
+    /// Opens a transaction for the next record, after committing one whose time is over.
+    pub(super) fn before_record<T: Send + Sync>(&mut self, sender: &Sender<T>) -> Result<()> {
+        match self.open_since {
+            Some(since) if since.elapsed() < self.duration => return Ok(()),
+            Some(_) => sender.commit_transaction()?,
+            None => {}
+        }
+        self.open_since = Some(Instant::now());
+        sender.begin_transaction()
+    }
+}
