@@ -8,6 +8,8 @@
 //!
 //! Pure: no clock, no randomness, no tasks. The broker's and controller's own code around the rules is modelled in small; the
 //! simulation tests the real one.
+//!
+//! [`transactions`] is a second model, which draws its orders of events from seeds.
 
 mod checks;
 mod controller;
@@ -18,6 +20,7 @@ mod moves;
 mod node;
 mod scenario;
 mod search;
+pub mod transactions;
 mod world;
 
 pub use checks::Violation;

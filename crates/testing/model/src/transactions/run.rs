@@ -1,0 +1,155 @@
+//! One run from a seed to a verdict.
+
+use std::collections::BTreeMap;
+
+use coordinator::CoordinatorShard;
+use rand::Rng;
+use types::{TimestampMs, TopicPartition, TransactionVersion};
+
+use super::checks::{History, Stage};
+use super::coordinator_log::CoordinatorLog;
+use super::events::{Event, Events, LateCopies};
+use super::instance::Instance;
+use super::partition_log::PartitionLog;
+use crate::Violation;
+
+/// At this time all instances die.
+const LAST_RESPONSE: TimestampMs = TimestampMs(4_000);
+/// Long after the last timeout, and before the transactional id expires.
+const LAST_TIMER: TimestampMs = TimestampMs(60_000);
+
+/// The settings of a run.
+#[derive(Debug, Clone, Copy)]
+pub struct Plan {
+    /// The protocol of all instances. `None`: each draws its own.
+    pub version: Option<TransactionVersion>,
+    /// The messages that may arrive twice.
+    pub copies: LateCopies,
+}
+
+/// The counts of a run that kept the promises.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Totals {
+    /// Confirmed commits.
+    pub commits: usize,
+    /// Commits that fenced instances requested.
+    pub fenced_commits: usize,
+    /// Whether the epochs were exhausted.
+    pub has_new_producer_id: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct Run {
+    plan: Plan,
+    events: Events,
+    pub(super) coordinator: CoordinatorLog,
+    pub(super) partitions: BTreeMap<TopicPartition, PartitionLog>,
+    pub(super) instances: Vec<Instance>,
+    pub(super) history: History,
+}
+
+/// Runs the order of events that the seed draws.
+///
+/// # Errors
+/// The first broken promise, with the events that led to it.
+pub fn run(plan: Plan, seed: u64) -> Result<Totals, Violation> {
+    let mut events = Events::new(seed, plan.copies);
+    events.within(1, Event::Start);
+    for (fault, most) in [(Event::Start, 4), (Event::Failover, 6), (Event::Election, 4)] {
+        for _ in 0..events.dice.random_range(0..=most) {
+            events.within(LAST_RESPONSE.0, fault.clone());
+        }
+    }
+    let level = match plan.version {
+        Some(TransactionVersion::V2) => 2,
+        Some(TransactionVersion::V1) | None => events.dice.random_range(0..=2),
+    };
+    let coordinator = CoordinatorLog::new(level, events.dice.random_range(32_760..32_766))?;
+    let mut run = Run {
+        plan,
+        events,
+        coordinator,
+        partitions: BTreeMap::new(),
+        instances: Vec::new(),
+        history: History::default(),
+    };
+    let mut trace = Vec::new();
+    run.take_all(&mut trace).map_err(|mut violation| {
+        violation
+            .why
+            .extend(trace.iter().map(|(at, event)| format!("\n{:>6} {event:?}", at.0)));
+        violation
+    })?;
+    let count = |stage| {
+        run.history
+            .transactions
+            .iter()
+            .filter(|transaction| transaction.stage == stage)
+            .count()
+    };
+    Ok(Totals {
+        commits: count(Stage::Committed),
+        fenced_commits: count(Stage::Fenced),
+        has_new_producer_id: run.coordinator.live()?.previous_producer_id.is_some(),
+    })
+}
+
+impl Run {
+    fn take_all(&mut self, trace: &mut Vec<(TimestampMs, Event)>) -> Result<(), Violation> {
+        loop {
+            let deadline = self.coordinator.shard.next_deadline().filter(|at| *at < LAST_TIMER);
+            let Some(event) = self.events.advance(deadline) else {
+                return self.check_end();
+            };
+            trace.push((self.events.now, event.clone()));
+            self.take(event)?;
+            self.check()?;
+        }
+    }
+
+    fn take(&mut self, event: Event) -> Result<(), Violation> {
+        let Self {
+            events,
+            coordinator,
+            partitions,
+            instances,
+            ..
+        } = self;
+        match event {
+            Event::Request(caller, operation) => coordinator.on_request(caller, operation, events)?,
+            Event::MarkerWritten(job, name) => coordinator.on_marker_written(job, name, events)?,
+            Event::Replicated => coordinator.on_replicated(events)?,
+            Event::Timer => coordinator.on_timer(events)?,
+            Event::Failover => coordinator.fail_over(events)?,
+            Event::Produce(batch) => events.send(partitions.entry(batch.to.clone()).or_default().on_produce(batch)),
+            Event::Verified(batch, guard) => events.send(
+                partitions
+                    .entry(batch.to.clone())
+                    .or_default()
+                    .on_verified(&batch, Some(guard)),
+            ),
+            Event::Marker(job, name) => {
+                if partitions.entry(name.clone()).or_default().on_marker(&job.marker) {
+                    events.send(Event::MarkerWritten(job, name));
+                }
+            }
+            Event::Election => partitions.values_mut().for_each(|partition| partition.guards.clear()),
+            Event::Start => {
+                let version = self
+                    .plan
+                    .version
+                    .unwrap_or_else(|| TransactionVersion::v2_if(events.dice.random()));
+                instances.push(Instance::start(instances.len(), version, events));
+            }
+            Event::Response(call, result) => {
+                let is_last = call.instance + 1 == instances.len();
+                let instance = &mut instances[call.instance];
+                let is_due = instance.call == call && events.now < LAST_RESPONSE;
+                if is_due && !instance.on_response(result, &mut self.history, events) && is_last {
+                    events.within(10, Event::Start);
+                }
+            }
+        }
+        Ok(())
+    }
+}
