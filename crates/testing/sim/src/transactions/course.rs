@@ -17,8 +17,11 @@ use crate::view::TRANSACTIONS_TOPIC;
 use crate::world::{Scenario, World};
 
 /// The brokers' settings. Runs are short, so segments roll and are compacted early.
-pub(crate) const SETTINGS: &str =
-    "offsets.topic.num.partitions=1\ntransaction.state.log.num.partitions=1\nlog.roll.ms=700\n";
+pub(crate) const SETTINGS: &str = "offsets.topic.num.partitions=1\n\
+    transaction.state.log.num.partitions=1\n\
+    log.roll.ms=700\n\
+    log.flush.offset.checkpoint.interval.ms=500\n\
+    replica.high.watermark.checkpoint.interval.ms=1200\n";
 /// Time for the markers after a timeout. It includes the difference between clocks, and a move to the preferred leader.
 const MARKERS_MS: u64 = 2_000;
 /// Paths at whose writes a process ends: the steps from EndTxn to the completed transaction.
@@ -78,6 +81,7 @@ fn start_clients(world: &mut World) {
     let mut compacted = vec![
         ("cleanup.policy", "compact".to_owned()),
         ("segment.ms", "300".to_owned()),
+        ("flush.ms", "300".to_owned()),
     ];
     // As in Kafka, a disk must not go back by more than this retention. It could keep records whose marker no replica has.
     if !(scenario.faults.disks && scenario.faults.restores) && scenario.synced {

@@ -1,10 +1,16 @@
 //! Seeds with transactions, and the deliberate bugs that need a disk or a group coordinator. `crates/testing/model` finds the others.
 
-use bugs::Bug;
+use std::path::Path;
 
-use crate::run::{Report, run};
+use bugs::Bug;
+use storage::{read_file, write_file_atomically};
+
+use super::chaos;
+use crate::faults::Fault;
+use crate::invariants::Violation;
+use crate::run::{Report, run, run_with};
 use crate::tests::{number, start_log};
-use crate::world::Scenario;
+use crate::world::{Scenario, World};
 
 fn kept(seed: u64) -> Report {
     start_log();
@@ -47,26 +53,49 @@ fn transactions_keep_their_promises_under_faults() {
     }
 }
 
+/// Restarts all nodes with old high watermarks, as with a long interval between checkpoints. The busy cleaner would keep them fresh.
+fn restart_all(world: &mut World) -> Result<(), Violation> {
+    let path = Path::new("/data/replication-offset-checkpoint");
+    world.run_for(1_500)?;
+    let old: Vec<_> = world
+        .hosts
+        .values()
+        .map(|host| read_file(&host.disk, path).unwrap().unwrap())
+        .collect();
+    world.run_for(1_500)?;
+    world.inflict(Fault::Kill((1..=3).map(|node| (node, 20)).collect()))?;
+    for (host, content) in world.hosts.values().zip(old) {
+        write_file_atomically(&host.disk, path, &content).unwrap();
+    }
+    Ok(())
+}
+
 #[test]
 fn deliberate_bugs_of_logs_and_offsets_are_found() {
     for (bug, promises) in [
         (Bug::StableAtHighWatermark, ["TXN-5"].as_slice()),
         (Bug::SnapshotAboveHighWatermark, &["TXN-5"]),
         (Bug::PendingOffsetsShown, &["TXN-2"]),
-        (Bug::AbortedKeysCompact, &["TXN-1", "TXN-2", "TXN-4", "TXN-6"]),
+        (Bug::AbortedKeysCompact, &["TXN-1", "TXN-4", "TXN-6"]),
         (Bug::MarkerBeforeItsData, &["COMPACT"]),
     ] {
+        let middle = if bug == Bug::SnapshotAboveHighWatermark {
+            restart_all
+        } else {
+            chaos
+        };
         let finds = |seed: &u64| {
-            let scenario = Scenario {
-                bug: Some(bug),
+            // Only synced segments are compacted, and only their snapshots are loaded.
+            let clean = Scenario {
+                synced: true,
                 ..Scenario::with_transactions(*seed)
             };
-            run(scenario, 1)
-                .violation
-                .is_some_and(|violation| promises.contains(&violation.id))
+            let broken = |bug| run_with(Scenario { bug, ..clean }, 1, middle).violation;
+            assert_eq!(broken(None), None, "seed {seed} without {bug:?}");
+            broken(Some(bug)).is_some_and(|violation| promises.contains(&violation.id))
         };
         // Three seeds show that the search needs no luck.
-        let seeds: Vec<u64> = (1..=150).filter(finds).take(3).collect();
+        let seeds: Vec<u64> = (1..=40).filter(finds).take(3).collect();
         println!("{bug:?}: seeds {seeds:?}");
         assert_eq!(seeds.len(), 3, "{bug:?}");
     }
