@@ -13,7 +13,7 @@ use arc_swap::ArcSwap;
 use config::ServerConfig;
 use metadata::MetadataImage;
 use metadata::proto::{Listener, PartitionId, RegisterBrokerRequest};
-use rpc::{Network, PeerAddress, PeerIdentity, ReplicationService};
+use rpc::{Network, PeerAddress, PeerIdentity, ReplicationService, TransactionService};
 use storage::{FileSystem, TailBudget};
 use tokio::sync::{Notify, mpsc, watch};
 use types::{BootId, BrokerEpoch, Clock, ClusterId};
@@ -34,6 +34,7 @@ use crate::metrics::BrokerMetrics;
 use crate::replicas::maintenance::{self, BackgroundQueues};
 use crate::replicas::{ReplicaManager, cleaner, directory_watch};
 use crate::replication::{ReplicaFetchers, ReplicationServer, report_isr_changes};
+use crate::transactions::TransactionCalls;
 
 /// Maximum partitions that wait for the ISR reporter. On overflow it searches all partitions.
 const PROPOSALS_DEPTH: usize = 16_384;
@@ -180,7 +181,12 @@ impl Broker {
             environment.controllers.clone(),
         ));
         let groups = GroupCoordinator::new(Arc::clone(&replicas), &config.groups);
-        let listeners: Vec<Arc<dyn ImageListener>> = vec![Arc::clone(&groups) as _, SharedAddressWatch::new(node) as _];
+        let transaction_calls = TransactionCalls::new(&environment, &replicas, &groups, &controllers);
+        let listeners: Vec<Arc<dyn ImageListener>> = vec![
+            Arc::clone(&groups) as _,
+            Arc::clone(&transaction_calls) as _,
+            SharedAddressWatch::new(node) as _,
+        ];
         let publisher = Arc::new(MetadataPublisher::new(Arc::clone(&replicas), listeners));
         directory_watch::start(&replicas, faults);
         cleaner::start(&replicas, config);
@@ -225,6 +231,7 @@ impl Broker {
             quotas: ClientQuotas::new(config.quotas),
             telemetry,
             groups,
+            transaction_calls,
             new_uuid: Arc::clone(new_uuid),
         });
         let broker = Self {
@@ -255,6 +262,12 @@ impl Broker {
     #[must_use]
     pub fn replication(&self) -> Arc<dyn ReplicationService> {
         Arc::clone(&self.replication) as Arc<dyn ReplicationService>
+    }
+
+    /// The service for other brokers' calls about transactions.
+    #[must_use]
+    pub fn transactions(&self) -> Arc<dyn TransactionService> {
+        Arc::clone(&self.context.transaction_calls) as _
     }
 
     /// Follows the state of the session.

@@ -19,6 +19,7 @@ use crate::clients::{ClientQuotas, ClientTelemetry, QuotaClient};
 use crate::coordinator::GroupCoordinator;
 use crate::metadata::{ControllerClient, MetadataPublisher, SessionState};
 use crate::replicas::ReplicaManager;
+use crate::transactions::TransactionCalls;
 
 /// The parts of a running broker that API handlers use.
 #[derive(Debug)]
@@ -41,6 +42,8 @@ pub struct BrokerContext {
     pub apis: ApiState,
     /// The group coordinator.
     pub groups: Arc<GroupCoordinator>,
+    /// The transaction coordinator, and the calls to those of other brokers.
+    pub(crate) transaction_calls: Arc<TransactionCalls>,
     /// The clients' quotas.
     pub quotas: ClientQuotas,
     /// The metrics that clients push (KIP-714).
@@ -85,6 +88,8 @@ pub struct ClientConnection {
     pub software: OnceLock<ClientSoftware>,
     /// Nothing is read from the connection before this time.
     pub muted_until: Mutex<Option<Instant>>,
+    /// Locked by a Produce request that waits for a transaction's coordinator before it appends (CONN-7).
+    pub(crate) pending_append: tokio::sync::Mutex<()>,
 }
 
 /// A client's software (KIP-511).
@@ -109,6 +114,7 @@ impl ClientConnection {
             opened: Instant::now(),
             software: OnceLock::new(),
             muted_until: Mutex::default(),
+            pending_append: tokio::sync::Mutex::default(),
         }
     }
 

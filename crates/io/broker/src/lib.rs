@@ -17,6 +17,7 @@ mod partition;
 mod replicas;
 mod replication;
 mod server;
+mod transactions;
 
 pub use apis::ApiState;
 pub use blocking::BlockingPool;

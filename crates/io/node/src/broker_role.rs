@@ -61,6 +61,7 @@ impl<P: Ports> BrokerRole<P> {
         .map_err(|error| directories::broker_error(config, error))?;
         let services = Services {
             replication: Some(broker.replication()),
+            transactions: Some(broker.transactions()),
             ..Services::default()
         };
         let serving = ports.serve_broker(bound, broker.context(), services);

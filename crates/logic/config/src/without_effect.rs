@@ -17,7 +17,7 @@ const REPLICATION: &str = "leaders push new records to followers at once: nothin
 const TIERED: &str = "tiered storage isn't supported: keep records with retention.ms and retention.bytes";
 const SECURITY: &str =
     "TLS, SASL and authorization aren't supported yet: let only trusted networks reach the listeners";
-const TRANSACTIONS: &str = "transactions aren't supported yet: use idempotent producers without transactional.id";
+const TRANSACTIONS: &str = "the coordinator has a timer for each transaction, and requests wait for it without polling";
 const SHARE_GROUPS: &str = "share groups aren't supported yet: use consumer groups";
 const STREAMS_GROUPS: &str = "the streams protocol isn't supported yet: run Kafka Streams with group.protocol=classic";
 const METRICS: &str =
@@ -111,7 +111,15 @@ const INSTEAD: &[(&[&str], &str)] = &[
         SECURITY,
     ),
     (
-        &["transaction.", "transactional.", "add.partitions.to.txn."],
+        &["transaction.two.phase.commit.enable"],
+        "two-phase commit (KIP-939) isn't supported",
+    ),
+    (
+        &["transaction.state.log.load.buffer.size"],
+        "coordinators load in reads of 4 MiB",
+    ),
+    (
+        &["transaction.abort.", "transaction.remove.", "add.partitions.to.txn."],
         TRANSACTIONS,
     ),
     (&["group.share.", "share.", "errors.deadletterqueue."], SHARE_GROUPS),

@@ -3,9 +3,12 @@
 //! Clients use every feature that they see, so only supported ones are listed.
 
 use crate::image::MetadataImage;
+use crate::levels::Level;
 
 /// The feature that enables consumer groups (KIP-848).
 pub const GROUP_VERSION: &str = "group.version";
+/// The feature that makes producers use the second protocol of transactions (KIP-890).
+pub const TRANSACTION_VERSION: &str = "transaction.version";
 
 /// One of Kafka's features.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -18,6 +21,8 @@ pub struct KafkaFeature {
     pub max: u16,
     /// Whether the level of the cluster can be changed. Otherwise it is `max`.
     pub settable: bool,
+    /// Below this level of the cluster, some node may lack the feature, and it is disabled.
+    pub since: Level,
 }
 
 /// All supported features, ordered by name.
@@ -27,18 +32,21 @@ pub const KAFKA_FEATURES: &[KafkaFeature] = &[
         min: 0,
         max: 1,
         settable: false,
+        since: Level::FIRST,
     },
     KafkaFeature {
         name: GROUP_VERSION,
         min: 0,
         max: 1,
         settable: true,
+        since: Level::FIRST,
     },
     KafkaFeature {
         name: "kraft.version",
         min: 0,
         max: 1,
         settable: false,
+        since: Level::FIRST,
     },
     // Kafka 4.4-IV2. The records in Klamm's metadata log have their own version, which clients don't see.
     KafkaFeature {
@@ -46,6 +54,14 @@ pub const KAFKA_FEATURES: &[KafkaFeature] = &[
         min: 7,
         max: 33,
         settable: false,
+        since: Level::FIRST,
+    },
+    KafkaFeature {
+        name: TRANSACTION_VERSION,
+        min: 0,
+        max: 2,
+        settable: true,
+        since: Level::TRANSACTIONS,
     },
 ];
 
@@ -65,7 +81,9 @@ impl KafkaFeature {
     /// The level of the cluster; 0 means disabled.
     #[must_use]
     pub fn level(&self, image: &MetadataImage) -> u16 {
-        if self.settable {
+        if image.level() < self.since {
+            0
+        } else if self.settable {
             // An older metadata log has no level for this feature.
             image.finalized_level(self.name).unwrap_or(self.max).min(self.max)
         } else {

@@ -22,7 +22,10 @@ const RELEASE_PREFIX: &str = "klamm.release/";
 /// For each level from 1 on: the release that introduced it, and what it enables.
 const LEVELS: &[(&str, &str)] = &[
     ("0.1", "topics, groups and quotas"),
-    ("0.2", "failover from full disks and from unreachable addresses"),
+    (
+        "0.2",
+        "transactions, and failover from full disks and from unreachable addresses",
+    ),
 ];
 
 /// A set of formats.
@@ -34,6 +37,8 @@ impl Level {
     pub const FIRST: Self = Self(1);
     /// From this level on, the metadata marks full replicas and unreachable brokers.
     pub const BROKER_MARKS: Self = Self(2);
+    /// From this level on, logs may hold transactions. Release 0.1 would show aborted records as committed.
+    pub const TRANSACTIONS: Self = Self(2);
     /// The highest level that this build supports.
     pub const NEWEST: Self = Self(LEVELS.len() as u32);
 

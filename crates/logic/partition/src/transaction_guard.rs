@@ -2,9 +2,9 @@
 //!
 //! The leader takes a guard before it asks the coordinator about a transaction's first batch.
 //!
-//! - GUARD-1: a transactional batch needs an open transaction of its producer epoch, or a guard that no marker has revoked.
-//! - GUARD-2: a guard is valid for one leadership.
-//! - GUARD-3: an unknown producer starts with the lowest sequence that has waited (KAFKA-14920). With the second protocol it starts at 0.
+//! - TXGUARD-1: a transactional batch needs an open transaction of its producer epoch, or a guard that no marker has revoked.
+//! - TXGUARD-2: a guard is valid for one leadership.
+//! - TXGUARD-3: an unknown producer starts with the lowest sequence that has waited (KAFKA-14920). With the second protocol it starts at 0.
 
 use std::collections::BTreeMap;
 
@@ -82,7 +82,7 @@ impl TransactionGuards {
     /// Checks a transactional batch that [`ProducerStates::check`] has accepted as new.
     ///
     /// # Errors
-    /// The batch violates GUARD-1, GUARD-2 or GUARD-3.
+    /// The batch violates TXGUARD-1, TXGUARD-2 or TXGUARD-3.
     pub fn check(
         &self,
         producers: &ProducerStates,

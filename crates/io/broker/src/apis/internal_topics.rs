@@ -1,9 +1,7 @@
 //! The topics in which coordinators store their state. Clients may read them, but not write or delete their records.
 
-use crate::coordinator::OFFSETS_TOPIC;
+use crate::coordinator::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 
-/// The transaction coordinator's topic.
-pub(super) const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 /// The share coordinator's topic.
 const SHARE_TOPIC: &str = "__share_group_state";
 

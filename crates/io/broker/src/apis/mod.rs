@@ -11,6 +11,7 @@ mod groups;
 mod node;
 mod records;
 mod topics;
+mod transactions;
 
 mod access;
 mod controller_call;
@@ -25,6 +26,7 @@ mod allocations;
 #[cfg(test)]
 pub(crate) mod fixture;
 
+pub(crate) use error_codes::KafkaError;
 pub(crate) use exchange::{ApiFault, Handled, Handling};
 pub use state::ApiState;
 pub(crate) use table::{api_name, dispatch};

@@ -12,7 +12,7 @@ use wire::{DecodeError, ServedApi, api_versions_fallback, served_api};
 use super::access::denied;
 use super::controller_call::ApiError;
 use super::exchange::{ApiFault, Handled, Handling};
-use super::{configs, groups, node, records, topics};
+use super::{configs, groups, node, records, topics, transactions};
 use crate::context::{ApiRequest, BrokerContext};
 
 type Handler = fn(Arc<BrokerContext>, ApiRequest) -> Handling;
@@ -97,9 +97,15 @@ static TABLE: &[ApiRow] = rows! {
     DeleteTopics => topics::delete_topics
         (Delete on Topic or Delete on Cluster, Describe on Topic or Delete on Cluster),
     DeleteRecords => records::delete_records (Delete on Topic),
-    InitProducerId => records::init_producer_id
+    InitProducerId => transactions::init_producer_id
         (Write on TransactionalId, Write on Topic or IdempotentWrite on Cluster),
     OffsetForLeaderEpoch => records::offset_for_leader_epoch (Describe on Topic or ClusterAction on Cluster),
+    AddPartitionsToTxn => transactions::add_partitions_to_txn
+        (Write on TransactionalId, Write on Topic, ClusterAction on Cluster),
+    AddOffsetsToTxn => transactions::add_offsets_to_txn (Write on TransactionalId, Read on Group),
+    EndTxn => transactions::end_txn (Write on TransactionalId),
+    WriteTxnMarkers => transactions::write_txn_markers (Alter on Cluster or ClusterAction on Cluster),
+    TxnOffsetCommit => groups::txn_offset_commit (Write on TransactionalId, Read on Group, Read on Topic),
     DescribeAcls => node::describe_acls (cluster Describe),
     CreateAcls => node::create_acls (cluster Alter),
     DeleteAcls => node::delete_acls (cluster Alter),
@@ -124,6 +130,8 @@ static TABLE: &[ApiRow] = rows! {
     DescribeCluster => node::describe_cluster (everyone),
     DescribeProducers => records::describe_producers (Read on Topic),
     UnregisterBroker => node::unregister_broker (cluster Alter),
+    DescribeTransactions => transactions::describe_transactions (Describe on TransactionalId, Describe on Topic),
+    ListTransactions => transactions::list_transactions (Describe on TransactionalId),
     ConsumerGroupHeartbeat => groups::consumer_group_heartbeat (Read on Group, Describe on Topic),
     ConsumerGroupDescribe => groups::consumer_group_describe (Describe on Group, Describe on Topic),
     GetTelemetrySubscriptions => node::get_telemetry_subscriptions (everyone),

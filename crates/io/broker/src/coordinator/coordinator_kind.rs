@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::time::Duration;
 
 use coordinator::CoordinatorShard;
-use types::LeaderEpoch;
+use types::{LeaderEpoch, PartitionIndex};
 
 use super::image_view::ImageView;
 use super::shard_metrics::LoadMetrics;
@@ -28,6 +28,9 @@ pub(super) trait CoordinatorKind: Debug + Send + Sync + 'static {
 
     /// The metrics that shards count in.
     fn metrics(&self) -> LoadMetrics;
+
+    /// The shard has seen a new high watermark. Starts the work that had to wait for it.
+    fn on_committed(&self, _partition: PartitionIndex, _shard: &mut Self::Shard) {}
 
     /// Whether the request only reads the shard for metrics, and is answered at once.
     fn is_scrape(_request: &Request<Self>) -> bool {

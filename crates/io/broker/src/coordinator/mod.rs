@@ -29,6 +29,8 @@ mod shard_metrics;
 mod shard_task;
 #[cfg(test)]
 mod tests;
+mod transaction;
 
 pub use group::GroupCoordinator;
 pub(crate) use group::{GroupRequest, OFFSETS_TOPIC};
+pub(crate) use transaction::{TRANSACTIONS_TOPIC, TransactionCoordinator};

@@ -10,6 +10,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 
+use super::TransactionMetrics;
 use super::request_times::RequestTimes;
 use super::topic_traffic::TrafficByTopic;
 
@@ -78,6 +79,7 @@ pub struct BrokerMetrics {
     pub group_load_seconds: Histogram,
     /// Records that were replayed for it.
     pub group_loaded_records: Counter,
+    pub(crate) transactions: TransactionMetrics,
 }
 
 fn seconds() -> Histogram {
@@ -110,6 +112,7 @@ impl BrokerMetrics {
             group_count: Gauge::default(),
             group_shards_loading: Gauge::default(),
             group_load_seconds: seconds(),
+            transactions: TransactionMetrics::new(seconds()),
             group_loaded_records: Counter::default(),
             isr_shrinks: Counter::default(),
             isr_expands: Counter::default(),
@@ -294,6 +297,7 @@ impl BrokerMetrics {
             "Seconds that loading a partition of the offsets topic took",
             self.group_load_seconds.clone(),
         );
+        self.transactions.register(registry);
         registry.register("klamm_network_requests", "Requests by API", self.requests.clone());
         registry.register(
             "klamm_network_request_seconds",

@@ -8,6 +8,7 @@
 //! - CONN-5: Metadata is handled after all earlier requests were answered. A Produce request may wait until a dead follower leaves
 //!   the ISR, and a Metadata response computed before that would name old leaders.
 //! - CONN-6: after a client exceeded its quota, nothing is read from its connection until the throttle time is over.
+//! - CONN-7: nothing is read while a transaction's first batch waits for its coordinator. Later batches would pass it (KAFKA-14920).
 
 use std::future::poll_fn;
 use std::io;
@@ -117,7 +118,8 @@ impl Connection {
             }
             let open = closing.is_none();
             let muted = self.client.muted();
-            let may_read = open && held.is_none() && muted.is_none() && self.has_room(&in_flight);
+            let is_appending = self.client.pending_append.try_lock().is_err();
+            let may_read = open && !is_appending && held.is_none() && muted.is_none() && self.has_room(&in_flight);
             let taken = tokio::select! {
                 Some(done) = in_flight.next(), if !in_flight.is_empty() => {
                     if let Err(end) = self.answer(&mut sink, done).await {
@@ -153,6 +155,7 @@ impl Connection {
                     last_active = Instant::now();
                     continue;
                 }
+                () = async { drop(self.client.pending_append.lock().await) }, if is_appending => continue,
                 () = stopped(&mut shutdown), if open => {
                     closing = Some(End::Quiet("this node stops"));
                     continue;

@@ -12,9 +12,9 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "The pause before a partition is added to a transaction again after a failure.";
     "transaction.abort.timed.out.transaction.cleanup.interval.ms": Int = "10000", AtLeast(1); Low ReadOnly Accepts;
         "How often transactions past their timeout are aborted.";
-    "transaction.max.timeout.ms": Int = "900000", AtLeast(1); High ReadOnly Accepts;
+    "transaction.max.timeout.ms": Int = "900000", AtLeast(1); High ReadOnly Acts;
         "The longest transaction timeout that a producer can request.";
-    "transaction.partition.verification.enable": Boolean = "true", Any; Low ClusterWide Accepts;
+    "transaction.partition.verification.enable": Boolean = "true", Any; Low ClusterWide Acts;
         "Whether a partition verifies a transaction with the coordinator before its first write.";
     "transaction.remove.expired.transaction.cleanup.interval.ms": Int = "3600000", AtLeast(1); Low ReadOnly Accepts;
         "How often expired transactional ids are removed.";
@@ -30,6 +30,6 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "Segment size of __transaction_state.";
     "transaction.two.phase.commit.enable": Boolean = "false", Any; Low ReadOnly Accepts;
         "Whether producers can take part in an external two-phase commit (KIP-939).";
-    "transactional.id.expiration.ms": Int = "604800000", AtLeast(1); High ReadOnly Accepts;
+    "transactional.id.expiration.ms": Int = "604800000", AtLeast(1); High ReadOnly Acts;
         "How long an unused transactional id is kept.";
 };

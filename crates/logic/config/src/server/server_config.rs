@@ -135,8 +135,6 @@ pub struct TransactionConfig {
     pub max_timeout: Duration,
     /// An unused transactional id is removed after this time.
     pub transactional_id_expiration: Duration,
-    /// How often transactions are checked for their timeout.
-    pub abort_timed_out_interval: Duration,
 }
 
 /// The whole configuration of a node.
@@ -281,8 +279,6 @@ impl ServerConfig {
                 state_log_segment_bytes: reader.size("transaction.state.log.segment.bytes").unwrap_or(u32::MAX),
                 max_timeout: reader.milliseconds("transaction.max.timeout.ms"),
                 transactional_id_expiration: reader.milliseconds("transactional.id.expiration.ms"),
-                abort_timed_out_interval: reader
-                    .milliseconds("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
             },
             defaults: BrokerDefaults::new(file),
         }

@@ -1,7 +1,7 @@
-//! FindCoordinator (10): the broker that leads the group's partition of `__consumer_offsets`. The first request creates
-//! the topic.
+//! FindCoordinator (10): the broker that leads the key's partition of `__consumer_offsets` or `__transaction_state`. The
+//! first request creates the topic.
 //!
-//! Transactions and share groups aren't supported. Their clients get an error that they don't retry.
+//! Share groups aren't supported. Their clients get an error that they don't retry.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,6 +9,7 @@ use std::time::Duration;
 use access::{Operation, Resource, ResourceType};
 use coordinator::partition_for;
 use metadata::MetadataImage;
+use metadata::levels::Level;
 use tokio::time::timeout;
 use types::{ErrorCode, TopicName};
 use wire::messages::find_coordinator_response::Coordinator;
@@ -20,7 +21,7 @@ use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::apis::topics::auto_create::create_topics;
 use crate::context::{ApiRequest, BrokerContext};
-use crate::coordinator::OFFSETS_TOPIC;
+use crate::coordinator::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 
 const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;
@@ -69,8 +70,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     };
     let find = |key: &str| {
         permitted(key)?;
-        let image = image.as_ref().map_err(Clone::clone)?;
-        coordinator_of(&broker, image, key, &request.client.listener)
+        let (image, topic) = image.as_ref().map_err(Clone::clone)?;
+        coordinator_of(&broker, image, topic, key, &request.client.listener)
     };
     let mut response = FindCoordinatorResponse::default();
     if version >= FIRST_VERSION_WITH_KEYS {
@@ -110,15 +111,18 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &response)
 }
 
-/// The metadata, after creating the coordinator's topic if it is missing.
-async fn image_for(broker: &BrokerContext, kind: i8) -> Result<Arc<MetadataImage>, ApiError> {
-    match kind {
-        GROUP => {}
+/// The metadata and the coordinator's topic, which is created if it is missing.
+async fn image_for(broker: &BrokerContext, kind: i8) -> Result<(Arc<MetadataImage>, &'static str), ApiError> {
+    let (topic, creation) = match kind {
+        GROUP => (OFFSETS_TOPIC, broker.groups.creation()),
+        TRANSACTION if broker.host.image.load().level() >= Level::TRANSACTIONS => {
+            (TRANSACTIONS_TOPIC, broker.transaction_calls.coordinator.creation())
+        }
         TRANSACTION => {
             return Err(ApiError::new(
                 // This code ends the attempt, and every client knows it. librdkafka retries all other codes.
                 ErrorCode::TransactionalIdAuthorizationFailed,
-                "transactions are not supported yet: unset transactional.id",
+                "transactions need a finished upgrade: run `klamm cluster upgrade finish`",
             ));
         }
         _ => {
@@ -127,22 +131,23 @@ async fn image_for(broker: &BrokerContext, kind: i8) -> Result<Arc<MetadataImage
                 format!("unknown coordinator type {kind}"),
             ));
         }
-    }
+    };
     let present = || {
         let image = broker.host.image.load_full();
-        image.topic(OFFSETS_TOPIC).is_some().then_some(image)
+        image.topic(topic).is_some().then_some((image, topic))
     };
     if let Some(image) = present() {
         return Ok(image);
     }
     let not_yet = |reason: &str| {
-        let message = format!("the offsets topic is not there yet: {reason}");
+        let name = if kind == GROUP { "offsets" } else { "transactions" };
+        let message = format!("the {name} topic is not there yet: {reason}");
         ApiError::new(ErrorCode::CoordinatorNotAvailable, message)
     };
     let made = timeout(CREATION_WAIT, async {
-        let _turn = broker.groups.creation().lock().await;
+        let _turn = creation.lock().await;
         if present().is_none() {
-            for result in create_topics(broker, &[TopicName::new(OFFSETS_TOPIC)], None).await {
+            for result in create_topics(broker, &[TopicName::new(topic)], None).await {
                 result.map_err(|refused| not_yet(&refused.message))?;
             }
         }
@@ -156,11 +161,12 @@ async fn image_for(broker: &BrokerContext, kind: i8) -> Result<Arc<MetadataImage
 fn coordinator_of(
     broker: &BrokerContext,
     image: &MetadataImage,
-    group: &str,
+    topic: &str,
+    key: &str,
     listener: &str,
 ) -> Result<CoordinatorAddress, ApiError> {
-    let leader = image.topic(OFFSETS_TOPIC).and_then(|topic| {
-        let partition = topic.partition(partition_for(group, topic.partition_count()))?;
+    let leader = image.topic(topic).and_then(|topic| {
+        let partition = topic.partition(partition_for(key, topic.partition_count()))?;
         image
             .broker(partition.leader?)
             .filter(|leader| !leader.fenced && !broker.host.peers.is_lost(leader.id))

@@ -4,8 +4,7 @@
 //! Client telemetry is listed only while a subscription exists. Otherwise clients would request one, and librdkafka
 //! would log each response.
 //!
-//! Unsupported features aren't listed. With a finalized `transaction.version`, producers would use the second
-//! transaction protocol.
+//! A feature is listed only if the cluster's level guarantees that every node supports it.
 
 use std::sync::Arc;
 
@@ -76,6 +75,7 @@ fn response(image: &MetadataImage, version: i16) -> ApiVersionsResponse {
     let level = |level: u16| i16::try_from(level).unwrap_or(i16::MAX);
     let supported = KAFKA_FEATURES
         .iter()
+        .filter(|feature| feature.since <= image.level())
         .filter(|feature| feature.min > 0 || version >= FIRST_VERSION_WITH_ZERO);
     let supported = supported.map(|feature| {
         SupportedFeatureKey::default()

@@ -1,14 +1,13 @@
 //! Produce (0): appends one batch per partition, and responds when the acks that the producer requested are reached.
 //!
 //! PRODUCE-1: every append of a request happens before the handler's first await. So appends keep the order of a
-//! connection's requests.
+//! connection's requests. Only a transaction's first batch waits, and the connection waits with it (CONN-7).
 //! PRODUCE-2: a request with acks=0 gets no response. If it fails, the connection is closed, as in Kafka.
 //! PRODUCE-3: records are decoded only in three cases. Those of compacted topics need keys, a header may understate the
 //! timestamps of its records, and the response to a refused batch names the invalid records.
 //! PRODUCE-4: a batch that nearly fills its request's frame is appended without a copy, and keeps the frame in memory.
 //! Smaller batches are copied, and their frame is freed before the wait.
 
-use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,10 +15,10 @@ use access::{Operation, Resource};
 use bytes::Bytes;
 use futures::future::join_all;
 use metadata::{MetadataImage, TopicImage};
-use partition::Acks;
-use records::{AppendRules, Batch, BatchError, Compression, MAX_DECOMPRESSED_BYTES, RecordRules, TimestampType};
+use partition::{Acks, VerificationGuard};
+use records::{Batch, Compression};
 use tokio::time::{Instant, timeout_at};
-use types::{BrokerId, ErrorCode, LeaderEpoch, PartitionIndex, TimestampMs, TopicIdPartition};
+use types::{BrokerId, ErrorCode, LeaderEpoch, PartitionIndex, TimestampMs, TopicIdPartition, TopicPartition};
 use wire::messages::produce_request::TopicProduceData;
 use wire::messages::produce_response::{
     BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse, TopicProduceResponse,
@@ -27,7 +26,9 @@ use wire::messages::produce_response::{
 use wire::messages::{ProduceRequest, ProduceResponse, TopicName};
 
 use super::current_leader::NamedLeaders;
+use super::produce_checks::check_batch;
 use super::produce_failure::Failure;
+use super::produce_in_transaction::{FirstBatch, enlist, has_several_producers, producer_of, protocol_of};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{ApiFault, Handled, decode, respond, text, timeout, topic_id};
 use crate::apis::internal_topics::is_internal;
@@ -39,10 +40,6 @@ use crate::partition::{Appended, Partition, PartitionSettings};
 const TOPIC_IDS_SINCE: i16 = 13;
 /// From this version on, the response names the invalid records and their errors (KIP-467).
 const RECORD_ERRORS_SINCE: i16 = 8;
-/// Maximum number of invalid records that a response names. A small compressed batch may have many.
-const RECORDS_NAMED_MAX: usize = 1000;
-/// Maximum decompressed size of a batch whose invalid records are named.
-const NAMED_RECORDS_BYTES_MAX: usize = 8 << 20;
 /// From this version on, producers may use zstd (KIP-110).
 const ZSTD_SINCE: i16 = 7;
 /// From this version on, the response names the leader (KIP-951).
@@ -65,11 +62,15 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     } = decode(&header, request.body)?;
     let deadline = Instant::now() + timeout(timeout_ms).min(WAIT_MAX);
     let acks = Acks::from_wire(acks);
+    let transactional_id = transactional_id.map(|id| id.to_string());
     let doorkeeper = Doorkeeper {
+        has_several_producers: transactional_id.is_some() && has_several_producers(&topic_data),
         broker: &broker,
         version,
         acks,
-        transactional: transactional_id.map(|id| access.check(Operation::Write, Resource::transactional_id(&id.0))),
+        transactional: transactional_id
+            .as_ref()
+            .map(|id| access.check(Operation::Write, Resource::transactional_id(id))),
         access,
         frame_bytes: bytes,
     };
@@ -79,6 +80,12 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         topic.name = TopicName(text(&topic.name.0));
     }
     let mut topics: Vec<Topic> = topic_data.into_iter().map(|topic| doorkeeper.topic(topic)).collect();
+    if let Some(id) = &transactional_id {
+        // The lock is free, because the connection reads no request while it is held.
+        let _pending = request.client.pending_append.try_lock();
+        // Boxed, so that requests without a transaction keep a small future.
+        Box::pin(doorkeeper.append_first_batches(id, &mut topics, deadline)).await;
+    }
     // Charged just before the response, so that the whole throttle time follows it.
     let throttle = || {
         let client = request.client.quota_client(header.client_id.as_deref());
@@ -159,8 +166,14 @@ struct ProducedPartition {
     /// `None` if the topic is unknown.
     id: Option<TopicIdPartition>,
     outcome: Result<BatchPosition, Failure>,
-    /// The append that isn't committed yet.
-    appended: Option<Appended>,
+    /// The batch, until it is committed.
+    taken: Option<Taken>,
+}
+
+/// A batch that isn't refused.
+enum Taken {
+    Appended(Appended),
+    Waiting(Box<FirstBatch>),
 }
 
 /// The position of the appended batch, as the response reports it.
@@ -179,6 +192,7 @@ struct Doorkeeper<'a> {
     access: RequestAccess<'a>,
     /// Whether the client may use the request's transactional id. `None` if it has none.
     transactional: Option<Result<(), ErrorCode>>,
+    has_several_producers: bool,
     frame_bytes: usize,
 }
 
@@ -196,22 +210,7 @@ impl Doorkeeper<'_> {
                 Ok(topic) => self.append(topic, index, part.records),
                 Err(failure) => Err(failure.clone()),
             };
-            let outcome = appended.as_ref().map_or_else(
-                |failure| Err(failure.clone()),
-                |done| {
-                    Ok(BatchPosition {
-                        base_offset: done.base_offset.0,
-                        log_append_time: done.log_append_time,
-                        log_start_offset: done.log_start_offset.0,
-                    })
-                },
-            );
-            ProducedPartition {
-                index,
-                id,
-                outcome,
-                appended: appended.ok(),
-            }
+            ProducedPartition::new(index, id, appended)
         });
         let partitions = partitions.collect();
         Topic {
@@ -242,10 +241,10 @@ impl Doorkeeper<'_> {
         if self.acks.is_none() {
             return Err(Failure::new(ErrorCode::InvalidRequiredAcks, "acks must be -1, 0 or 1"));
         }
-        if self.transactional.is_some() {
+        if self.has_several_producers {
             return Err(Failure::new(
-                ErrorCode::InvalidTxnState,
-                "transactions are not served yet",
+                ErrorCode::InvalidProducerIdMapping,
+                "the transactional batches have different producer ids or epochs",
             ));
         }
         let topic = topic.ok_or_else(|| {
@@ -264,7 +263,7 @@ impl Doorkeeper<'_> {
         Ok(topic)
     }
 
-    fn append(&self, topic: &TopicImage, index: PartitionIndex, records: Option<Bytes>) -> Result<Appended, Failure> {
+    fn append(&self, topic: &TopicImage, index: PartitionIndex, records: Option<Bytes>) -> Result<Taken, Failure> {
         if topic.partition(index).is_none() {
             return Err(Failure::new(ErrorCode::UnknownTopicOrPartition, "no such partition"));
         }
@@ -280,13 +279,61 @@ impl Doorkeeper<'_> {
                 refusal => Failure::new(refusal, "this broker does not lead the partition"),
             });
         };
-        let appended = self.append_to(&partition, records);
-        let error = appended.as_ref().err().map_or(ErrorCode::None, |failure| failure.error);
-        partition.traffic().on_produce(error);
-        appended
+        let taken = self
+            .checked(&partition, records)
+            .and_then(|batch| match self.guard(&partition, &batch)? {
+                None => self.write(&partition, batch, None),
+                Some(guard) => {
+                    let name = TopicPartition {
+                        topic: topic.name.clone(),
+                        partition: index,
+                    };
+                    Ok(Taken::Waiting(Box::new(FirstBatch {
+                        name,
+                        partition: Arc::clone(&partition),
+                        batch,
+                        guard,
+                    })))
+                }
+            });
+        counted(&partition, taken)
     }
 
-    fn append_to(&self, partition: &Partition, records: Option<Bytes>) -> Result<Appended, Failure> {
+    /// The guard of a batch that begins a transaction in this partition.
+    fn guard(&self, partition: &Partition, batch: &Batch) -> Result<Option<VerificationGuard>, Failure> {
+        if !batch.header.is_transactional() {
+            return Ok(None);
+        }
+        if self.transactional.is_none() {
+            return Err(Failure::new(
+                ErrorCode::TransactionalIdAuthorizationFailed,
+                "a transactional batch needs a transactional id",
+            ));
+        }
+        Ok(partition.begin_verification(
+            producer_of(batch),
+            batch.header.base_sequence,
+            protocol_of(self.version),
+        )?)
+    }
+
+    /// Appends the batches that wait for the transaction's coordinator.
+    async fn append_first_batches(&self, transactional_id: &str, topics: &mut [Topic], deadline: Instant) {
+        let (mut batches, mut parts) = (Vec::new(), Vec::new());
+        for part in topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+            if let Some(Taken::Waiting(first)) = part.taken.take_if(|taken| matches!(taken, Taken::Waiting(_))) {
+                batches.push(*first);
+                parts.push(part);
+            }
+        }
+        let results = enlist(self.broker, transactional_id, self.version, &batches, deadline).await;
+        for ((first, part), enlisted) in batches.into_iter().zip(parts).zip(results) {
+            let taken = enlisted.and_then(|()| self.write(&first.partition, first.batch, Some(first.guard)));
+            *part = ProducedPartition::new(part.index, part.id, counted(&first.partition, taken));
+        }
+    }
+
+    fn checked(&self, partition: &Partition, records: Option<Bytes>) -> Result<Batch, Failure> {
         let batch = self
             .check(&partition.settings(), records.as_ref())
             .map_err(|failure| match failure.error {
@@ -303,14 +350,22 @@ impl Doorkeeper<'_> {
                 "produce requests before version 7 can't carry zstd",
             ));
         }
-        drop(records);
+        Ok(self.without_its_frame(batch))
+    }
+
+    fn write(&self, partition: &Partition, batch: Batch, guard: Option<VerificationGuard>) -> Result<Taken, Failure> {
         let (size_bytes, record_count) = (batch.bytes.len(), batch.header.record_count.unsigned_abs());
-        let appended = partition.append(self.without_its_frame(batch), self.acks.unwrap_or(Acks::All), None)?;
+        let acks = self.acks.unwrap_or(Acks::All);
+        let appended = if batch.header.is_transactional() {
+            partition.append_in_transaction(batch, acks, None, guard)?
+        } else {
+            partition.append(batch, acks, None)?
+        };
         let metrics = &self.broker.host.metrics;
         metrics.produced_bytes.inc_by(size_bytes as u64);
         metrics.produced_records.inc_by(u64::from(record_count));
         partition.traffic().on_append(size_bytes, record_count);
-        Ok(appended)
+        Ok(Taken::Appended(appended))
     }
 
     /// Copies a batch that is small compared to its frame. Otherwise it would keep the whole frame in memory
@@ -331,100 +386,43 @@ impl Doorkeeper<'_> {
     }
 }
 
-/// Decodes and checks the single batch of a partition by the topic's rules.
-fn check_batch(settings: &PartitionSettings, records: Option<&Bytes>, now: TimestampMs) -> Result<Batch, Failure> {
-    let batch = Batch::from_produce(records.ok_or(BatchError::NoBatch)?)?;
-    let rules = AppendRules {
-        max_message_bytes: settings.max_message_bytes,
-        timestamp_type: if settings.log_append_time {
-            TimestampType::LogAppendTime
-        } else {
-            TimestampType::CreateTime
-        },
-        timestamp_before_max_ms: settings.timestamp_before_max_ms,
-        timestamp_after_max_ms: settings.timestamp_after_max_ms,
-        now,
-    };
-    let name_timestamps = |error| match error {
-        BatchError::TimestampOutOfRange { earliest, latest, .. } => Failure {
-            records: records_out_of_range(&batch, earliest..=latest).unwrap_or_default(),
-            ..error.into()
-        },
-        error => error.into(),
-    };
-    batch.check_for_append(&rules).map_err(name_timestamps)?;
-    if batch.header.is_transactional() {
-        // Without a transaction coordinator, the transaction would never end.
-        return Err(Failure::new(
-            ErrorCode::InvalidTxnState,
-            "transactions are not served yet",
-        ));
+/// Counts a batch in its topic's metrics, once it is appended or refused.
+fn counted(partition: &Partition, taken: Result<Taken, Failure>) -> Result<Taken, Failure> {
+    match &taken {
+        Ok(Taken::Appended(_)) => partition.traffic().on_produce(ErrorCode::None),
+        Ok(Taken::Waiting(_)) => {}
+        Err(failure) => partition.traffic().on_produce(failure.error),
     }
-    let creates_timestamps = rules.timestamp_type == TimestampType::CreateTime;
-    let largest = if settings.compacted {
-        let record_rules = RecordRules {
-            compacted: true,
-            max_decompressed_bytes: MAX_DECOMPRESSED_BYTES,
-        };
-        match batch.check_records(&rules, &record_rules) {
-            Err(error @ BatchError::MissingKey { .. }) => {
-                return Err(Failure {
-                    records: keyless_records(&batch)?,
-                    ..error.into()
-                });
-            }
-            checked => checked.map_err(name_timestamps)?,
-        }
-    } else if creates_timestamps && batch.header.understates_timestamps() {
-        batch
-            .check_timestamps(&rules, MAX_DECOMPRESSED_BYTES)
-            .map_err(name_timestamps)?
-    } else {
-        batch.header.max_timestamp
-    };
-    let (size_bytes, segment_bytes) = (batch.bytes.len(), settings.log.segment_bytes);
-    if u64::try_from(size_bytes).unwrap_or(u64::MAX) > u64::from(segment_bytes) {
-        return Err(BatchError::LargerThanSegment {
-            size_bytes,
-            segment_bytes,
-        }
-        .into());
-    }
-    if creates_timestamps && largest != batch.header.max_timestamp {
-        // Retention, compaction and lookups by timestamp use the header's timestamp.
-        return Ok(batch.with_max_timestamp(largest)?);
-    }
-    Ok(batch)
-}
-
-/// The records without a key. The producer retries the other records of the batch. At most [`RECORDS_NAMED_MAX`].
-fn keyless_records(batch: &Batch) -> Result<Vec<(usize, String)>, BatchError> {
-    let records = batch.records_within(MAX_DECOMPRESSED_BYTES)?.enumerate();
-    let keyless = records.filter(|(_, record)| record.as_ref().is_ok_and(|record| record.key.is_none()));
-    let named = keyless.map(|(index, _)| (index, BatchError::MissingKey { index }.to_string()));
-    Ok(named.take(RECORDS_NAMED_MAX).collect())
-}
-
-/// The records whose timestamps the topic refuses. At most [`RECORDS_NAMED_MAX`].
-fn records_out_of_range(batch: &Batch, taken: RangeInclusive<i64>) -> Result<Vec<(usize, String)>, BatchError> {
-    let (earliest, latest) = (*taken.start(), *taken.end());
-    let records = batch.records_within(NAMED_RECORDS_BYTES_MAX)?.enumerate();
-    let named = records.filter_map(|(index, record)| {
-        let timestamp = record.ok()?.timestamp.0;
-        let error = BatchError::TimestampOutOfRange {
-            timestamp,
-            earliest,
-            latest,
-        };
-        (!taken.contains(&timestamp)).then(|| (index, error.to_string()))
-    });
-    Ok(named.take(RECORDS_NAMED_MAX).collect())
+    taken
 }
 
 impl ProducedPartition {
+    fn new(index: PartitionIndex, id: Option<TopicIdPartition>, taken: Result<Taken, Failure>) -> Self {
+        let outcome = match &taken {
+            Ok(Taken::Appended(done)) => Ok(BatchPosition {
+                base_offset: done.base_offset.0,
+                log_append_time: done.log_append_time,
+                log_start_offset: done.log_start_offset.0,
+            }),
+            Ok(Taken::Waiting(_)) => Err(Failure::new(
+                ErrorCode::RequestTimedOut,
+                "the coordinator hasn't answered",
+            )),
+            Err(failure) => Err(failure.clone()),
+        };
+        Self {
+            index,
+            id,
+            outcome,
+            taken: taken.ok(),
+        }
+    }
+
     /// Waits until the batch is committed, if the request has acks=all.
     async fn commit(&mut self, deadline: Instant) {
-        let Some(appended) = self.appended.take() else { return };
+        let Some(Taken::Appended(appended)) = self.taken.take() else {
+            return;
+        };
         let failure = match timeout_at(deadline, appended.committed()).await {
             Ok(Ok(())) => return,
             Ok(Err(error)) => Failure::new(error, "the leadership ended before the batch was committed"),

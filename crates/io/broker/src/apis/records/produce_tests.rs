@@ -2,6 +2,7 @@ use records::{BatchBuilder, NewRecord};
 
 use super::*;
 use crate::apis::fixture::received;
+use crate::apis::records::produce_checks::RECORDS_NAMED_MAX;
 
 fn settings() -> PartitionSettings {
     PartitionSettings {
@@ -168,7 +169,7 @@ fn every_version_carries_the_error_of_a_partition() {
                 records,
                 log_start_offset: -1,
             }),
-            appended: None,
+            taken: None,
         };
         let leader = (version >= CURRENT_LEADER_SINCE).then_some((BrokerId(2), LeaderEpoch(3)));
         let topic = TopicProduceResponse::default().with_partition_responses(vec![

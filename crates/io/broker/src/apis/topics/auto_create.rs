@@ -12,9 +12,9 @@ use tokio::time::Instant;
 use types::{ErrorCode, TopicName};
 
 use crate::apis::controller_call::{ApiError, ask, error_code, mismatched};
-use crate::apis::internal_topics::{TRANSACTIONS_TOPIC, is_internal};
+use crate::apis::internal_topics::is_internal;
 use crate::context::BrokerContext;
-use crate::coordinator::OFFSETS_TOPIC;
+use crate::coordinator::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 
 /// How long a request waits for the topics that it creates.
 const CREATION_WAIT: Duration = Duration::from_secs(5);

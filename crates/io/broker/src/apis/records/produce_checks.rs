@@ -1,0 +1,102 @@
+//! Checks a produced batch by the rules of its topic.
+
+use std::ops::RangeInclusive;
+
+use bytes::Bytes;
+use records::{AppendRules, Batch, BatchError, MAX_DECOMPRESSED_BYTES, RecordRules, TimestampType};
+use types::TimestampMs;
+
+use super::produce_failure::Failure;
+use crate::partition::PartitionSettings;
+
+/// Maximum number of invalid records that a response names. A small compressed batch may have many.
+pub(super) const RECORDS_NAMED_MAX: usize = 1000;
+/// Maximum decompressed size of a batch whose invalid records are named.
+const NAMED_RECORDS_BYTES_MAX: usize = 8 << 20;
+
+/// Decodes and checks the single batch of a partition by the topic's rules.
+pub(super) fn check_batch(
+    settings: &PartitionSettings,
+    records: Option<&Bytes>,
+    now: TimestampMs,
+) -> Result<Batch, Failure> {
+    let batch = Batch::from_produce(records.ok_or(BatchError::NoBatch)?)?;
+    let rules = AppendRules {
+        max_message_bytes: settings.max_message_bytes,
+        timestamp_type: if settings.log_append_time {
+            TimestampType::LogAppendTime
+        } else {
+            TimestampType::CreateTime
+        },
+        timestamp_before_max_ms: settings.timestamp_before_max_ms,
+        timestamp_after_max_ms: settings.timestamp_after_max_ms,
+        now,
+    };
+    let name_timestamps = |error| match error {
+        BatchError::TimestampOutOfRange { earliest, latest, .. } => Failure {
+            records: records_out_of_range(&batch, earliest..=latest).unwrap_or_default(),
+            ..error.into()
+        },
+        error => error.into(),
+    };
+    batch.check_for_append(&rules).map_err(name_timestamps)?;
+    let creates_timestamps = rules.timestamp_type == TimestampType::CreateTime;
+    let largest = if settings.compacted {
+        let record_rules = RecordRules {
+            compacted: true,
+            max_decompressed_bytes: MAX_DECOMPRESSED_BYTES,
+        };
+        match batch.check_records(&rules, &record_rules) {
+            Err(error @ BatchError::MissingKey { .. }) => {
+                return Err(Failure {
+                    records: keyless_records(&batch)?,
+                    ..error.into()
+                });
+            }
+            checked => checked.map_err(name_timestamps)?,
+        }
+    } else if creates_timestamps && batch.header.understates_timestamps() {
+        batch
+            .check_timestamps(&rules, MAX_DECOMPRESSED_BYTES)
+            .map_err(name_timestamps)?
+    } else {
+        batch.header.max_timestamp
+    };
+    let (size_bytes, segment_bytes) = (batch.bytes.len(), settings.log.segment_bytes);
+    if u64::try_from(size_bytes).unwrap_or(u64::MAX) > u64::from(segment_bytes) {
+        return Err(BatchError::LargerThanSegment {
+            size_bytes,
+            segment_bytes,
+        }
+        .into());
+    }
+    if creates_timestamps && largest != batch.header.max_timestamp {
+        // Retention, compaction and lookups by timestamp use the header's timestamp.
+        return Ok(batch.with_max_timestamp(largest)?);
+    }
+    Ok(batch)
+}
+
+/// The records without a key. The producer retries the other records of the batch. At most [`RECORDS_NAMED_MAX`].
+fn keyless_records(batch: &Batch) -> Result<Vec<(usize, String)>, BatchError> {
+    let records = batch.records_within(MAX_DECOMPRESSED_BYTES)?.enumerate();
+    let keyless = records.filter(|(_, record)| record.as_ref().is_ok_and(|record| record.key.is_none()));
+    let named = keyless.map(|(index, _)| (index, BatchError::MissingKey { index }.to_string()));
+    Ok(named.take(RECORDS_NAMED_MAX).collect())
+}
+
+/// The records whose timestamps the topic refuses. At most [`RECORDS_NAMED_MAX`].
+fn records_out_of_range(batch: &Batch, taken: RangeInclusive<i64>) -> Result<Vec<(usize, String)>, BatchError> {
+    let (earliest, latest) = (*taken.start(), *taken.end());
+    let records = batch.records_within(NAMED_RECORDS_BYTES_MAX)?.enumerate();
+    let named = records.filter_map(|(index, record)| {
+        let timestamp = record.ok()?.timestamp.0;
+        let error = BatchError::TimestampOutOfRange {
+            timestamp,
+            earliest,
+            latest,
+        };
+        (!taken.contains(&timestamp)).then(|| (index, error.to_string()))
+    });
+    Ok(named.take(RECORDS_NAMED_MAX).collect())
+}

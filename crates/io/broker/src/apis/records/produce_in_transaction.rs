@@ -1,0 +1,106 @@
+//! The first batch of a transaction in a partition. It is appended after the coordinator has confirmed the transaction (KIP-890).
+
+use std::sync::Arc;
+
+use partition::VerificationGuard;
+use records::Batch;
+use tokio::time::{Instant, timeout_at};
+use types::{ErrorCode, ProducerIdAndEpoch, TopicPartition, TransactionVersion};
+use wire::messages::produce_request::TopicProduceData;
+
+use super::produce_failure::Failure;
+use crate::context::BrokerContext;
+use crate::partition::Partition;
+
+/// From this version on, producers know TRANSACTION_ABORTABLE.
+const ABORTABLE_SINCE: i16 = 11;
+/// From this version on, the leader adds its partition to the transaction.
+const SECOND_PROTOCOL_SINCE: i16 = 12;
+
+/// A checked batch that waits for the coordinator.
+pub(super) struct FirstBatch {
+    pub(super) name: TopicPartition,
+    pub(super) partition: Arc<Partition>,
+    pub(super) batch: Batch,
+    pub(super) guard: VerificationGuard,
+}
+
+/// The protocol of a Produce request.
+pub(super) fn protocol_of(version: i16) -> TransactionVersion {
+    TransactionVersion::v2_if(version >= SECOND_PROTOCOL_SINCE)
+}
+
+pub(super) fn producer_of(batch: &Batch) -> ProducerIdAndEpoch {
+    ProducerIdAndEpoch {
+        id: batch.header.producer_id,
+        epoch: batch.header.producer_epoch,
+    }
+}
+
+/// Whether the transactional batches of a request differ in producer id or epoch.
+pub(super) fn has_several_producers(topics: &[TopicProduceData]) -> bool {
+    let batches = topics
+        .iter()
+        .flat_map(|topic| &topic.partition_data)
+        .filter_map(|part| Batch::parse(part.records.as_ref()?).ok());
+    let mut producers = batches
+        .filter(|batch| batch.header.is_transactional())
+        .map(|batch| producer_of(&batch));
+    producers
+        .next()
+        .is_some_and(|first| producers.any(|other| other != first))
+}
+
+/// Asks the coordinator about all first batches of a request. The results are in their order.
+pub(super) async fn enlist(
+    broker: &BrokerContext,
+    transactional_id: &str,
+    version: i16,
+    batches: &[FirstBatch],
+    deadline: Instant,
+) -> Vec<Result<(), Failure>> {
+    let Some(first) = batches.first() else {
+        return Vec::new();
+    };
+    let names = batches.iter().map(|batch| batch.name.clone()).collect();
+    let call =
+        broker
+            .transaction_calls
+            .enlist(transactional_id, producer_of(&first.batch), protocol_of(version), names);
+    let missing = timeout_at(deadline, call)
+        .await
+        .unwrap_or(Err(ErrorCode::RequestTimedOut));
+    let result = |batch: &FirstBatch| match &missing {
+        Ok(missing) if missing.contains(&batch.name) => Err(failure(ErrorCode::TransactionAbortable, version)),
+        Ok(_) => Ok(()),
+        Err(error) => Err(failure(*error, version)),
+    };
+    batches.iter().map(result).collect()
+}
+
+/// Converts the coordinator's error to one that the producer expects from Produce.
+fn failure(error: ErrorCode, version: i16) -> Failure {
+    let code = match error {
+        ErrorCode::TransactionAbortable => {
+            let code = if version < ABORTABLE_SINCE {
+                ErrorCode::InvalidTxnState
+            } else {
+                error
+            };
+            return Failure::new(code, "Partition was not added to the transaction");
+        }
+        ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
+        ErrorCode::ConcurrentTransactions if version >= SECOND_PROTOCOL_SINCE => error,
+        // Every producer retries this code.
+        ErrorCode::ConcurrentTransactions
+        | ErrorCode::NetworkException
+        | ErrorCode::NotCoordinator
+        | ErrorCode::CoordinatorNotAvailable
+        | ErrorCode::CoordinatorLoadInProgress => ErrorCode::NotEnoughReplicas,
+        _ => error,
+    };
+    Failure::new(
+        code,
+        &format!("the coordinator didn't confirm the transaction: {error}"),
+    )
+}

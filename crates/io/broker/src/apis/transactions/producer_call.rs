@@ -1,0 +1,46 @@
+//! What the APIs of transactional producers share.
+
+use coordinator::transaction::{ProducerOperation, TransactionResponse};
+use types::{ErrorCode, ProducerId, ProducerIdAndEpoch};
+
+use crate::context::BrokerContext;
+
+/// From this version on, clients know PRODUCER_FENCED (KIP-588). Only InitProducerId has another one.
+pub(super) const FENCED_SINCE: i16 = 2;
+
+/// Asks this broker's coordinator, and allocates a producer id if it needs one.
+pub(super) async fn ask_coordinator(
+    broker: &BrokerContext,
+    transactional_id: &str,
+    operation: ProducerOperation,
+) -> Result<ProducerIdAndEpoch, ErrorCode> {
+    let coordinator = &broker.transaction_calls.coordinator;
+    let mut response = coordinator.decide(transactional_id, operation.clone(), None).await?;
+    if response == TransactionResponse::NeedsProducerId {
+        response = coordinator
+            .decide(transactional_id, operation, Some(new_producer_id(broker).await?))
+            .await?;
+    }
+    match response {
+        TransactionResponse::Done(producer) => Ok(producer),
+        _ => Err(ErrorCode::UnknownServerError),
+    }
+}
+
+/// If there is no producer id, Kafka responds with an error that every producer retries.
+pub(super) async fn new_producer_id(broker: &BrokerContext) -> Result<ProducerId, ErrorCode> {
+    broker.apis.producer_ids.next(broker).await.map_err(|error| {
+        tracing::debug!(%error, "no producer id");
+        ErrorCode::CoordinatorLoadInProgress
+    })
+}
+
+/// The code of an outcome, for a client that may not know PRODUCER_FENCED.
+pub(super) fn code_of<T>(outcome: &Result<T, ErrorCode>, knows_fenced: bool) -> i16 {
+    let error = match outcome {
+        Ok(_) => ErrorCode::None,
+        Err(ErrorCode::ProducerFenced) if !knows_fenced => ErrorCode::InvalidProducerEpoch,
+        Err(error) => *error,
+    };
+    error.code()
+}

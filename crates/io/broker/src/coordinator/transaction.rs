@@ -1,0 +1,185 @@
+//! The coordinator of transactional ids. `transactions/` writes its markers.
+
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use coordinator::transaction::{
+    ListTransactions, ProducerOperation, ProducerRequest, TransactionCluster, TransactionConfig, TransactionRequest,
+    TransactionResponse, TransactionShard,
+};
+use metadata::features::{KafkaFeature, TRANSACTION_VERSION};
+use metadata::levels::Level;
+use metadata::{ImageDelta, MetadataImage};
+use types::{ErrorCode, LeaderEpoch, PartitionIndex, ProducerId};
+
+use super::coordinator_kind::CoordinatorKind;
+use super::coordinator_runtime::CoordinatorRuntime;
+use super::image_view::ImageView;
+use super::shard_metrics::LoadMetrics;
+use crate::broker_shared::BrokerShared;
+use crate::metrics::TransactionMetrics;
+use crate::replicas::ReplicaManager;
+use crate::transactions::TransactionCalls;
+
+/// The topic that holds the transactional ids.
+pub(crate) const TRANSACTIONS_TOPIC: &str = "__transaction_state";
+
+/// How long a response waits for its record. A dead follower leaves the ISR sooner.
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
+
+#[derive(Debug)]
+struct TransactionKind {
+    config: TransactionConfig,
+    metrics: TransactionMetrics,
+    calls: Weak<TransactionCalls>,
+}
+
+impl TransactionCluster for ImageView {
+    fn transaction_version(&self) -> u16 {
+        KafkaFeature::named(TRANSACTION_VERSION).map_or(0, |feature| feature.level(&self.image))
+    }
+}
+
+impl CoordinatorKind for TransactionKind {
+    type Shard = TransactionShard;
+    const TOPIC: &'static str = TRANSACTIONS_TOPIC;
+
+    fn new_shard(&self, leader_epoch: LeaderEpoch) -> TransactionShard {
+        TransactionShard::new(self.config, leader_epoch)
+    }
+
+    fn cluster(image: &ImageView) -> &(dyn TransactionCluster + 'static) {
+        image
+    }
+
+    fn commit_timeout(&self) -> Duration {
+        COMMIT_TIMEOUT
+    }
+
+    fn metrics(&self) -> LoadMetrics {
+        let TransactionMetrics {
+            loading,
+            load_seconds,
+            loaded_records,
+            ids,
+            ..
+        } = self.metrics.clone();
+        LoadMetrics {
+            loading,
+            load_seconds,
+            loaded_records,
+            entries: ids,
+        }
+    }
+
+    fn on_committed(&self, partition: PartitionIndex, shard: &mut TransactionShard) {
+        let Some(calls) = self.calls.upgrade() else { return };
+        for job in shard.take_marker_jobs() {
+            let results = if job.marker.committed {
+                &self.metrics.commits
+            } else {
+                &self.metrics.aborts
+            };
+            results.inc();
+            calls.send_markers(partition, job);
+        }
+    }
+}
+
+/// The coordinator of the transactional ids whose partition this broker leads.
+#[derive(Debug)]
+pub(crate) struct TransactionCoordinator {
+    runtime: CoordinatorRuntime<TransactionKind>,
+    host: Arc<BrokerShared>,
+}
+
+impl TransactionCoordinator {
+    /// Coordinates nothing until the first image.
+    pub(crate) fn new(
+        replicas: Arc<ReplicaManager>,
+        config: &config::TransactionConfig,
+        calls: Weak<TransactionCalls>,
+    ) -> Self {
+        let host = Arc::clone(replicas.host());
+        let id_expiration_ms = config
+            .transactional_id_expiration
+            .as_millis()
+            .try_into()
+            .unwrap_or(i64::MAX);
+        let kind = TransactionKind {
+            config: TransactionConfig { id_expiration_ms },
+            metrics: host.metrics.transactions.clone(),
+            calls,
+        };
+        Self {
+            runtime: CoordinatorRuntime::new(kind, replicas),
+            host,
+        }
+    }
+
+    /// Decides a producer's operation.
+    pub(crate) async fn decide(
+        &self,
+        transactional_id: &str,
+        operation: ProducerOperation,
+        unused_producer_id: Option<ProducerId>,
+    ) -> Result<TransactionResponse, ErrorCode> {
+        let request = ProducerRequest {
+            transactional_id: transactional_id.into(),
+            operation,
+            unused_producer_id,
+            confirm_leadership: self.host.lease.is_over(),
+        };
+        self.ask(transactional_id, TransactionRequest::Producer(request)).await
+    }
+
+    /// Sends a request to the shard of a transactional id. A refusal is an error.
+    pub(crate) async fn ask(
+        &self,
+        transactional_id: &str,
+        request: TransactionRequest,
+    ) -> Result<TransactionResponse, ErrorCode> {
+        // The key of a record has a length of 16 bits.
+        if transactional_id.is_empty() || i16::try_from(transactional_id.len()).is_err() {
+            return Err(ErrorCode::InvalidRequest);
+        }
+        if self.host.image.load().level() < Level::TRANSACTIONS {
+            // The client then calls FindCoordinator, whose error names the reason.
+            return Err(ErrorCode::NotCoordinator);
+        }
+        self.runtime
+            .ask(self.partition_of(transactional_id)?, request)
+            .await
+            .and_then(unless_refused)
+    }
+
+    /// Asks every shard led here for its transactional ids.
+    pub(crate) async fn list(&self, filters: ListTransactions) -> Vec<Result<TransactionResponse, ErrorCode>> {
+        let answers = self.runtime.ask_all(TransactionRequest::List(filters)).await;
+        answers
+            .into_iter()
+            .map(|answer| answer.and_then(unless_refused))
+            .collect()
+    }
+
+    /// The partition that holds a transactional id. NOT_COORDINATOR while the topic doesn't exist.
+    pub(crate) fn partition_of(&self, transactional_id: &str) -> Result<PartitionIndex, ErrorCode> {
+        self.runtime.partition_of(transactional_id)
+    }
+
+    /// The lock for creating `__transaction_state`.
+    pub(crate) fn creation(&self) -> &tokio::sync::Mutex<()> {
+        self.runtime.creation()
+    }
+
+    pub(crate) fn on_image(&self, image: &MetadataImage, delta: &ImageDelta) {
+        self.runtime.on_image(image, delta);
+    }
+}
+
+fn unless_refused(response: TransactionResponse) -> Result<TransactionResponse, ErrorCode> {
+    match response {
+        TransactionResponse::Refused(error) => Err(error),
+        response => Ok(response),
+    }
+}

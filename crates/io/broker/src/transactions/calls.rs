@@ -1,0 +1,185 @@
+//! Sends a call to the leader of a partition, on this broker or on another.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use metadata::{ImageDelta, MetadataImage};
+use rpc::proto::transaction_call::Call;
+use rpc::proto::{EnlistPartitions, NamedPartition, TransactionCall};
+use rpc::{PeerAddress, PeerIdentity};
+use tokio::sync::watch;
+use types::{
+    BrokerId, ErrorCode, LeaderEpoch, PartitionIndex, ProducerIdAndEpoch, TopicName, TopicPartition, TransactionVersion,
+};
+
+use super::peer_stream::PeerStreams;
+use crate::broker::BrokerEnvironment;
+use crate::coordinator::{GroupCoordinator, TRANSACTIONS_TOPIC, TransactionCoordinator};
+use crate::metadata::{ControllerClient, ImageListener};
+use crate::replicas::ReplicaManager;
+
+/// The verified partitions that the transaction lacks, or the error of the whole call.
+pub(super) type CallResult = Result<Vec<TopicPartition>, ErrorCode>;
+
+/// Both ends of the calls about transactions, with this broker's coordinator.
+#[derive(Debug)]
+pub(crate) struct TransactionCalls {
+    pub(crate) coordinator: TransactionCoordinator,
+    pub(super) replicas: Arc<ReplicaManager>,
+    pub(super) groups: Arc<GroupCoordinator>,
+    pub(super) controllers: Arc<ControllerClient>,
+    pub(super) identity: PeerIdentity,
+    /// Changes with every applied image.
+    pub(super) image_changes: watch::Sender<()>,
+    streams: PeerStreams,
+    inter_broker_listener: String,
+    /// `transaction.partition.verification.enable`.
+    verifies: AtomicBool,
+}
+
+/// The leader of a partition in one leader epoch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Leadership<'a> {
+    topic: &'a str,
+    partition: PartitionIndex,
+    pub(super) leader: Option<BrokerId>,
+    pub(super) epoch: LeaderEpoch,
+}
+
+impl TransactionCalls {
+    pub(crate) fn new(
+        environment: &BrokerEnvironment,
+        replicas: &Arc<ReplicaManager>,
+        groups: &Arc<GroupCoordinator>,
+        controllers: &Arc<ControllerClient>,
+    ) -> Arc<Self> {
+        Arc::new_cyclic(|this| Self {
+            coordinator: TransactionCoordinator::new(
+                Arc::clone(replicas),
+                &environment.config.transactions,
+                this.clone(),
+            ),
+            replicas: Arc::clone(replicas),
+            groups: Arc::clone(groups),
+            controllers: Arc::clone(controllers),
+            identity: environment.identity.clone(),
+            image_changes: watch::Sender::new(()),
+            streams: PeerStreams::new(Arc::clone(&environment.network), environment.identity.clone()),
+            inter_broker_listener: environment.inter_broker_listener.clone(),
+            verifies: AtomicBool::new(true),
+        })
+    }
+
+    /// Adds partitions to a transaction of the second protocol, or verifies that one of the first has them.
+    ///
+    /// # Errors
+    /// The coordinator's code, or NETWORK_EXCEPTION if it gave no answer.
+    pub(crate) async fn enlist(
+        &self,
+        transactional_id: &str,
+        producer: ProducerIdAndEpoch,
+        version: TransactionVersion,
+        partitions: Vec<TopicPartition>,
+    ) -> CallResult {
+        let shard = self.coordinator.partition_of(transactional_id)?;
+        self.check_level()?;
+        if version == TransactionVersion::V1 && !self.verifies.load(Ordering::Relaxed) {
+            return Ok(Vec::new());
+        }
+        let coordinator = self
+            .leadership(TRANSACTIONS_TOPIC, shard)
+            .ok_or(ErrorCode::NotCoordinator)?;
+        let enlist = EnlistPartitions {
+            transactional_id: transactional_id.to_owned(),
+            partitions: partitions.iter().map(to_message).collect(),
+        };
+        self.call(coordinator, producer, version, Call::Enlist(enlist)).await
+    }
+
+    /// `None` if this broker doesn't know the partition.
+    pub(super) fn leadership<'a>(&self, topic: &'a str, partition: PartitionIndex) -> Option<Leadership<'a>> {
+        let image = self.replicas.host().image.load();
+        let registration = image.topic(topic)?.partition(partition)?;
+        Some(Leadership {
+            topic,
+            partition,
+            leader: registration.leader,
+            epoch: registration.leader_epoch,
+        })
+    }
+
+    /// Waits until an image shows another leader epoch.
+    pub(super) async fn end_of(&self, leadership: Leadership<'_>) {
+        let is_over = |(): &()| self.leadership(leadership.topic, leadership.partition) != Some(leadership);
+        let _ = self.image_changes.subscribe().wait_for(is_over).await;
+    }
+
+    /// A call ends with the leadership, so a silent broker delays it only until it is fenced.
+    pub(super) async fn call(
+        &self,
+        to: Leadership<'_>,
+        producer: ProducerIdAndEpoch,
+        version: TransactionVersion,
+        call: Call,
+    ) -> CallResult {
+        let call = TransactionCall {
+            producer_id: producer.id.0,
+            producer_epoch: producer.epoch.0.into(),
+            second_protocol: version == TransactionVersion::V2,
+            call: Some(call),
+            ..TransactionCall::default()
+        };
+        if to.leader == Some(self.replicas.host().local) {
+            return self.answer(call).await;
+        }
+        let address = to
+            .leader
+            .and_then(|leader| self.address(leader))
+            .ok_or(ErrorCode::NetworkException)?;
+        let reply = tokio::select! {
+            biased;
+            reply = self.streams.call(address, call) => reply,
+            () = self.end_of(to) => None,
+        };
+        let reply = reply.ok_or(ErrorCode::NetworkException)?;
+        match ErrorCode::from_code(reply.error_code.try_into().unwrap_or(-1)) {
+            ErrorCode::None => Ok(reply.missing.iter().map(from_message).collect()),
+            error => Err(error),
+        }
+    }
+
+    fn address(&self, broker: BrokerId) -> Option<PeerAddress> {
+        let image = self.replicas.host().image.load();
+        let listener = image.broker(broker)?.listener(&self.inter_broker_listener)?;
+        Some(PeerAddress::new(&listener.host, listener.port))
+    }
+}
+
+impl ImageListener for TransactionCalls {
+    fn on_image(&self, image: &Arc<MetadataImage>, delta: &ImageDelta) {
+        self.coordinator.on_image(image, delta);
+        if !delta.configs_changed.is_empty() {
+            let configs = self.replicas.configs(image);
+            let value = configs.get("transaction.partition.verification.enable");
+            self.verifies.store(
+                value.is_none_or(|value| !value.trim().eq_ignore_ascii_case("false")),
+                Ordering::Relaxed,
+            );
+        }
+        self.image_changes.send_replace(());
+    }
+}
+
+pub(super) fn to_message(partition: &TopicPartition) -> NamedPartition {
+    NamedPartition {
+        topic: partition.topic.as_str().to_owned(),
+        index: partition.partition.0,
+    }
+}
+
+pub(super) fn from_message(partition: &NamedPartition) -> TopicPartition {
+    TopicPartition {
+        topic: TopicName::new(&partition.topic),
+        partition: PartitionIndex(partition.index),
+    }
+}

@@ -1,0 +1,102 @@
+//! Sends each marker of a transaction to its partition's leader, until it is written or another broker coordinates.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use coordinator::transaction::{MarkerJob, TransactionRequest};
+use futures::future::join_all;
+use metadata::proto::AlterPartitionRequest;
+use metadata::proto::control_request::Request;
+use rpc::proto::WriteMarker;
+use rpc::proto::transaction_call::Call;
+use tokio::time::timeout;
+use types::{ErrorCode, PartitionIndex, TopicPartition, TransactionMarker};
+
+use super::TransactionCalls;
+use super::calls::to_message;
+use crate::coordinator::TRANSACTIONS_TOPIC;
+
+/// The pause after a failure doubles from the first value to the second. New metadata ends it.
+const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(500));
+/// A marker that has failed this often, for about ten seconds, is logged.
+const WARN_AT_ATTEMPT: u64 = 25;
+const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(5);
+
+impl TransactionCalls {
+    /// Starts a job of the coordinator's partition `shard`.
+    pub(crate) fn send_markers(self: &Arc<Self>, shard: PartitionIndex, job: MarkerJob) {
+        let (this, job) = (Arc::clone(self), Arc::new(job));
+        tokio::spawn(async move {
+            let deliveries: Vec<_> = job
+                .partitions
+                .iter()
+                .map(|partition| this.deliver(shard, &job, partition))
+                .collect();
+            join_all(deliveries).await;
+        });
+    }
+
+    async fn deliver(&self, shard: PartitionIndex, job: &Arc<MarkerJob>, to: &TopicPartition) {
+        let pending = &self.replicas.host().metrics.transactions.pending_markers;
+        pending.inc();
+        let (mut pause, mut images) = (PAUSES.0, self.image_changes.subscribe());
+        for attempt in 1.. {
+            let coordinator = self.leadership(TRANSACTIONS_TOPIC, shard);
+            if coordinator.is_none_or(|coordinator| coordinator.epoch.0 != job.marker.coordinator_epoch) {
+                break;
+            }
+            let delivered = async {
+                self.send(job.marker, to).await?;
+                let written = TransactionRequest::MarkerWritten(Arc::clone(job), to.clone());
+                self.coordinator.ask(&job.transactional_id, written).await
+            };
+            let Err(error) = delivered.await else { break };
+            if attempt == WARN_AT_ATTEMPT {
+                let transactional_id = &*job.transactional_id;
+                tracing::warn!(transactional_id, topic = %to.topic, partition = %to.partition, %error, "a transaction's marker isn't written yet, retrying");
+            }
+            let _ = timeout(pause, images.changed()).await;
+            pause = (pause * 2).min(PAUSES.1);
+        }
+        pending.dec();
+    }
+
+    async fn send(&self, marker: TransactionMarker, to: &TopicPartition) -> Result<(), ErrorCode> {
+        let Some(leader) = self.leadership(to.topic.as_str(), to.partition) else {
+            return self.confirm_deleted(to).await;
+        };
+        let write = WriteMarker {
+            partition: Some(to_message(to)),
+            leader_epoch: leader.epoch.0,
+            committed: marker.committed,
+            coordinator_epoch: marker.coordinator_epoch,
+        };
+        match self
+            .call(leader, marker.producer, marker.version, Call::WriteMarker(write))
+            .await
+        {
+            // With a higher epoch, the partition is past this transaction.
+            Ok(_) | Err(ErrorCode::InvalidProducerEpoch) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// A deleted partition needs no marker. But this broker's image may be older than the partition. The response to an
+    /// empty request names the controller's offset.
+    async fn confirm_deleted(&self, partition: &TopicPartition) -> Result<(), ErrorCode> {
+        let host = self.replicas.host();
+        let empty = AlterPartitionRequest {
+            broker_id: host.local.0,
+            broker_epoch: host.broker_epoch().0,
+            partitions: Vec::new(),
+        };
+        let response = self
+            .controllers
+            .request(Request::AlterPartition(empty), CONTROLLER_TIMEOUT)
+            .await;
+        let is_current = response
+            .is_ok_and(|response| response.error_code == 0 && response.metadata_offset <= host.image.load().offset().0);
+        let is_deleted = is_current && self.leadership(partition.topic.as_str(), partition.partition).is_none();
+        is_deleted.then_some(()).ok_or(ErrorCode::UnknownTopicOrPartition)
+    }
+}

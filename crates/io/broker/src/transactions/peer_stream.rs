@@ -1,0 +1,110 @@
+//! One stream to each broker for all calls about transactions. Calls that are ready together share a write.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use rpc::proto::{PeerHeader, TransactionCall, TransactionReply};
+use rpc::{Link, Network, PeerAddress, PeerIdentity};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{MissedTickBehavior, interval};
+use types::BrokerEpoch;
+
+/// Calls that wait for the stream. Further callers wait for a place.
+const QUEUE_DEPTH: usize = 1_024;
+const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
+/// A stream is closed when a call has had no reply for this time. A running broker answers each call sooner.
+const SILENCE: Duration = Duration::from_secs(10);
+
+type Queued = (TransactionCall, oneshot::Sender<TransactionReply>);
+
+/// The open streams. The first call opens one, and again after it has ended.
+#[derive(Debug)]
+pub(super) struct PeerStreams {
+    network: Arc<dyn Network>,
+    identity: PeerIdentity,
+    queues: Mutex<Vec<(PeerAddress, mpsc::Sender<Queued>)>>,
+}
+
+impl PeerStreams {
+    pub(super) fn new(network: Arc<dyn Network>, identity: PeerIdentity) -> Self {
+        Self {
+            network,
+            identity,
+            queues: Mutex::default(),
+        }
+    }
+
+    /// `None` if the stream ended before the reply. The call may have been carried out.
+    pub(super) async fn call(&self, to: PeerAddress, call: TransactionCall) -> Option<TransactionReply> {
+        let (reply, replied) = oneshot::channel();
+        self.queue(to).send((call, reply)).await.ok()?;
+        replied.await.ok()
+    }
+
+    fn queue(&self, to: PeerAddress) -> mpsc::Sender<Queued> {
+        let mut queues = self.queues.lock();
+        queues.retain(|(_, queue)| !queue.is_closed());
+        if let Some((_, queue)) = queues.iter().find(|(address, _)| *address == to) {
+            return queue.clone();
+        }
+        let (queue, queued) = mpsc::channel(QUEUE_DEPTH);
+        queues.push((to.clone(), queue.clone()));
+        let (network, header) = (Arc::clone(&self.network), self.identity.header(BrokerEpoch::NONE));
+        tokio::spawn(async move {
+            match network.transactions(&to, OPEN_TIMEOUT).await {
+                Ok(link) => run(link, header, queued).await,
+                Err(error) => tracing::debug!(%error, "failed to open a stream for transactions"),
+            }
+        });
+        queue
+    }
+}
+
+/// Sends and receives at the same time, so that two full directions can't block each other.
+async fn run(link: Link<TransactionCall, TransactionReply>, header: PeerHeader, mut queued: mpsc::Receiver<Queued>) {
+    let Link { tx, mut rx } = link;
+    let unanswered = Mutex::new(BTreeMap::new());
+    let send = async {
+        let mut header = Some(header);
+        for call_id in 0.. {
+            let (call, reply) = queued.recv().await?;
+            if !reply.is_closed() {
+                unanswered.lock().insert(call_id, reply);
+                tx.send(TransactionCall {
+                    header: header.take(),
+                    call_id,
+                    ..call
+                })
+                .await
+                .ok()?;
+            }
+        }
+        Some(())
+    };
+    let receive = async {
+        while let Some(reply) = rx.recv().await {
+            if let Some(caller) = unanswered.lock().remove(&reply.call_id) {
+                let _ = caller.send(reply);
+            }
+        }
+    };
+    let silence = async {
+        let (mut ticks, mut before) = (interval(SILENCE), None);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            ticks.tick().await;
+            let oldest = unanswered.lock().keys().next().copied();
+            if std::mem::replace(&mut before, oldest) == oldest && oldest.is_some() {
+                return;
+            }
+        }
+    };
+    tokio::select! {
+        biased;
+        () = receive => {}
+        _ = send => {}
+        () = silence => {}
+    }
+}

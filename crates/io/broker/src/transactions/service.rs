@@ -1,0 +1,156 @@
+//! Answers the calls about transactions: as a coordinator, and as the leader of partitions.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use coordinator::transaction::{AddPartitions, ProducerOperation, TransactionResponse};
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use metadata::levels::Level;
+use rpc::proto::transaction_call::Call;
+use rpc::proto::{TransactionCall, TransactionReply};
+use rpc::{Link, TransactionService};
+use tokio::time::timeout;
+use types::{
+    ErrorCode, LeaderEpoch, ProducerIdAndEpoch, TopicIdPartition, TopicPartition, TransactionMarker, TransactionVersion,
+};
+
+use super::TransactionCalls;
+use super::calls::{CallResult, from_message, to_message};
+use crate::apis::KafkaError;
+use crate::coordinator::OFFSETS_TOPIC;
+
+/// A stream isn't read while this many of its calls are in progress.
+const CALLS_MAX: usize = 16_384;
+/// The first call of a stream must arrive within this time.
+const FIRST_CALL_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a marker waits for the in-sync replicas.
+const MARKER_TIMEOUT: Duration = Duration::from_secs(5);
+
+#[async_trait]
+impl TransactionService for TransactionCalls {
+    async fn calls(&self, link: Link<TransactionReply, TransactionCall>) {
+        let Link { tx, mut rx } = link;
+        let Ok(Some(first)) = timeout(FIRST_CALL_TIMEOUT, rx.recv()).await else {
+            return;
+        };
+        if let Err(refusal) = self.identity.check(first.header.as_ref()) {
+            tracing::warn!(%refusal, "refused a stream for transactions");
+            return;
+        }
+        let mut running = FuturesUnordered::from_iter([self.reply_to(first)]);
+        loop {
+            tokio::select! {
+                biased;
+                Some(reply) = running.next() => if tx.send(reply).await.is_err() { return },
+                call = rx.recv(), if running.len() < CALLS_MAX => match call {
+                    Some(call) => running.push(self.reply_to(call)),
+                    None => return,
+                },
+            }
+        }
+    }
+}
+
+impl TransactionCalls {
+    async fn reply_to(&self, call: TransactionCall) -> TransactionReply {
+        let mut reply = TransactionReply {
+            call_id: call.call_id,
+            ..TransactionReply::default()
+        };
+        match self.answer(call).await {
+            Ok(missing) => reply.missing = missing.iter().map(to_message).collect(),
+            Err(error) => reply.error_code = error.code().into(),
+        }
+        reply
+    }
+
+    pub(super) async fn answer(&self, call: TransactionCall) -> CallResult {
+        let epoch = call.producer_epoch.try_into().map_err(|_| ErrorCode::InvalidRequest)?;
+        let producer = ProducerIdAndEpoch::new(call.producer_id, epoch);
+        let version = TransactionVersion::v2_if(call.second_protocol);
+        match call.call.ok_or(ErrorCode::UnsupportedVersion)? {
+            Call::Enlist(enlist) => {
+                let request = AddPartitions {
+                    producer,
+                    partitions: enlist.partitions.iter().map(from_message).collect(),
+                    version,
+                };
+                self.add_here(&enlist.transactional_id, request, !call.second_protocol)
+                    .await
+            }
+            Call::WriteMarker(write) => {
+                let partition = from_message(&write.partition.ok_or(ErrorCode::InvalidRequest)?);
+                let marker = TransactionMarker {
+                    producer,
+                    committed: write.committed,
+                    coordinator_epoch: write.coordinator_epoch,
+                    version,
+                };
+                self.write_marker(&partition, marker, Some(LeaderEpoch(write.leader_epoch)))
+                    .await
+                    .map(|()| Vec::new())
+            }
+        }
+    }
+
+    /// Adds or verifies partitions at this broker's coordinator.
+    pub(crate) async fn add_here(
+        &self,
+        transactional_id: &str,
+        request: AddPartitions,
+        verify_only: bool,
+    ) -> CallResult {
+        let operation = if verify_only {
+            ProducerOperation::Verify(request)
+        } else {
+            ProducerOperation::Add(request)
+        };
+        match self.coordinator.decide(transactional_id, operation, None).await? {
+            TransactionResponse::Missing(missing) => Ok(missing),
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    /// Appends a marker to a partition that this broker leads, and waits until it is committed.
+    pub(crate) async fn write_marker(
+        &self,
+        to: &TopicPartition,
+        marker: TransactionMarker,
+        leader_epoch: Option<LeaderEpoch>,
+    ) -> Result<(), ErrorCode> {
+        self.check_level()?;
+        let topic_id = self
+            .replicas
+            .host()
+            .image
+            .load()
+            .topic(to.topic.as_str())
+            .map(|topic| topic.id);
+        let hosted = topic_id.and_then(|topic_id| {
+            self.replicas.partition(TopicIdPartition {
+                topic_id,
+                partition: to.partition,
+            })
+        });
+        let partition = hosted.ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        if to.topic.as_str() == OFFSETS_TOPIC {
+            if leader_epoch.is_some_and(|epoch| epoch != partition.status().leader_epoch) {
+                return Err(ErrorCode::NotLeaderOrFollower);
+            }
+            return self.groups.write_marker(to.partition, marker).await;
+        }
+        let appended = partition
+            .append_marker(&marker, leader_epoch)
+            .map_err(|error| error.code())?;
+        timeout(MARKER_TIMEOUT, appended.committed())
+            .await
+            .unwrap_or(Err(ErrorCode::RequestTimedOut))
+    }
+
+    /// No log gets a transaction while release 0.1 may still open it.
+    pub(super) fn check_level(&self) -> Result<(), ErrorCode> {
+        let is_served = self.replicas.host().image.load().level() >= Level::TRANSACTIONS;
+        is_served.then_some(()).ok_or(ErrorCode::UnsupportedVersion)
+    }
+}
