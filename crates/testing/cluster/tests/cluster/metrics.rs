@@ -92,6 +92,10 @@ fn sums_over_all_nodes_are_true_and_deleted_series_disappear() {
         .filter(|line| !line.contains("_linux_"))
     {
         let name = line.split(['{', ' ']).next().unwrap();
+        // This metric has a series only while a transaction hangs.
+        if name == "klamm_partition_late_transaction_start_offset" {
+            continue;
+        }
         assert!(
             served.contains(name) || served.contains(&*format!("{name}_bucket")),
             "{name}"
