@@ -56,6 +56,8 @@ public final class Transactions {
         try (var producer = initialized(topic); var member = Clients.consumer(topic, COMMITTED)) {
             member.subscribe(List.of(topic));
             Clients.assigned(1, member);
+            // Completes the OffsetFetch of the assignment. `committed` would otherwise return its old response.
+            member.position(partition);
             producer.beginTransaction();
             producer.sendOffsetsToTransaction(Map.of(partition, new OffsetAndMetadata(4)), member.groupMetadata());
             producer.commitTransaction();
