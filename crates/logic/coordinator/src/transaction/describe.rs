@@ -8,7 +8,9 @@ use types::{ErrorCode, ProducerId, TimestampMs};
 
 use super::{TransactionResponse, TransactionShard, TransactionState};
 
-/// The limit for a pattern, and for its compiled form.
+/// The longest pattern. Character classes are expanded before the limit of the compiled form applies.
+const PATTERN_TEXT_BYTES: usize = 1_024;
+/// The limit for a compiled pattern.
 const PATTERN_BYTES: usize = 1 << 20;
 
 /// The filters of ListTransactions. An empty one passes all.
@@ -44,7 +46,7 @@ impl ListTransactions {
         let compile = |pattern: &str| RegexBuilder::new(pattern).size_limit(PATTERN_BYTES).build().ok();
         // Compiled by itself first. A stray parenthesis would otherwise close the group around it.
         let alone = Some(pattern)
-            .filter(|pattern| pattern.len() <= PATTERN_BYTES)
+            .filter(|pattern| pattern.len() <= PATTERN_TEXT_BYTES)
             .and_then(compile);
         alone
             .and_then(|_| compile(&format!("^(?:{pattern})$")))

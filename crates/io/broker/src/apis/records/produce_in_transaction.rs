@@ -1,5 +1,6 @@
 //! The first batch of a transaction in a partition. It is appended after the coordinator has confirmed the transaction (KIP-890).
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use partition::VerificationGuard;
@@ -62,14 +63,18 @@ pub(super) async fn enlist(
     let Some(first) = batches.first() else {
         return Vec::new();
     };
-    let names = batches.iter().map(|batch| batch.name.clone()).collect();
-    let call =
-        broker
-            .transaction_calls
-            .enlist(transactional_id, producer_of(&first.batch), protocol_of(version), names);
+    // A request may repeat a partition any number of times.
+    let names: BTreeSet<_> = batches.iter().map(|batch| batch.name.clone()).collect();
+    let call = broker.transaction_calls.enlist(
+        transactional_id,
+        producer_of(&first.batch),
+        protocol_of(version),
+        Vec::from_iter(names),
+    );
     let missing = timeout_at(deadline, call)
         .await
-        .unwrap_or(Err(ErrorCode::RequestTimedOut));
+        .unwrap_or(Err(ErrorCode::RequestTimedOut))
+        .map(BTreeSet::from_iter);
     let result = |batch: &FirstBatch| match &missing {
         Ok(missing) if missing.contains(&batch.name) => Err(failure(ErrorCode::TransactionAbortable, version)),
         Ok(_) => Ok(()),

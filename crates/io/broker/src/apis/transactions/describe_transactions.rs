@@ -1,5 +1,6 @@
 //! DescribeTransactions (65): the state of transactional ids that this broker coordinates.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use access::{Operation, Resource};
@@ -17,7 +18,12 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let body: DescribeTransactionsRequest = decode(&header, request.body)?;
     let mut response = DescribeTransactionsResponse::default();
+    // A repeated id is answered once, because its transaction may have many partitions.
+    let mut seen = BTreeSet::new();
     for id in body.transactional_ids {
+        if !seen.insert(id.clone()) {
+            continue;
+        }
         let described = describe(&broker, access, &id).await;
         let state = described.unwrap_or_else(|error| TransactionState::default().with_error_code(error.code()));
         response.transaction_states.push(state.with_transactional_id(id));
