@@ -31,12 +31,12 @@ fill_compacted() {
   echo "$(large_logs) replicas weren't compacted within a minute"
   return 1
 }
-large_logs() { # the number of replicas that are larger than two and a half segments
+large_logs() { # the number of replicas with a closed segment that is still full
   local folder
   # shellcheck disable=SC2086
   find $LOG_DIRS -maxdepth 1 -name "$topic-compacted-0" | while read -r folder; do
-    cat "$folder"/*.log 2>/dev/null | wc -c
-  done | awk '$1 > 2621440' | wc -l
+    stat -c %s "$folder"/*.log 2>/dev/null | sed '$d' | sort -n | tail -n 1
+  done | awk '$1 > 1000000' | wc -l
 }
 
 # Lists the files with a suffix in all partition folders, separated by commas.
