@@ -2,7 +2,8 @@
 //! than one purpose.
 //!
 //! Tests don't count. A file that should stay in one piece has a header line that starts with [`EXCEPTION`] and
-//! contains the reason. The check also refuses a file `x.rs` beside a folder `x`, so that all modules have one form.
+//! contains the reason. The check also refuses a file `x.rs` beside a folder `x`, and code in a `mod.rs`, so that all
+//! modules have one form.
 
 use std::path::Path;
 
@@ -20,6 +21,7 @@ pub(crate) fn file_length(root: &Path) -> anyhow::Result<()> {
     for folder in ["crates", "xtask", "tests"] {
         let files = sources(root, folder)?;
         violations.extend(files.iter().filter_map(too_long));
+        violations.extend(files.iter().filter_map(code_in_module_list));
         violations.extend(files.iter().filter_map(|file| beside_its_folder(root, file)));
     }
     outcome("file length", &violations)
@@ -40,6 +42,14 @@ fn beside_its_folder(root: &Path, file: &Source) -> Option<String> {
     let folder = file.path.strip_suffix(".rs")?;
     let advice = || format!("{}: the module of a folder is {folder}/mod.rs", file.path);
     root.join(folder).is_dir().then(advice)
+}
+
+fn code_in_module_list(file: &Source) -> Option<String> {
+    let is_list = file.path.ends_with("/mod.rs") && !file.is_test();
+    let is_code =
+        |line: &str| !line.starts_with("//") && line.split(' ').any(|word| ["fn", "struct", "enum"].contains(&word));
+    let advice = || format!("{}: move the functions and types to a file named after them", file.path);
+    (is_list && file.lines().any(is_code)).then(advice)
 }
 
 fn has_reason(file: &Source) -> bool {

@@ -8,12 +8,15 @@ mod allocate_producer_ids;
 mod batch;
 mod bootstrap;
 mod brokers;
+mod changed_partition;
 mod configs;
 mod decision;
 mod error_codes;
 mod partitions;
 mod raise_level;
 mod requests;
+#[cfg(test)]
+mod tests;
 mod topics;
 mod update_features;
 
@@ -28,6 +31,7 @@ pub use brokers::register_broker::{RegisterBrokerError, register_broker};
 pub use brokers::replicas_full::replicas_full;
 pub use brokers::unfence_broker::unfence_broker;
 pub use brokers::unregister_broker::{UnregisterBrokerError, unregister_broker};
+use changed_partition::after;
 pub use configs::alter_client_quotas::{AlterClientQuotasError, alter_client_quotas};
 pub use configs::alter_configs::{AlterConfigsError, alter_configs, altered};
 pub use configs::config_rules::{AnyConfig, ConfigRules};
@@ -45,20 +49,3 @@ pub use topics::delete_topics::{DeleteTopicError, delete_topics};
 pub use topics::mutation_quota::{MutationAccount, MutationMeter, QuotaUsedUp, Unmetered};
 pub use topics::placement::{PlacementError, place};
 pub use update_features::update_features;
-
-#[cfg(test)]
-mod tests;
-
-use crate::image::PartitionRegistration;
-use crate::proto::MetadataRecord;
-use crate::proto::metadata_record::Record;
-
-/// The partition after a decision's record about it.
-fn after(partition: &PartitionRegistration, record: Option<&MetadataRecord>) -> PartitionRegistration {
-    let mut after = partition.clone();
-    if let Some(Record::PartitionChange(change)) = record.and_then(|record| record.record.as_ref()) {
-        // The change was built from this state, so it applies.
-        let _fits = after.apply(change);
-    }
-    after
-}

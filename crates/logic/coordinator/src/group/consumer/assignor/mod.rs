@@ -2,63 +2,9 @@
 //!
 //! ASG-1: every partition of a subscribed topic is assigned to exactly one of the topic's subscribers.
 
+mod kind;
 mod range;
 mod uniform;
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use types::TopicId;
-
-use crate::group::record::Assignment;
-
-/// The assignors of Kafka.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum AssignorKind {
-    /// `uniform`: equal numbers of partitions, with few moves.
-    Uniform,
-    /// `range`: a range of each topic's partitions. Topics of equal size are split alike.
-    Range,
-}
-
-impl AssignorKind {
-    /// The assignor with this name.
-    #[must_use]
-    pub fn from_name(name: &str) -> Option<Self> {
-        match name {
-            "uniform" => Some(Self::Uniform),
-            "range" => Some(Self::Range),
-            _ => None,
-        }
-    }
-
-    /// Kafka's name of the assignor.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Uniform => "uniform",
-            Self::Range => "range",
-        }
-    }
-
-    pub(super) fn assign(
-        self,
-        subscribers: &[Subscriber<'_>],
-        partitions: &BTreeMap<TopicId, i32>,
-    ) -> BTreeMap<String, Assignment> {
-        match self {
-            Self::Uniform => uniform::assign(subscribers, partitions),
-            Self::Range => range::assign(subscribers, partitions),
-        }
-    }
-}
-
-/// A member, as an assignor sees it.
-#[derive(Debug, Clone)]
-pub(super) struct Subscriber<'a> {
-    pub(super) member_id: &'a str,
-    pub(super) instance_id: Option<&'a str>,
-    /// Its subscribed topics that exist.
-    pub(super) topics: BTreeSet<TopicId>,
-    /// Its previous target.
-    pub(super) has: Option<&'a Assignment>,
-}
+pub use kind::AssignorKind;
+pub(super) use kind::Subscriber;

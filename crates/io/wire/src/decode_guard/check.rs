@@ -1,0 +1,164 @@
+//! Checks a request's header and body, and names what is wrong with them.
+
+use thiserror::Error;
+
+use super::{schemas, walk};
+
+/// The most structures and strings in the arrays of one request. Numbers in arrays don't count.
+///
+/// Each takes some hundred bytes at most when it is decoded. So a request needs some 200 MB at worst, and only if it
+/// has several megabytes itself. The largest ordinary requests name each partition of a broker once.
+pub const DECODED_ELEMENTS_MAX: usize = 1 << 20;
+
+/// The most tagged fields of one request that its schema doesn't have. The codec stores them in a tree for each
+/// structure. The first field needs some 400 bytes of memory, but only two bytes in the request. Current clients send
+/// none.
+pub(super) const UNKNOWN_TAGGED_FIELDS_MAX: usize = 1 << 14;
+
+/// Why a request is refused before it is decoded.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+#[error("{violation} at byte {offset} (field {field})")]
+pub struct GuardError {
+    /// The invalid field, with Kafka's name in snake case.
+    pub field: &'static str,
+    /// Its offset in the body, or in the frame for a header.
+    pub offset: usize,
+    /// The error.
+    pub violation: Violation,
+}
+
+impl GuardError {
+    /// The frame lacks the eight bytes that every header has.
+    pub(crate) fn header_cut() -> Self {
+        Self {
+            field: "header",
+            offset: 0,
+            violation: Violation::HeaderCut,
+        }
+    }
+}
+
+/// The error in the bytes of a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+pub enum Violation {
+    /// The frame is shorter than any request header.
+    #[error("the frame is shorter than a request header")]
+    HeaderCut,
+    /// The API has no schema.
+    #[error("no schema for this api")]
+    NoSchema,
+    /// A value is longer than the remaining bytes.
+    #[error("needs {needed_bytes} bytes, {left_bytes} are left")]
+    Truncated {
+        /// The size of the value.
+        needed_bytes: usize,
+        /// The remaining bytes.
+        left_bytes: usize,
+    },
+    /// The remaining bytes are too few for this number of elements.
+    #[error("{count} elements of at least {element_bytes} bytes are declared, {left_bytes} bytes are left")]
+    CountExceedsBytes {
+        /// The declared number.
+        count: usize,
+        /// The smallest size of an element.
+        element_bytes: usize,
+        /// The remaining bytes.
+        left_bytes: usize,
+    },
+    /// A negative length other than -1, which means null.
+    #[error("length {length} is negative")]
+    NegativeLength {
+        /// The declared length.
+        length: i32,
+    },
+    /// Null in a version that doesn't allow it.
+    #[error("null is not allowed")]
+    Null,
+    /// A string beyond 32767 bytes.
+    #[error("a string of {length_bytes} bytes is too long")]
+    StringTooLong {
+        /// The declared length.
+        length_bytes: usize,
+    },
+    /// A client id that isn't UTF-8. The codec checks the strings in a body.
+    #[error("a string is not UTF-8")]
+    NotUtf8,
+    /// A varint of more than 32 bits.
+    #[error("a varint has more than 32 bits")]
+    VarintTooLong,
+    /// A tagged field with another size than it declares.
+    #[error("tagged field {tag} declares {declared_bytes} bytes and takes {taken_bytes}")]
+    TagSize {
+        /// The tag.
+        tag: u32,
+        /// The declared size.
+        declared_bytes: usize,
+        /// The actual size.
+        taken_bytes: usize,
+    },
+    /// A tagged field that this version does not have.
+    #[error("tagged field {tag} does not exist in this version")]
+    TagNotInVersion {
+        /// The tag.
+        tag: u32,
+    },
+    /// The byte before a nullable structure is neither 1 nor negative.
+    #[error("{mark} says neither that a structure follows nor that it is null")]
+    PresenceMark {
+        /// The byte.
+        mark: u8,
+    },
+    /// More than [`DECODED_ELEMENTS_MAX`] elements in all.
+    #[error("more than {DECODED_ELEMENTS_MAX} elements")]
+    TooManyElements,
+    /// More than 16384 unknown tagged fields in all.
+    #[error("more than {UNKNOWN_TAGGED_FIELDS_MAX} unknown tagged fields")]
+    TooManyTaggedFields,
+}
+
+/// Checks the body of a request, without any allocation. Returns the number of bytes that belong to the request.
+///
+/// # Errors
+/// The first [`Violation`], with its field and offset.
+pub fn check_body(api_key: i16, version: i16, body: &[u8]) -> Result<usize, GuardError> {
+    let Some(schema) = schemas::of(api_key) else {
+        return Err(GuardError {
+            field: "api_key",
+            offset: 0,
+            violation: Violation::NoSchema,
+        });
+    };
+    walk::walk(schema, version, body)
+}
+
+/// A checked request header. It borrows the client id from the frame.
+#[derive(Debug)]
+pub(crate) struct CheckedHeader<'a> {
+    pub(crate) client_id: Option<&'a str>,
+    /// The size of the whole header.
+    pub(crate) length: usize,
+}
+
+/// Checks a request header of version 1 or 2. In both versions the client id has an int16 length, because a broker must
+/// be able to read the header of an unknown version (KIP-511). Unknown tagged fields are skipped.
+pub(crate) fn check_header(header_version: i16, frame: &[u8]) -> Result<CheckedHeader<'_>, GuardError> {
+    let mut cursor = walk::Cursor::new(frame);
+    cursor.at("header");
+    cursor.take(8)?;
+    let mut client_id = None;
+    if header_version >= 1 {
+        cursor.at("client_id");
+        if let Some(length) = cursor.string_length(false)? {
+            let text = cursor.take(length)?;
+            client_id = Some(std::str::from_utf8(text).map_err(|_| cursor.refuse(Violation::NotUtf8))?);
+        }
+    }
+    if header_version >= 2 {
+        cursor.at("tagged fields");
+        cursor.tagged_fields(|_, _| Ok(false))?;
+    }
+    Ok(CheckedHeader {
+        client_id,
+        length: cursor.offset(),
+    })
+}

@@ -1,0 +1,15 @@
+//! The state that a partition will have when a decided record is replayed.
+
+use crate::image::PartitionRegistration;
+use crate::proto::MetadataRecord;
+use crate::proto::metadata_record::Record;
+
+/// The partition after a decision's record about it.
+pub(super) fn after(partition: &PartitionRegistration, record: Option<&MetadataRecord>) -> PartitionRegistration {
+    let mut after = partition.clone();
+    if let Some(Record::PartitionChange(change)) = record.and_then(|record| record.record.as_ref()) {
+        // The change was built from this state, so it applies.
+        let _fits = after.apply(change);
+    }
+    after
+}

@@ -1,0 +1,44 @@
+//! Ids and names as metadata records store them.
+
+use bytes::Bytes;
+use types::{PartitionIndex, TopicId, TopicIdPartition, Uuid};
+
+use super::ReplayError;
+use crate::proto;
+
+/// The name of the metadata log in Kafka's protocol. No topic may have it.
+pub const CLUSTER_METADATA_TOPIC: &str = "__cluster_metadata";
+
+/// The 16 bytes of a UUID, as in records.
+#[must_use]
+pub fn uuid_bytes(id: Uuid) -> Bytes {
+    Bytes::copy_from_slice(id.as_bytes())
+}
+
+/// Converts the bytes of a UUID.
+///
+/// # Errors
+/// There aren't exactly 16 bytes.
+pub fn uuid_from(bytes: &[u8]) -> Result<Uuid, ReplayError> {
+    Uuid::from_slice(bytes).map_err(|_| ReplayError::InvalidUuid(bytes.len()))
+}
+
+impl From<TopicIdPartition> for proto::PartitionId {
+    fn from(id: TopicIdPartition) -> Self {
+        Self {
+            topic_id: uuid_bytes(id.topic_id.0),
+            index: id.partition.0,
+        }
+    }
+}
+
+impl TryFrom<&proto::PartitionId> for TopicIdPartition {
+    type Error = ReplayError;
+
+    fn try_from(id: &proto::PartitionId) -> Result<Self, ReplayError> {
+        Ok(Self {
+            topic_id: TopicId(uuid_from(&id.topic_id)?),
+            partition: PartitionIndex(id.index),
+        })
+    }
+}

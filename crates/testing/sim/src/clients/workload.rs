@@ -1,0 +1,61 @@
+//! The state and the settings that all simulated clients share.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use records::{Tail, batches};
+use types::Offset;
+
+use crate::fabric::NodeId;
+use crate::history::History;
+use crate::network::SimNetwork;
+use crate::transactions::Ledger;
+
+/// The topic of the producers.
+pub(crate) const TOPIC: &str = "events";
+/// The consumer group.
+pub(crate) const GROUP: &str = "readers";
+/// The members' session timeout.
+pub(crate) const SESSION_MS: i32 = 3_000;
+/// The members' rebalance timeout.
+pub(crate) const REBALANCE_MS: i32 = 3_000;
+/// Timeout in produce requests.
+pub(crate) const COMMIT_MS: i32 = 1_500;
+/// Longest wait in fetch requests.
+pub(crate) const FETCH_WAIT_MS: i32 = 250;
+/// Timeout in requests that create topics.
+pub(crate) const CREATE_MS: i32 = 2_000;
+
+/// State that all clients share.
+#[derive(Debug, Clone)]
+pub(crate) struct Clients {
+    pub(crate) network: SimNetwork,
+    pub(crate) nodes: NodeId,
+    pub(crate) history: History,
+    pub(crate) ledger: Arc<Mutex<Ledger>>,
+    /// Set when the producers must end.
+    pub(crate) stop: Arc<AtomicBool>,
+    /// Producers that still run.
+    pub(crate) writing: Arc<AtomicUsize>,
+}
+
+impl Clients {
+    pub(crate) fn stopping(&self) -> bool {
+        self.stop.load(Ordering::Relaxed)
+    }
+}
+
+/// The records of whole batches, as (offset, value).
+pub(crate) fn values_of(bytes: &Bytes) -> Vec<(Offset, String)> {
+    let mut values = Vec::new();
+    for batch in batches(bytes, Tail::MayBeTruncated).flatten() {
+        let Ok(records) = batch.records() else { continue };
+        for record in records.flatten() {
+            let value = record.value.as_deref().unwrap_or_default();
+            values.push((record.offset, String::from_utf8_lossy(value).into_owned()));
+        }
+    }
+    values
+}
