@@ -27,6 +27,7 @@ mod quorum;
 mod reader;
 #[cfg(test)]
 mod readers_tests;
+pub mod security;
 mod server;
 mod sources;
 mod table;

@@ -14,6 +14,7 @@ use crate::error::{ConfigError, ConfigErrors, Warning};
 use crate::listeners::{Endpoint, Listeners};
 use crate::quorum::QuorumConfig;
 use crate::reader::Reader;
+use crate::security::SecurityConfig;
 use crate::sources::properties::Properties;
 use crate::{tight_limits, without_effect};
 
@@ -150,6 +151,8 @@ pub struct ServerConfig {
     pub rack: Option<String>,
     /// All listeners.
     pub listeners: Listeners,
+    /// TLS, SASL and authorization.
+    pub security: SecurityConfig,
     /// The voters of the metadata quorum, or the servers to find them.
     pub quorum: QuorumConfig,
     /// The session with the active controller.
@@ -242,6 +245,7 @@ impl ServerConfig {
             cluster_id: reader.given("cluster.id").map(|id| ClusterId(id.to_owned())),
             rack: reader.given("broker.rack").map(str::to_owned),
             listeners,
+            security: SecurityConfig::default(),
             quorum,
             sessions: read_sessions(reader),
             log_dirs,

@@ -1,0 +1,1 @@
+//! Validates and retrieves OAuth tokens.

@@ -1,0 +1,1 @@
+//! TLS with Java's keystores and Java's rules for certificates.

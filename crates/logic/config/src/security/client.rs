@@ -1,0 +1,52 @@
+//! How a client, or a node that calls another one, secures its connections.
+
+use sasl::scram::ScramMechanism;
+use sasl::{Mechanism, Secret};
+
+use super::{OAuthLogin, TlsConfig};
+
+/// The security of outgoing connections. The default is PLAINTEXT.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ClientSecurity {
+    /// With SSL and SASL_SSL.
+    pub tls: Option<TlsConfig>,
+    /// With SASL_PLAINTEXT and SASL_SSL.
+    pub sasl: Option<SaslLogin>,
+}
+
+/// A mechanism with its credentials.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum SaslLogin {
+    /// PLAIN.
+    Plain {
+        /// The user's name.
+        user: String,
+        /// The password.
+        password: Secret,
+    },
+    /// SCRAM.
+    Scram {
+        /// The hash function.
+        mechanism: ScramMechanism,
+        /// The user's name, or the token's id.
+        user: String,
+        /// The password, or the token's HMAC.
+        password: Secret,
+        /// Whether this is a delegation token.
+        is_token: bool,
+    },
+    /// OAUTHBEARER.
+    OAuthBearer(OAuthLogin),
+}
+
+impl SaslLogin {
+    /// The mechanism.
+    #[must_use]
+    pub fn mechanism(&self) -> Mechanism {
+        match self {
+            Self::Plain { .. } => Mechanism::Plain,
+            Self::Scram { mechanism, .. } => Mechanism::Scram(*mechanism),
+            Self::OAuthBearer(_) => Mechanism::OAuthBearer,
+        }
+    }
+}

@@ -1,0 +1,130 @@
+//! The security settings of a node.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use sasl::Secret;
+use sasl::scram::{ScramCredential, ScramMechanism};
+
+use super::{ClientSecurity, OAuthValidation, TlsConfig};
+
+/// The security settings of a node. The default has no protection.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct SecurityConfig {
+    /// The node's own listeners by name, except for PLAINTEXT ones.
+    pub listeners: BTreeMap<String, ListenerSecurity>,
+    /// How this broker connects to the inter-broker listener of others.
+    pub to_brokers: ClientSecurity,
+    /// How this node connects to the first listener of `controller.listener.names`.
+    pub to_controllers: ClientSecurity,
+    /// `None`: every client may do everything.
+    pub authorizer: Option<AuthorizerConfig>,
+    /// `None`: delegation tokens are disabled.
+    pub tokens: Option<TokenConfig>,
+    /// `klamm.cluster.secret`.
+    pub cluster_secret: Option<ClusterSecret>,
+    /// The SCRAM users of a new cluster, including those with which this node logs in. Each name and mechanism occurs once.
+    pub first_users: Vec<FirstUser>,
+}
+
+/// The security of one listener.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ListenerSecurity {
+    /// With SSL and SASL_SSL. It has a keystore.
+    pub tls: Option<TlsConfig>,
+    /// With SASL_PLAINTEXT and SASL_SSL at least one, otherwise none.
+    pub mechanisms: Vec<EnabledMechanism>,
+    /// `sasl.server.max.receive.size`.
+    pub login_max_bytes: usize,
+    /// `connection.failed.authentication.delay.ms`.
+    pub failure_delay: Duration,
+}
+
+/// A mechanism of a listener.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct EnabledMechanism {
+    /// What the client's credentials are checked against.
+    pub verifier: Verifier,
+    /// `connections.max.reauth.ms`, unless it is 0.
+    pub max_session: Option<Duration>,
+}
+
+/// What a client's credentials are checked against.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Verifier {
+    /// The passwords in JAAS, by user.
+    Plain(BTreeMap<String, Secret>),
+    /// The credentials in the cluster's metadata.
+    Scram(ScramMechanism),
+    /// The rules for tokens.
+    OAuthBearer(OAuthValidation),
+}
+
+/// The settings of Kafka's `StandardAuthorizer`.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct AuthorizerConfig {
+    /// The names in `super.users`, without `User:`.
+    pub super_users: Vec<String>,
+    /// `allow.everyone.if.no.acl.found`.
+    pub allows_without_acl: bool,
+}
+
+/// The `delegation.token.*` settings.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TokenConfig {
+    /// Signs the tokens.
+    pub secret_key: Secret,
+    /// How long a token can be renewed.
+    pub max_lifetime: Duration,
+    /// How long a token is valid without a renewal.
+    pub expiry_time: Duration,
+    /// How often expired tokens are removed.
+    pub expiry_check_interval: Duration,
+}
+
+/// A password that only nodes know.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClusterSecret {
+    /// The password.
+    pub secret: Secret,
+    /// Whether nodes without it are refused.
+    pub is_required: bool,
+}
+
+/// A SCRAM user of a new cluster (KIP-900).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FirstUser {
+    /// The user's name.
+    pub name: String,
+    /// The hash function.
+    pub mechanism: ScramMechanism,
+    /// The password.
+    pub password: FirstPassword,
+}
+
+/// The password of a [`FirstUser`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum FirstPassword {
+    /// A password that still needs a random salt.
+    Unsalted {
+        /// The password.
+        password: Secret,
+        /// The number of iterations.
+        iterations: u32,
+    },
+    /// The keys, if a salt was given.
+    Derived(ScramCredential),
+}
+
+impl FirstUser {
+    /// The user's credential. `random_salt` is used unless a salt was given.
+    #[must_use]
+    pub fn credential(&self, random_salt: &[u8]) -> ScramCredential {
+        match &self.password {
+            FirstPassword::Unsalted { password, iterations } => {
+                ScramCredential::from_password(self.mechanism, password, random_salt, *iterations)
+            }
+            FirstPassword::Derived(credential) => credential.clone(),
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! The `sasl.oauthbearer.*` settings.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use sasl::Secret;
+
+use super::{Setting, TlsConfig};
+
+/// How a listener checks tokens.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum OAuthValidation {
+    /// A token must be signed with a key of the identity provider.
+    Jwks(Box<JwksConfig>),
+    /// Unsigned tokens are believed, for development. It has the `unsecuredValidator…` options of JAAS.
+    Unsecured(BTreeMap<String, String>),
+}
+
+/// The identity provider's keys, and the claims that a token needs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct JwksConfig {
+    /// The keys' URL: http, https or file.
+    pub url: Setting<String>,
+    /// For https, from the `ssl.*` options of JAAS.
+    pub tls: TlsConfig,
+    /// How often the keys are read again.
+    pub refresh: Duration,
+    /// A token must have one of these audiences. Empty: not checked.
+    pub audiences: Vec<String>,
+    /// A token must have this issuer. `None`: not checked.
+    pub issuer: Option<String>,
+    /// The claim with the user's name.
+    pub subject_claim: String,
+    /// The claim with the scope.
+    pub scope_claim: String,
+    /// How far the identity provider's clock may differ.
+    pub clock_skew: Duration,
+}
+
+/// How a client or a node logs in with a token.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OAuthLogin {
+    /// Where the token comes from.
+    pub source: Setting<TokenSource>,
+    /// The `extension_…` options of JAAS, without the prefix (KIP-342).
+    pub extensions: Vec<(String, String)>,
+}
+
+/// Where a token comes from.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TokenSource {
+    /// The client credentials grant of an identity provider.
+    Endpoint {
+        /// An http or https URL.
+        url: String,
+        /// For https, from the `ssl.*` options of JAAS.
+        tls: Box<TlsConfig>,
+        /// The client's id.
+        client_id: String,
+        /// The client's secret.
+        client_secret: Secret,
+        /// The requested scope.
+        scope: Option<String>,
+    },
+    /// A file that another program keeps current.
+    File(PathBuf),
+    /// An unsigned token, for development. It has the `unsecuredLogin…` options of JAAS.
+    Unsecured(BTreeMap<String, String>),
+}

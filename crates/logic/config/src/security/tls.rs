@@ -1,0 +1,65 @@
+//! The `ssl.*` settings of a listener or a client.
+
+use std::path::PathBuf;
+
+use sasl::Secret;
+
+/// A value with the key that set it, for errors that show only when the value is used.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Setting<T> {
+    /// The key as the user wrote it, with a listener's prefix if it has one.
+    pub key: String,
+    /// The value.
+    pub value: T,
+}
+
+/// A keystore or a truststore.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Store {
+    /// A file. Its first bytes show whether it is JKS, PKCS12 or PEM.
+    File {
+        /// The location.
+        path: PathBuf,
+        /// The store's password.
+        password: Option<Secret>,
+    },
+    /// PEM in the settings, perhaps without line breaks. A keystore has the key, followed by the chain.
+    Pem(Secret),
+}
+
+/// `ssl.client.auth`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum ClientAuth {
+    /// Clients aren't asked for a certificate.
+    #[default]
+    None,
+    /// A client may send a certificate.
+    Requested,
+    /// A client must send a certificate.
+    Required,
+}
+
+/// The `ssl.*` settings. The default is a client that trusts the system's authorities.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TlsConfig {
+    /// The own key and certificate chain.
+    pub keystore: Option<Setting<Store>>,
+    /// `ssl.key.password`. Without it, the keystore's password applies.
+    pub key_password: Option<Secret>,
+    /// The trusted certificates. `None`: the system's authorities.
+    pub truststore: Option<Setting<Store>>,
+    /// `ssl.enabled.protocols`, with Java's names. Empty: all supported ones.
+    pub protocols: Setting<Vec<String>>,
+    /// `ssl.cipher.suites`, with Java's names. Empty: all supported ones.
+    pub cipher_suites: Setting<Vec<String>>,
+    /// `ssl.endpoint.identification.algorithm` is empty: a server's certificate needn't name its host.
+    pub skips_host_check: bool,
+    /// Whether a listener asks clients for certificates.
+    pub client_auth: ClientAuth,
+    /// `ssl.principal.mapping.rules`. Empty: `DEFAULT`.
+    pub principal_mapping_rules: Setting<String>,
+    /// `ssl.allow.dn.changes`.
+    pub allows_dn_changes: bool,
+    /// `ssl.allow.san.changes`.
+    pub allows_san_changes: bool,
+}

@@ -1,0 +1,24 @@
+//! Why a SASL exchange fails.
+
+use thiserror::Error;
+
+/// Why a SASL exchange fails.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+pub enum SaslError {
+    /// The message doesn't follow the mechanism's grammar.
+    #[error("malformed message: {0}")]
+    Malformed(&'static str),
+    /// The client wants to act as another user.
+    #[error("the authorization id differs from the user name")]
+    AuthorizationId,
+    /// The client doesn't know the password.
+    #[error("wrong password")]
+    WrongPassword,
+    /// The server doesn't know the user's credential.
+    #[error("the server's signature is wrong")]
+    WrongServer,
+}
+
+pub(crate) fn utf8(message: &[u8]) -> Result<&str, SaslError> {
+    str::from_utf8(message).map_err(|_| SaslError::Malformed("not UTF-8"))
+}

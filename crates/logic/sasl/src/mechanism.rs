@@ -1,0 +1,40 @@
+//! The names of the supported mechanisms.
+
+use crate::scram::ScramMechanism;
+
+/// A supported SASL mechanism.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mechanism {
+    /// A user name and a password in clear text.
+    Plain,
+    /// A proof of the password.
+    Scram(ScramMechanism),
+    /// A token of an identity provider.
+    OAuthBearer,
+}
+
+impl Mechanism {
+    /// All mechanisms.
+    pub const ALL: [Self; 4] = [
+        Self::Plain,
+        Self::Scram(ScramMechanism::Sha256),
+        Self::Scram(ScramMechanism::Sha512),
+        Self::OAuthBearer,
+    ];
+
+    /// The mechanism with exactly this name.
+    #[must_use]
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|mechanism| mechanism.name() == name)
+    }
+
+    /// The name in settings and in SaslHandshake.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Plain => "PLAIN",
+            Self::Scram(mechanism) => mechanism.name(),
+            Self::OAuthBearer => "OAUTHBEARER",
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! The client's half of SCRAM.
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+
+use super::attributes::Attributes;
+use super::{ITERATIONS, ScramCredential, ScramMechanism};
+use crate::error::utf8;
+use crate::{SaslError, Secret, gs2};
+
+/// A client at the start of its login.
+#[derive(Debug)]
+pub struct ScramClient {
+    mechanism: ScramMechanism,
+    nonce: String,
+    bare: String,
+}
+
+/// The signature of a server that knows the user's credential.
+#[derive(Debug)]
+pub struct ExpectedSignature(Secret);
+
+impl ScramClient {
+    /// Begins a login. With `is_token`, `user` is the id of a delegation token. `nonce` must be random, printable and without a comma.
+    #[must_use]
+    pub fn new(mechanism: ScramMechanism, user: &str, is_token: bool, nonce: &str) -> Self {
+        let extension = if is_token { ",tokenauth=true" } else { "" };
+        Self {
+            mechanism,
+            nonce: nonce.to_owned(),
+            bare: format!("n={},r={nonce}{extension}", gs2::escape(user)),
+        }
+    }
+
+    /// The client's first message.
+    #[must_use]
+    pub fn first(&self) -> String {
+        format!("{}{}", gs2::HEADER, self.bare)
+    }
+
+    /// Answers the server's first message with the proof. As slow as [`ScramMechanism::salted_password`].
+    ///
+    /// # Errors
+    /// The message is malformed, or its number of iterations isn't allowed.
+    pub fn prove(&self, password: &Secret, challenge: &[u8]) -> Result<(String, ExpectedSignature), SaslError> {
+        let challenge = utf8(challenge)?;
+        let mut attributes = Attributes::of(challenge);
+        let (nonce, salt) = (attributes.text("r=")?, attributes.bytes("s=")?);
+        let iterations = attributes
+            .text("i=")?
+            .parse()
+            .ok()
+            .filter(|count| ITERATIONS.contains(count));
+        let iterations = iterations.ok_or(SaslError::Malformed("too few or too many iterations"))?;
+        if !nonce.starts_with(&self.nonce) {
+            return Err(SaslError::Malformed("the nonce is not the client's"));
+        }
+        let mechanism = self.mechanism;
+        let salted = mechanism.salted_password(password, &salt, iterations);
+        let keys = ScramCredential::from_salted_password(mechanism, &salted, &salt, iterations);
+        let without_proof = format!("c={},r={nonce}", BASE64_STANDARD.encode(gs2::HEADER));
+        let signed = format!("{},{challenge},{without_proof}", self.bare);
+        let proof = BASE64_STANDARD.encode(mechanism.mask(&keys.stored_key, &signed, &mechanism.client_key(&salted)));
+        let signature = BASE64_STANDARD.encode(mechanism.hmac(&keys.server_key, signed.as_bytes()));
+        Ok((
+            format!("{without_proof},p={proof}"),
+            ExpectedSignature(Secret::new(signature)),
+        ))
+    }
+}
+
+impl ExpectedSignature {
+    /// Checks the server's last message.
+    ///
+    /// # Errors
+    /// The message is malformed, or the signature is wrong.
+    pub fn verify(&self, message: &[u8]) -> Result<(), SaslError> {
+        let signature = Secret::new(Attributes::of(utf8(message)?).text("v=")?);
+        if signature == self.0 {
+            Ok(())
+        } else {
+            Err(SaslError::WrongServer)
+        }
+    }
+}
