@@ -18,5 +18,5 @@ mod tests;
 mod walk;
 
 use check::UNKNOWN_TAGGED_FIELDS_MAX;
-pub(crate) use check::{CheckedHeader, check_header};
+pub(crate) use check::check_header;
 pub use check::{DECODED_ELEMENTS_MAX, GuardError, Violation, check_body};

@@ -100,7 +100,7 @@ fn directory_lines(plan: &[PlannedReplicas], directories: &Directories) -> (Stri
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::reassign_partitions::ReplicaDirectory;
+    use crate::reassign_partitions::command::ReplicaDirectory;
 
     fn planned(partition: i32, log_dir: Option<&str>) -> PlannedReplicas {
         PlannedReplicas {
