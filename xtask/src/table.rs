@@ -23,25 +23,29 @@ pub(crate) fn table(document: &str, name: &str) -> anyhow::Result<Vec<Row>> {
         .0;
     let lines: Vec<&str> = body.lines().filter(|line| line.starts_with('|')).collect();
     ensure!(lines.len() > 2, "the table {name} in ARCHITECTURE.md is empty");
-    lines[2..].iter().map(|line| row(line)).collect()
+    let rows: anyhow::Result<Vec<_>> = lines[2..].iter().map(|line| rows(line)).collect();
+    Ok(rows?.into_iter().flatten().collect())
 }
 
-fn row(line: &str) -> anyhow::Result<Row> {
+/// One row for each subject in the first column.
+fn rows(line: &str) -> anyhow::Result<Vec<Row>> {
     let line = line.replace('`', "");
     let cells: Vec<&str> = line.trim().trim_matches('|').split('|').map(str::trim).collect();
-    let (Some(subject), Some(list)) = (cells.first(), cells.get(1)) else {
+    let (Some(subjects), Some(list)) = (cells.first(), cells.get(1)) else {
         anyhow::bail!("this row doesn't have two cells: {line}");
     };
-    let allowed = list
-        .split(',')
+    let row = |subject| Row {
+        subject,
+        allowed: words(list).collect(),
+    };
+    Ok(words(subjects).map(row).collect())
+}
+
+fn words(cell: &str) -> impl Iterator<Item = String> {
+    cell.split(',')
         .map(str::trim)
         .filter(|word| !word.is_empty())
         .map(str::to_owned)
-        .collect();
-    Ok(Row {
-        subject: (*subject).to_owned(),
-        allowed,
-    })
 }
 
 #[cfg(test)]
@@ -61,6 +65,15 @@ mod tests {
             }
         );
         assert_eq!(rows[1].allowed, ["a", "c"]);
+    }
+
+    #[test]
+    fn a_line_may_have_several_subjects() {
+        let separate: Vec<_> = ["| a | c, d |", "| b | c, d |"]
+            .into_iter()
+            .flat_map(|line| rows(line).unwrap())
+            .collect();
+        assert_eq!(rows("| `a`, `b` | c, d |").unwrap(), separate);
     }
 
     #[test]

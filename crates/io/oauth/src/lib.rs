@@ -1,1 +1,20 @@
-//! Validates and retrieves OAuth tokens.
+//! Validates and retrieves OAuth tokens (KIP-255, KIP-768). A listener has a [`Validator`], a client a [`Retriever`].
+//!
+//! OAUTH-1: with a JWKS, a token counts only with an asymmetric signature by one of its keys. Keys and URLs in the
+//! token's header are never used.
+
+mod claims;
+mod error;
+mod http;
+mod jwt;
+mod key_refresh;
+mod key_set;
+mod location;
+mod retriever;
+mod unsecured;
+mod validator;
+
+pub use claims::ValidToken;
+pub use error::OAuthError;
+pub use retriever::Retriever;
+pub use validator::Validator;

@@ -1,1 +1,30 @@
 //! TLS with Java's keystores and Java's rules for certificates.
+//!
+//! [`Server`] and [`Client`] load the `stores`, run the `handshake` with rustls, and check the peer's certificate
+//! (`trust`). The result is a [`Stream`]. Nothing here is initialised before its first use.
+//!
+//! * TLS-1: a session ticket is valid only with the stores that issued it. Nodes neither get nor use tickets.
+//! * TLS-2: a server computes its handshakes on separate threads, one for clients and one for nodes.
+//! * TLS-3: a reload takes effect completely or not at all. Open connections are not affected.
+
+mod authority;
+mod certificate;
+mod client;
+mod distinguished_name;
+mod error;
+mod handshake;
+mod principal_mapping;
+mod reload;
+mod server;
+mod setup;
+mod stores;
+mod stream;
+mod suites;
+mod trust;
+
+pub use authority::Authority;
+pub use client::Client;
+pub use error::{HandshakeError, TlsError};
+pub use server::{Accepted, Server};
+pub use setup::check_trusts_itself;
+pub use stream::Stream;

@@ -1,0 +1,45 @@
+//! The error of this crate.
+
+use std::fmt::Display;
+
+/// Why a token is invalid or unavailable. The text contains no token and no secret.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{text}")]
+pub struct OAuthError {
+    text: String,
+    is_refusal: bool,
+}
+
+impl OAuthError {
+    /// Whether the token, the credentials or the settings are wrong, so that a retry won't help.
+    #[must_use]
+    pub fn is_refusal(&self) -> bool {
+        self.is_refusal
+    }
+
+    pub(crate) fn refusal(text: impl Display) -> Self {
+        Self::new(text, true)
+    }
+
+    pub(crate) fn unavailable(text: impl Display) -> Self {
+        Self::new(text, false)
+    }
+
+    pub(crate) fn new(text: impl Display, is_refusal: bool) -> Self {
+        Self {
+            text: text.to_string(),
+            is_refusal,
+        }
+    }
+
+    /// Puts the key or the URL in front.
+    pub(crate) fn about(self, subject: impl Display) -> Self {
+        Self::new(format!("{subject}: {self}"), self.is_refusal)
+    }
+}
+
+/// A peer's value for an error: escaped and short.
+pub(crate) fn quote(value: &serde_json::Value) -> String {
+    const MAX_CHARS: usize = 200;
+    value.to_string().chars().take(MAX_CHARS).collect()
+}

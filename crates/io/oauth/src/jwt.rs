@@ -1,0 +1,66 @@
+//! The parts of a JSON Web Token. Nothing is verified here.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde_json::Value;
+
+use crate::OAuthError;
+
+/// Tokens with hundreds of groups have about 16 KiB. The limit bounds the work before a signature is checked.
+const MAX_TOKEN_BYTES: usize = 128 << 10;
+
+/// A token in compact form. Indexing the header or the claims gives null for a missing name.
+pub(crate) struct Jwt<'a> {
+    pub(crate) header: Value,
+    pub(crate) claims: Value,
+    pub(crate) signed_part: &'a str,
+    pub(crate) signature: &'a str,
+}
+
+impl<'a> Jwt<'a> {
+    pub(crate) fn parse(token: &'a str) -> Result<Self, OAuthError> {
+        if token.len() > MAX_TOKEN_BYTES {
+            return Err(OAuthError::refusal(format!(
+                "the token has more than {MAX_TOKEN_BYTES} bytes"
+            )));
+        }
+        let parse = || {
+            let (signed_part, signature) = token.rsplit_once('.')?;
+            let (header, claims) = signed_part.split_once('.')?;
+            Some(Self {
+                header: decode(header)?,
+                claims: decode(claims)?,
+                signed_part,
+                signature: signature.trim_end_matches('='),
+            })
+        };
+        parse().ok_or_else(|| OAuthError::refusal("the token is not a JSON Web Token"))
+    }
+
+    /// A claim in seconds, as milliseconds.
+    pub(crate) fn time_ms(&self, claim: &str) -> Result<Option<i64>, OAuthError> {
+        match self.claims[claim].as_f64() {
+            Some(seconds) if seconds >= 0.0 => Ok(Some((seconds * 1000.0).round() as i64)),
+            None if self.claims[claim].is_null() => Ok(None),
+            _ => Err(OAuthError::refusal(format!("the token's claim {claim} is not a time"))),
+        }
+    }
+
+    /// A claim that is one string or a list of strings.
+    pub(crate) fn strings(&self, claim: &str) -> Vec<&str> {
+        match &self.claims[claim] {
+            Value::Array(items) => items.iter().filter_map(Value::as_str).collect(),
+            other => other.as_str().into_iter().collect(),
+        }
+    }
+}
+
+fn decode(part: &str) -> Option<Value> {
+    serde_json::from_slice(&URL_SAFE_NO_PAD.decode(part.trim_end_matches('=')).ok()?)
+        .ok()
+        .filter(Value::is_object)
+}
+
+pub(crate) fn encode(part: &Value) -> String {
+    URL_SAFE_NO_PAD.encode(part.to_string())
+}

@@ -1,0 +1,173 @@
+//! Gets the token with which a client or a node logs in.
+
+use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use config::security::{Secret, Setting, TokenSource};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::Value;
+use tokio::sync::Mutex;
+
+use crate::http::{Endpoint, Patience};
+use crate::jwt::Jwt;
+use crate::location::read_file;
+use crate::{OAuthError, unsecured};
+
+/// Kafka's `sasl.login.refresh.window.factor`: a token is renewed after this part of its lifetime.
+const RENEW_AT_PERCENT: i64 = 80;
+/// For a token that doesn't state its lifetime.
+const DEFAULT_LIFETIME_MS: i64 = 60_000;
+/// Nodes reconnect quickly. After a failure, the identity provider gets this pause.
+const RETRY_MS: i64 = 1000;
+
+/// Provides tokens.
+#[derive(Debug)]
+pub struct Retriever {
+    key: String,
+    source: Source,
+}
+
+#[derive(Debug)]
+enum Source {
+    Grant(Box<Grant>),
+    File(PathBuf),
+    Unsecured(unsecured::Options),
+}
+
+/// The client credentials grant (RFC 6749, section 4.4).
+#[derive(Debug)]
+struct Grant {
+    endpoint: Endpoint,
+    authorization: Secret,
+    form: String,
+    /// Locked during a request, so that concurrent logins share it.
+    cache: Mutex<Option<Cached>>,
+}
+
+#[derive(Debug)]
+struct Cached {
+    token: Result<Secret, OAuthError>,
+    renew_at_ms: i64,
+    expires_at_ms: i64,
+}
+
+impl Retriever {
+    /// Checks the settings. It sends no request.
+    pub fn new(setting: &Setting<TokenSource>) -> Result<Self, OAuthError> {
+        Self::with(setting, Patience::DEFAULT)
+    }
+
+    pub(crate) fn with(setting: &Setting<TokenSource>, patience: Patience) -> Result<Self, OAuthError> {
+        let named = |error: OAuthError| error.about(&setting.key);
+        let source = match &setting.value {
+            TokenSource::File(path) => Source::File(path.clone()),
+            TokenSource::Unsecured(options) => {
+                unsecured::create(options, 0).map_err(named)?;
+                Source::Unsecured(options.clone())
+            }
+            TokenSource::Endpoint {
+                url,
+                tls,
+                client_id,
+                client_secret,
+                scope,
+            } => {
+                let credentials = STANDARD.encode(format!("{client_id}:{}", client_secret.expose()));
+                let scope = scope.as_deref().map(str::trim).filter(|scope| !scope.is_empty());
+                let scope = scope.map(|scope| format!("&scope={}", utf8_percent_encode(scope, NON_ALPHANUMERIC)));
+                Source::Grant(Box::new(Grant {
+                    endpoint: Endpoint::new(url, tls, patience).map_err(named)?,
+                    authorization: Secret::new(format!("Basic {credentials}")),
+                    form: format!("grant_type=client_credentials{}", scope.unwrap_or_default()),
+                    cache: Mutex::default(),
+                }))
+            }
+        };
+        Ok(Self {
+            key: setting.key.clone(),
+            source,
+        })
+    }
+
+    /// A current token. One from an identity provider is cached, a file is read each time.
+    pub async fn token(&self) -> Result<Secret, OAuthError> {
+        self.token_at(UNIX_EPOCH.elapsed().map_or(0, |time| time.as_millis() as i64))
+            .await
+    }
+
+    pub(crate) async fn token_at(&self, now_ms: i64) -> Result<Secret, OAuthError> {
+        let token = match &self.source {
+            Source::Grant(grant) => grant.token(now_ms).await.map_err(|error| error.about(&grant.endpoint)),
+            Source::File(path) => from_file(path).await.map_err(|error| error.about(path.display())),
+            Source::Unsecured(options) => unsecured::create(options, now_ms),
+        };
+        token.map_err(|error| error.about(&self.key))
+    }
+}
+
+async fn from_file(path: &Path) -> Result<Secret, OAuthError> {
+    match String::from_utf8_lossy(&read_file(path).await?)
+        .trim_start_matches('\u{feff}')
+        .trim()
+    {
+        "" => Err(OAuthError::unavailable("the file is empty")),
+        token => Ok(Secret::new(token)),
+    }
+}
+
+impl Grant {
+    async fn token(&self, now_ms: i64) -> Result<Secret, OAuthError> {
+        let mut cache = self.cache.lock().await;
+        if let Some(cached) = &mut *cache {
+            if now_ms < cached.renew_at_ms {
+                return cached.token.clone();
+            }
+            // This comes first, because the login may give up before a hanging request does.
+            let pause_ms = RETRY_MS.max((cached.expires_at_ms - now_ms) / 4);
+            cached.renew_at_ms = cached.expires_at_ms.min(now_ms + pause_ms);
+        }
+        let cached = match (self.request(now_ms).await, cache.take()) {
+            (Ok(new), _) => new,
+            (Err(error), Some(old)) if now_ms < old.expires_at_ms => {
+                tracing::warn!(endpoint = %self.endpoint, %error, "can't renew the OAuth token, using the old one");
+                old
+            }
+            (Err(error), _) => Cached {
+                token: Err(error),
+                renew_at_ms: now_ms + RETRY_MS,
+                expires_at_ms: now_ms,
+            },
+        };
+        cache.insert(cached).token.clone()
+    }
+
+    async fn request(&self, now_ms: i64) -> Result<Cached, OAuthError> {
+        let body = self.endpoint.post_form(&self.authorization, &self.form).await?;
+        let response: Value = serde_json::from_slice(&body).unwrap_or_default();
+        let field = |name: &str| response[name].as_str().map(str::trim).filter(|token| !token.is_empty());
+        let token = field("access_token")
+            .or(field("id_token"))
+            .ok_or_else(|| OAuthError::refusal("the response has no access_token"))?;
+        let by_claim = Jwt::parse(token)
+            .and_then(|jwt| jwt.time_ms("exp"))
+            .ok()
+            .flatten()
+            .map(|exp| exp - now_ms);
+        let by_response = response["expires_in"]
+            .as_i64()
+            .map(|seconds| seconds.saturating_mul(1000));
+        let lifetime_ms = by_claim
+            .into_iter()
+            .chain(by_response)
+            .min()
+            .unwrap_or(DEFAULT_LIFETIME_MS)
+            .max(RETRY_MS);
+        Ok(Cached {
+            token: Ok(Secret::new(token)),
+            renew_at_ms: now_ms.saturating_add(lifetime_ms / 100 * RENEW_AT_PERCENT),
+            expires_at_ms: now_ms.saturating_add(lifetime_ms),
+        })
+    }
+}

@@ -1,0 +1,59 @@
+//! Checks the tokens of clients.
+
+use config::security::{JwksConfig, OAuthValidation, Secret};
+
+use crate::http::Patience;
+use crate::jwt::Jwt;
+use crate::key_refresh::Keys;
+use crate::unsecured::UnsecuredRules;
+use crate::{OAuthError, ValidToken, claims, key_set};
+
+/// Checks the tokens of one listener.
+#[derive(Debug)]
+pub struct Validator(Rules);
+
+#[derive(Debug)]
+enum Rules {
+    Signed(Box<JwksConfig>, Keys),
+    Unsecured(UnsecuredRules),
+}
+
+impl Validator {
+    /// Reads the JWKS and starts a task that refreshes it. It retries an unavailable server for 10 s, then fails.
+    pub async fn start(validation: &OAuthValidation) -> Result<Self, OAuthError> {
+        Self::start_with(validation, Patience::DEFAULT).await
+    }
+
+    pub(crate) async fn start_with(validation: &OAuthValidation, patience: Patience) -> Result<Self, OAuthError> {
+        Ok(Self(match validation {
+            OAuthValidation::Unsecured(options) => Rules::Unsecured(UnsecuredRules::new(options)?),
+            OAuthValidation::Jwks(config) => {
+                let keys = Keys::start(config, patience)
+                    .await
+                    .map_err(|error| error.about(&config.url.key))?;
+                Rules::Signed(config.clone(), keys)
+            }
+        }))
+    }
+
+    /// Checks the signature, then the claims. Only a token with an unknown key waits for the identity provider.
+    /// The error is for the log, not for the client.
+    pub async fn validate(&self, token: &Secret, now_ms: i64) -> Result<ValidToken, OAuthError> {
+        let jwt = Jwt::parse(token.expose())?;
+        let (config, keys) = match &self.0 {
+            Rules::Unsecured(rules) => return rules.check(&jwt, now_ms),
+            Rules::Signed(config, keys) => (config, keys),
+        };
+        let algorithm = key_set::algorithm(&jwt)?;
+        let is_known = keys.current.borrow().has_id(&jwt.header["kid"]);
+        let verify = || keys.current.borrow().verify(&jwt, algorithm);
+        if let Err(error) = verify() {
+            if is_known {
+                return Err(error);
+            }
+            keys.look_for_new(now_ms).await;
+            verify()?;
+        }
+        claims::check_signed(&jwt, config, now_ms)
+    }
+}

@@ -1,0 +1,84 @@
+//! The TLS side of outgoing connections.
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
+
+use config::security::TlsConfig;
+use rustls::ClientConfig;
+use rustls::client::{Resumption, UnbufferedClientConnection};
+use rustls::pki_types::ServerName;
+use tokio::net::TcpStream;
+
+use crate::handshake::{Handshake, Lane, NODE_ALPN, ServerVerifier};
+use crate::reload::Reloadable;
+use crate::setup::Setup;
+use crate::{HandshakeError, Stream, TlsError};
+
+/// Opens TLS connections. They are long-lived, so it doesn't resume sessions.
+#[derive(Debug)]
+pub struct Client {
+    setup: Reloadable,
+    is_node: bool,
+}
+
+impl Client {
+    /// Loads the stores of an ordinary client. It blocks.
+    pub fn new(config: &TlsConfig) -> Result<Arc<Self>, TlsError> {
+        Ok(Arc::new(Self {
+            setup: Reloadable::new(config)?,
+            is_node: false,
+        }))
+    }
+
+    /// Loads the stores of a client that announces itself as a node. It blocks.
+    pub fn for_node(config: &TlsConfig) -> Result<Arc<Self>, TlsError> {
+        Ok(Arc::new(Self {
+            setup: Reloadable::new(config)?,
+            is_node: true,
+        }))
+    }
+
+    /// Runs the handshake with `host`, a name or an IP address. The caller sets the deadline.
+    ///
+    /// With TLS 1.3, the refusal of our certificate arrives later: see [`HandshakeError::inside`].
+    pub async fn connect(&self, host: &str, mut tcp: TcpStream) -> Result<Stream, HandshakeError> {
+        let host = host.trim_matches(['[', ']']).to_owned();
+        let (setup, is_node) = (self.setup.current(), self.is_node);
+        let verifier = Arc::new(ServerVerifier::new(Arc::clone(&setup), host.clone()));
+        let begin = {
+            let verifier = Arc::clone(&verifier);
+            move || connection(&setup, verifier, host, is_node)
+        };
+        let lane = if is_node { Lane::Nodes } else { Lane::Caller };
+        match Handshake::run(&mut tcp, lane, Vec::new(), begin).await {
+            Ok(handshake) => handshake.into_stream(tcp),
+            Err(error) => Err(verifier.refusal().unwrap_or(error)),
+        }
+    }
+
+    /// Like [`crate::Server::refresh`].
+    pub fn refresh(&self, config: &TlsConfig) -> Result<bool, TlsError> {
+        self.setup.refresh(config)
+    }
+}
+
+fn connection(
+    setup: &Setup,
+    verifier: Arc<ServerVerifier>,
+    host: String,
+    is_node: bool,
+) -> Result<UnbufferedClientConnection, rustls::Error> {
+    let mut config = ClientConfig::builder_with_provider(Arc::clone(&setup.suites.provider))
+        .with_protocol_versions(&setup.suites.versions)?
+        .dangerous()
+        .with_custom_certificate_verifier(verifier)
+        .with_client_cert_resolver(setup.keystore.clone());
+    config.enable_secret_extraction = true;
+    config.resumption = Resumption::disabled();
+    if is_node {
+        config.alpn_protocols = vec![NODE_ALPN.to_vec()];
+    }
+    // The name serves only SNI, which rustls omits for addresses. The verifier has the real host.
+    let name = ServerName::try_from(host).unwrap_or_else(|_| IpAddr::from(Ipv4Addr::UNSPECIFIED).into());
+    UnbufferedClientConnection::new(Arc::new(config), name)
+}

@@ -1,0 +1,61 @@
+//! The threads that compute handshakes (TLS-2).
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::thread;
+
+use tokio::sync::{OnceCell, mpsc, oneshot};
+
+use crate::HandshakeError;
+
+/// Further handshakes wait in their own tasks, in the order of their arrival.
+const QUEUED_JOBS: usize = 256;
+
+type Job = Box<dyn FnOnce() + Send>;
+
+static CLIENTS: OnceCell<mpsc::Sender<Job>> = OnceCell::const_new();
+static NODES: OnceCell<mpsc::Sender<Job>> = OnceCell::const_new();
+
+/// Where a handshake is computed. A thread starts with its first job, and all listeners share it.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Lane {
+    Caller,
+    Clients,
+    Nodes,
+}
+
+impl Lane {
+    /// Runs `work`, unless the future is dropped before its turn.
+    pub(crate) async fn run<T: Send + 'static>(
+        self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, HandshakeError> {
+        let (jobs, name) = match self {
+            Self::Caller => return Ok(work()),
+            Self::Clients => (&CLIENTS, "tls-clients"),
+            Self::Nodes => (&NODES, "tls-nodes"),
+        };
+        let jobs = jobs
+            .get_or_try_init(|| async { start(name) })
+            .await
+            .map_err(HandshakeError::interrupted)?;
+        let (reply, result) = oneshot::channel();
+        let job: Job = Box::new(move || {
+            if !reply.is_closed() {
+                let _ = reply.send(work());
+            }
+        });
+        jobs.send(job).await.map_err(HandshakeError::interrupted)?;
+        result.await.map_err(HandshakeError::interrupted)
+    }
+}
+
+fn start(name: &str) -> std::io::Result<mpsc::Sender<Job>> {
+    let (sender, mut jobs) = mpsc::channel::<Job>(QUEUED_JOBS);
+    thread::Builder::new().name(name.to_owned()).spawn(move || {
+        while let Some(job) = jobs.blocking_recv() {
+            // A panic fails one handshake, not all later ones.
+            let _ = catch_unwind(AssertUnwindSafe(job));
+        }
+    })?;
+    Ok(sender)
+}

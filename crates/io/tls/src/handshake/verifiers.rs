@@ -1,0 +1,207 @@
+//! Answers the questions of rustls about the peer's certificate.
+//!
+//! Each handshake has its own verifier. It keeps the reason for a refusal, while rustls sends the matching alert.
+
+use std::sync::{Arc, OnceLock};
+
+use config::security::ClientAuth;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
+
+use super::Lane;
+use crate::HandshakeError;
+use crate::certificate::Certificate;
+use crate::setup::Setup;
+use crate::trust::{Distrust, Purpose, check_host, signatures};
+
+/// The principal of a trusted certificate, or the reason for its refusal.
+type Verdict = Result<Option<String>, HandshakeError>;
+
+/// Checks a client's certificate.
+#[derive(Debug)]
+pub(crate) struct ClientVerifier {
+    setup: Arc<Setup>,
+    purpose: Purpose,
+    verdict: OnceLock<Verdict>,
+}
+
+impl ClientVerifier {
+    pub(crate) fn new(setup: Arc<Setup>, announces_node: bool) -> Self {
+        let purpose = if announces_node { Purpose::Node } else { Purpose::Client };
+        Self {
+            setup,
+            purpose,
+            verdict: OnceLock::new(),
+        }
+    }
+
+    pub(crate) fn client_auth(&self) -> ClientAuth {
+        self.setup.config.client_auth
+    }
+
+    /// `None` if the client sent no certificate. It has proved to own the key only when the handshake has succeeded.
+    pub(crate) fn verdict(&self) -> Option<Verdict> {
+        self.verdict.get().cloned()
+    }
+
+    /// Checks the chain of a resumed session. Each session issues a new ticket, so tickets could outlive a certificate.
+    pub(crate) async fn resume(
+        self: Arc<Self>,
+        chain: Vec<CertificateDer<'static>>,
+        now: UnixTime,
+        lane: Lane,
+    ) -> Verdict {
+        lane.run(move || self.identify(&chain, now))
+            .await?
+            .map_err(|distrust| HandshakeError::refusal(distrust.reason))
+    }
+
+    fn identify(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> Result<Option<String>, Distrust> {
+        self.setup.truststore().verify(chain, self.purpose, now)?;
+        if self.client_auth() == ClientAuth::None {
+            return Ok(None);
+        }
+        let leaf = Certificate::parse(&chain[0])?;
+        self.setup
+            .mapping
+            .apply(&leaf.subject())
+            .map(Some)
+            .ok_or_else(|| Distrust {
+                alert: CertificateError::ApplicationVerificationFailure,
+                reason: format!(
+                    "no rule of {} matches {leaf}",
+                    self.setup.config.principal_mapping_rules.key
+                ),
+            })
+    }
+}
+
+impl ClientCertVerifier for ClientVerifier {
+    fn offer_client_auth(&self) -> bool {
+        self.purpose == Purpose::Node || self.client_auth() != ClientAuth::None
+    }
+
+    fn client_auth_mandatory(&self) -> bool {
+        self.client_auth() == ClientAuth::Required
+    }
+
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        self.setup.truststore().hints()
+    }
+
+    fn verify_client_cert(
+        &self,
+        leaf: &CertificateDer<'_>,
+        others: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<ClientCertVerified, Error> {
+        let result = self.identify(&chain(leaf, others), now);
+        self.verdict.get_or_init(|| {
+            result
+                .clone()
+                .map_err(|distrust| HandshakeError::refusal(distrust.reason))
+        });
+        match result {
+            Err(distrust) if self.client_auth() != ClientAuth::None => Err(distrust.alert.into()),
+            // Without client authentication, an untrusted node continues as an anonymous client.
+            _ => Ok(ClientCertVerified::assertion()),
+        }
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        leaf: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        signatures::verify_tls12(message, leaf, signature)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        leaf: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        signatures::verify_tls13(message, leaf, signature)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        signatures::ALGORITHMS.supported_schemes()
+    }
+}
+
+/// Checks a server's certificate.
+#[derive(Debug)]
+pub(crate) struct ServerVerifier {
+    setup: Arc<Setup>,
+    host: String,
+    refusal: OnceLock<HandshakeError>,
+}
+
+impl ServerVerifier {
+    pub(crate) fn new(setup: Arc<Setup>, host: String) -> Self {
+        Self {
+            setup,
+            host,
+            refusal: OnceLock::new(),
+        }
+    }
+
+    pub(crate) fn refusal(&self) -> Option<HandshakeError> {
+        self.refusal.get().cloned()
+    }
+}
+
+impl ServerCertVerifier for ServerVerifier {
+    fn verify_server_cert(
+        &self,
+        leaf: &CertificateDer<'_>,
+        others: &[CertificateDer<'_>],
+        _name: &ServerName<'_>,
+        _ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        let verify = || {
+            self.setup
+                .truststore()
+                .verify(&chain(leaf, others), Purpose::Server, now)?;
+            if !self.setup.config.skips_host_check {
+                check_host(&Certificate::parse(leaf)?, &self.host)?;
+            }
+            Ok(ServerCertVerified::assertion())
+        };
+        verify().map_err(|Distrust { alert, reason }| {
+            self.refusal.get_or_init(|| HandshakeError::refusal(reason));
+            alert.into()
+        })
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        leaf: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        signatures::verify_tls12(message, leaf, signature)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        leaf: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        signatures::verify_tls13(message, leaf, signature)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        signatures::ALGORITHMS.supported_schemes()
+    }
+}
+
+fn chain<'a>(leaf: &CertificateDer<'a>, others: &[CertificateDer<'a>]) -> Vec<CertificateDer<'a>> {
+    [std::slice::from_ref(leaf), others].concat()
+}

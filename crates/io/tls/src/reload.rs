@@ -1,0 +1,100 @@
+//! Replaces the stores while a node runs (TLS-3).
+
+use std::sync::Arc;
+
+use config::security::TlsConfig;
+use parking_lot::Mutex;
+use rustls::pki_types::UnixTime;
+
+use crate::TlsError;
+use crate::certificate::Certificate;
+use crate::distinguished_name::canonical;
+use crate::setup::Setup;
+use crate::stores::Sources;
+
+/// The setup for new connections.
+#[derive(Debug)]
+pub(crate) struct Reloadable {
+    current: Mutex<Arc<Setup>>,
+    /// The files' fingerprint at the last refresh. Its lock also lets only one refresh run.
+    last_seen: Mutex<u64>,
+}
+
+impl Reloadable {
+    pub(crate) fn new(config: &TlsConfig) -> Result<Self, TlsError> {
+        let setup = Setup::load(config, &Sources::read(config)?)?;
+        Ok(Self {
+            last_seen: Mutex::new(setup.fingerprint),
+            current: Mutex::new(Arc::new(setup)),
+        })
+    }
+
+    pub(crate) fn current(&self) -> Arc<Setup> {
+        Arc::clone(&self.current.lock())
+    }
+
+    pub(crate) fn refresh(&self, config: &TlsConfig) -> Result<bool, TlsError> {
+        let mut last_seen = self.last_seen.lock();
+        let sources = Sources::read(config)?;
+        let fingerprint = sources.fingerprint();
+        // A half-written PEM file is valid if it ends between two certificates. Only a second look shows that it grows.
+        let is_settled = std::mem::replace(&mut *last_seen, fingerprint) == fingerprint;
+        let current = self.current();
+        if current.config == *config && (current.fingerprint == fingerprint || !is_settled) {
+            return Ok(false);
+        }
+        let next = Arc::new(self.successor(config, &sources)?);
+        *self.current.lock() = next;
+        Ok(true)
+    }
+
+    /// Loads a setup and checks that it may replace the current one.
+    pub(crate) fn successor(&self, config: &TlsConfig, sources: &Sources<'_>) -> Result<Setup, TlsError> {
+        let (current, next) = (self.current(), Setup::load(config, sources)?);
+        if current.config.keystore.is_some() && config.keystore.is_none() {
+            return Err(TlsError::new(
+                &current.keystore.name,
+                "a keystore can't be removed without a restart",
+            ));
+        }
+        check_succession(&current.keystore.leaves(), &next.keystore.leaves(), config)
+            .map_err(|problem| TlsError::new(&next.keystore.name, problem))?;
+        Ok(next)
+    }
+}
+
+/// Kafka's rules: the subject stays, and alternative names may only be added. A new certificate must also be valid now.
+fn check_succession(old: &[Certificate<'_>], new: &[Certificate<'_>], config: &TlsConfig) -> Result<(), String> {
+    for new in new.iter().filter(|new| old.iter().all(|old| old.der != new.der)) {
+        new.check_dates(UnixTime::now())?;
+        old.iter()
+            .map(|old| check_names(old, new, config))
+            .reduce(Result::or)
+            .transpose()?;
+    }
+    for old in old {
+        new.iter()
+            .map(|new| check_names(old, new, config))
+            .reduce(Result::or)
+            .transpose()?;
+    }
+    Ok(())
+}
+
+fn check_names(old: &Certificate<'_>, new: &Certificate<'_>, config: &TlsConfig) -> Result<(), String> {
+    if !config.allows_dn_changes && canonical(old.x509.subject()) != canonical(new.x509.subject()) {
+        let (old, new) = (old.subject(), new.subject());
+        return Err(format!(
+            "the subject changes from '{old}' to '{new}'; this needs a restart or ssl.allow.dn.changes=true"
+        ));
+    }
+    let (mut lost, kept) = (old.alternative_name_texts(), new.alternative_name_texts());
+    lost.retain(|name| !kept.contains(name));
+    if !config.allows_san_changes && !lost.is_empty() {
+        let lost = lost.join(", ");
+        return Err(format!(
+            "{new} no longer names {lost}; this needs a restart or ssl.allow.san.changes=true"
+        ));
+    }
+    Ok(())
+}

@@ -1,0 +1,130 @@
+//! The TLS side of a listener.
+
+use std::sync::Arc;
+
+use config::security::{ClientAuth, TlsConfig};
+use rustls::ServerConfig;
+use rustls::pki_types::UnixTime;
+use rustls::server::{NoServerSessionStorage, UnbufferedServerConnection};
+use tokio::net::TcpStream;
+
+use crate::handshake::{ClientVerifier, Handshake, Hello, Lane, NODE_ALPN};
+use crate::reload::Reloadable;
+use crate::setup::Setup;
+use crate::stores::Sources;
+use crate::{HandshakeError, Stream, TlsError};
+
+/// Accepts the TLS connections of one listener.
+#[derive(Debug)]
+pub struct Server(Reloadable);
+
+/// A connection after its handshake.
+#[derive(Debug)]
+pub struct Accepted {
+    /// The connection.
+    pub stream: Stream,
+    /// The certificate's subject after `ssl.principal.mapping.rules`. `None` stands for ANONYMOUS.
+    pub principal: Option<String>,
+    /// The peer announced itself as a node and has a trusted certificate. This certificate may be for servers only,
+    /// so the peer must not be served as a client.
+    pub is_node: bool,
+    /// Why the certificate of a peer that announced itself as a node isn't trusted. With `ssl.client.auth=none` this
+    /// doesn't fail the handshake, because the node may still log in with SASL.
+    pub node_refusal: Option<HandshakeError>,
+}
+
+impl Server {
+    /// Loads the stores. It blocks.
+    pub fn new(config: &TlsConfig) -> Result<Arc<Self>, TlsError> {
+        if config.keystore.is_none() {
+            return Err(TlsError::new(
+                "ssl.keystore.location",
+                "a TLS listener needs a keystore",
+            ));
+        }
+        Ok(Arc::new(Self(Reloadable::new(config)?)))
+    }
+
+    /// Runs the handshake. The caller sets the deadline: dropping the future closes the connection.
+    pub async fn accept(self: &Arc<Self>, mut tcp: TcpStream) -> Result<Accepted, HandshakeError> {
+        let Hello {
+            received,
+            announces_node,
+        } = Hello::read(&mut tcp).await?;
+        let lane = if announces_node { Lane::Nodes } else { Lane::Clients };
+        let setup = self.0.current();
+        let verifier = Arc::new(ClientVerifier::new(Arc::clone(&setup), announces_node));
+        let begin = {
+            let verifier = Arc::clone(&verifier);
+            move || connection(&setup, verifier, announces_node)
+        };
+        let handshake = match Handshake::run(&mut tcp, lane, received, begin).await {
+            Ok(handshake) => handshake,
+            Err(error) if verifier.client_auth() == ClientAuth::None => return Err(error),
+            Err(error) => return Err(verifier.verdict().and_then(Result::err).unwrap_or(error)),
+        };
+        let verdict = match (verifier.verdict(), handshake.peer_certificates()) {
+            (None, Some(chain)) => Some(Ok(verifier.resume(chain, UnixTime::now(), lane).await?)),
+            (verdict, _) => verdict,
+        };
+        let (principal, is_node, node_refusal) = match verdict {
+            Some(Ok(principal)) => (principal, announces_node, None),
+            Some(Err(refusal)) => (None, false, Some(refusal)),
+            None => (None, false, None),
+        };
+        Ok(Accepted {
+            stream: handshake.into_stream(tcp)?,
+            principal,
+            is_node,
+            node_refusal,
+        })
+    }
+
+    /// Loads the stores again if they have changed, and returns whether it did. It blocks.
+    ///
+    /// Changed settings apply at once. Changed files apply at the second call that sees the same content, because
+    /// another program may still be writing them. After an error the old stores stay, and the next call tries again.
+    pub fn refresh(&self, config: &TlsConfig) -> Result<bool, TlsError> {
+        self.0.refresh(config)
+    }
+
+    /// Checks that [`Self::refresh`] would accept these settings. It blocks.
+    pub fn check(&self, config: &TlsConfig) -> Result<(), TlsError> {
+        self.0.successor(config, &Sources::read(config)?).map(drop)
+    }
+
+    /// When the first certificate of the keystore expires, in Unix seconds.
+    #[must_use]
+    pub fn expires_at(&self) -> i64 {
+        self.0.current().keystore.expires_at()
+    }
+
+    /// Unsupported protocols and cipher suites, and certificates that are invalid or expire soon.
+    #[must_use]
+    pub fn warnings(&self) -> Vec<String> {
+        let setup = self.0.current();
+        [setup.suites.warnings.clone(), setup.keystore.warnings(UnixTime::now())].concat()
+    }
+}
+
+fn connection(
+    setup: &Setup,
+    verifier: Arc<ClientVerifier>,
+    announces_node: bool,
+) -> Result<UnbufferedServerConnection, rustls::Error> {
+    let mut config = ServerConfig::builder_with_provider(Arc::clone(&setup.suites.provider))
+        .with_protocol_versions(&setup.suites.versions)?
+        .with_client_cert_verifier(verifier)
+        .with_cert_resolver(setup.keystore.clone());
+    config.ignore_client_order = true;
+    config.enable_secret_extraction = true;
+    config.session_storage = Arc::new(NoServerSessionStorage {});
+    config.send_tls13_tickets = 0;
+    if announces_node {
+        config.alpn_protocols = vec![NODE_ALPN.to_vec()];
+    } else if let Some(ticketer) = setup.ticketer() {
+        config.ticketer = ticketer;
+        config.send_tls13_tickets = 1;
+    }
+    UnbufferedServerConnection::new(Arc::new(config))
+}

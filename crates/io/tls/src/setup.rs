@@ -1,0 +1,71 @@
+//! Everything that a handshake needs, loaded from the settings and their files.
+
+use std::sync::{Arc, OnceLock};
+
+use config::security::TlsConfig;
+use rustls::crypto::aws_lc_rs::Ticketer;
+use rustls::pki_types::UnixTime;
+use rustls::server::ProducesTickets;
+
+use crate::TlsError;
+use crate::principal_mapping::PrincipalMapping;
+use crate::stores::{Keystore, Sources};
+use crate::suites::Suites;
+use crate::trust::{Purpose, Truststore};
+
+/// One version of the settings and stores.
+#[derive(Debug)]
+pub(crate) struct Setup {
+    pub(crate) config: TlsConfig,
+    /// See [`Sources::fingerprint`].
+    pub(crate) fingerprint: u64,
+    pub(crate) suites: Suites,
+    pub(crate) mapping: PrincipalMapping,
+    pub(crate) keystore: Arc<Keystore>,
+    truststore: Option<Truststore>,
+    ticketer: OnceLock<Option<Arc<dyn ProducesTickets>>>,
+}
+
+impl Setup {
+    pub(crate) fn load(config: &TlsConfig, sources: &Sources<'_>) -> Result<Self, TlsError> {
+        let rules = &config.principal_mapping_rules;
+        let keystore = sources
+            .keystore
+            .as_ref()
+            .map(|source| Keystore::load(source, config.key_password.as_ref()));
+        Ok(Self {
+            config: config.clone(),
+            fingerprint: sources.fingerprint(),
+            suites: Suites::new(config)?,
+            mapping: PrincipalMapping::parse(&rules.value).map_err(|problem| TlsError::new(&rules.key, problem))?,
+            keystore: Arc::new(keystore.transpose()?.unwrap_or_default()),
+            truststore: sources.truststore.as_ref().map(Truststore::load).transpose()?,
+            ticketer: OnceLock::new(),
+        })
+    }
+
+    pub(crate) fn truststore(&self) -> &Truststore {
+        self.truststore.as_ref().unwrap_or_else(|| Truststore::system())
+    }
+
+    /// The keys for session tickets (TLS-1). The first handshake creates them, because the first random number is slow.
+    pub(crate) fn ticketer(&self) -> Option<Arc<dyn ProducesTickets>> {
+        self.ticketer.get_or_init(|| Ticketer::new().ok()).clone()
+    }
+}
+
+/// Checks that a node with these settings accepts the certificate of another node with the same settings. Host names
+/// aren't checked, as in Kafka.
+pub fn check_trusts_itself(config: &TlsConfig) -> Result<(), TlsError> {
+    let setup = Setup::load(config, &Sources::read(config)?)?;
+    let verdicts = setup
+        .keystore
+        .chains()
+        .map(|chain| setup.truststore().verify(chain, Purpose::Server, UnixTime::now()));
+    verdicts.reduce(Result::or).unwrap_or(Ok(())).map_err(|distrust| {
+        TlsError::new(
+            &setup.keystore.name,
+            format!("nodes with these settings would refuse each other: {}", distrust.reason),
+        )
+    })
+}

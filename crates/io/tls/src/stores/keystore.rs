@@ -1,0 +1,128 @@
+//! The own keys with their chains, and the choice among them.
+
+use std::sync::Arc;
+
+use config::security::Secret;
+use rustls::SignatureScheme;
+use rustls::client::ResolvesClientCert;
+use rustls::crypto::aws_lc_rs::sign::any_supported_type;
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::sign::CertifiedKey;
+
+use super::source::{KeyEntry, Source};
+use crate::TlsError;
+use crate::certificate::{Certificate, date};
+
+/// A certificate that expires within two weeks gets a warning.
+const WARNING_SECONDS: u64 = 14 * 24 * 60 * 60;
+
+/// The own keys. The default has none.
+#[derive(Debug, Default)]
+pub(crate) struct Keystore {
+    /// The key and the file, for errors.
+    pub(crate) name: String,
+    keys: Vec<Arc<CertifiedKey>>,
+}
+
+impl Keystore {
+    pub(crate) fn load(source: &Source<'_>, key_password: Option<&Secret>) -> Result<Self, TlsError> {
+        let keys: Result<Vec<_>, _> = source.keys(key_password)?.into_iter().map(certified).collect();
+        let keys = keys.map_err(|problem| source.error(problem))?;
+        if keys.is_empty() {
+            return Err(source.error("the keystore has no private key; it needs the key and its certificate chain"));
+        }
+        Ok(Self {
+            name: source.name.clone(),
+            keys,
+        })
+    }
+
+    pub(crate) fn chains(&self) -> impl Iterator<Item = &[CertificateDer<'static>]> {
+        self.keys.iter().map(|key| key.cert.as_slice())
+    }
+
+    pub(crate) fn leaves(&self) -> Vec<Certificate<'_>> {
+        self.chains().filter_map(|chain| parsed(chain).next()).collect()
+    }
+
+    pub(crate) fn expires_at(&self) -> i64 {
+        self.chains()
+            .flat_map(parsed)
+            .map(|certificate| certificate.expires_at())
+            .min()
+            .unwrap_or(i64::MAX)
+    }
+
+    pub(crate) fn warnings(&self, now: UnixTime) -> Vec<String> {
+        let problem = |certificate: Certificate<'_>| {
+            let is_soon = certificate.expires_at().unsigned_abs() < now.as_secs() + WARNING_SECONDS;
+            let soon = is_soon.then(|| {
+                format!(
+                    "{certificate} expires on {}",
+                    date(certificate.x509.validity().not_after)
+                )
+            });
+            certificate.check_dates(now).err().or(soon)
+        };
+        self.chains()
+            .flat_map(parsed)
+            .filter_map(problem)
+            .map(|problem| format!("{}: {problem}", self.name))
+            .collect()
+    }
+
+    fn usable(&self, schemes: &[SignatureScheme]) -> impl Iterator<Item = &Arc<CertifiedKey>> {
+        self.keys
+            .iter()
+            .filter(move |key| key.key.choose_scheme(schemes).is_some())
+    }
+}
+
+/// [`certified`] has checked that all certificates can be parsed.
+fn parsed<'a>(chain: &'a [CertificateDer<'static>]) -> impl Iterator<Item = Certificate<'a>> {
+    chain.iter().flat_map(|der| Certificate::parse(der))
+}
+
+/// Moves the key's certificate to the front of the chain.
+fn certified(KeyEntry { key, mut chain }: KeyEntry) -> Result<Arc<CertifiedKey>, String> {
+    let certificates = chain
+        .iter()
+        .map(|der| Certificate::parse(der))
+        .collect::<Result<Vec<_>, _>>()?;
+    let first = certificates
+        .first()
+        .ok_or("the keystore has a key, but no certificate for it")?;
+    let key = any_supported_type(&key).map_err(|_| {
+        format!("the key of {first} isn't supported; use RSA with 2048 to 8192 bits, ECDSA with P-256, P-384 or P-521, or Ed25519")
+    })?;
+    let leaf = certificates
+        .iter()
+        .position(|certificate| key.public_key().as_deref() == Some(certificate.x509.public_key().raw))
+        .ok_or_else(|| format!("the private key doesn't match {first}"))?;
+    chain[..=leaf].rotate_right(1);
+    Ok(Arc::new(CertifiedKey::new(chain, key)))
+}
+
+impl ResolvesServerCert for Keystore {
+    /// Without a usable key it returns any key, so that rustls reports the missing signature scheme.
+    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        self.usable(hello.signature_schemes())
+            .next()
+            .or(self.keys.first())
+            .cloned()
+    }
+}
+
+impl ResolvesClientCert for Keystore {
+    /// Prefers a key whose issuer the server trusts. Otherwise it sends another, so that the refusal can name it.
+    fn resolve(&self, issuers: &[&[u8]], schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
+        let is_trusted =
+            |key: &CertifiedKey| parsed(&key.cert).any(|link| issuers.contains(&link.x509.issuer().as_raw()));
+        self.usable(schemes).min_by_key(|key| !is_trusted(key)).cloned()
+    }
+
+    fn has_certs(&self) -> bool {
+        !self.keys.is_empty()
+    }
+}

@@ -1,0 +1,126 @@
+//! The bytes of a store, and their format.
+
+use std::fmt::Display;
+use std::fs::File;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::io::Read as _;
+
+use config::security::{Secret, Setting, Store, TlsConfig};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+
+use super::{jks, pem, pkcs12};
+use crate::TlsError;
+
+/// All public authorities together have about 200 KiB.
+const MAX_FILE_BYTES: u64 = 8 << 20;
+
+/// A private key with the certificates that belong to it.
+pub(super) struct KeyEntry {
+    pub(super) key: PrivateKeyDer<'static>,
+    pub(super) chain: Vec<CertificateDer<'static>>,
+}
+
+/// The stores of one configuration.
+pub(crate) struct Sources<'a> {
+    pub(crate) keystore: Option<Source<'a>>,
+    pub(crate) truststore: Option<Source<'a>>,
+}
+
+impl<'a> Sources<'a> {
+    pub(crate) fn read(config: &'a TlsConfig) -> Result<Self, TlsError> {
+        Ok(Self {
+            keystore: config.keystore.as_ref().map(Source::read).transpose()?,
+            truststore: config.truststore.as_ref().map(Source::read).transpose()?,
+        })
+    }
+
+    /// A hash of the content. Modification times would miss a file that was copied with its time.
+    pub(crate) fn fingerprint(&self) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        for source in [&self.keystore, &self.truststore].into_iter().flatten() {
+            source.bytes.hash(&mut hasher);
+        }
+        hasher.finish()
+    }
+}
+
+/// One store, not yet parsed.
+pub(crate) struct Source<'a> {
+    /// The key and the file, for errors.
+    pub(crate) name: String,
+    bytes: Vec<u8>,
+    password: Option<&'a str>,
+}
+
+enum Format {
+    Jks,
+    Pkcs12,
+    Pem,
+}
+
+impl<'a> Source<'a> {
+    fn read(setting: &'a Setting<Store>) -> Result<Self, TlsError> {
+        match &setting.value {
+            Store::Pem(text) => Ok(Self {
+                name: setting.key.clone(),
+                bytes: text.expose().into(),
+                password: None,
+            }),
+            Store::File { path, password } => {
+                let name = format!("{}={}", setting.key, path.display());
+                let mut bytes = Vec::new();
+                File::open(path)
+                    .and_then(|file| file.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes))
+                    .map_err(|error| TlsError::new(&name, format!("can't read the file: {error}")))?;
+                if bytes.len() as u64 > MAX_FILE_BYTES {
+                    return Err(TlsError::new(
+                        name,
+                        format!("the file has more than {MAX_FILE_BYTES} bytes"),
+                    ));
+                }
+                Ok(Self {
+                    name,
+                    bytes,
+                    password: password.as_ref().map(Secret::expose),
+                })
+            }
+        }
+    }
+
+    pub(crate) fn error(&self, problem: impl Display) -> TlsError {
+        TlsError::new(&self.name, problem)
+    }
+
+    pub(super) fn keys(&self, key_password: Option<&Secret>) -> Result<Vec<KeyEntry>, TlsError> {
+        let key_password = key_password.map(Secret::expose).or(self.password);
+        let keys = match self.format()? {
+            Format::Jks => jks::keys(&self.bytes, self.password, key_password),
+            Format::Pkcs12 => pkcs12::keys(&self.bytes, self.password),
+            Format::Pem => pem::keys(&self.bytes, key_password),
+        };
+        keys.map_err(|problem| self.error(problem))
+    }
+
+    /// As in Java, the certificate of a key in JKS or PKCS12 is trusted, but the rest of its chain isn't.
+    pub(crate) fn trusted_certificates(&self) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+        let certificates = match self.format()? {
+            Format::Jks => jks::trusted_certificates(&self.bytes, self.password),
+            Format::Pkcs12 => pkcs12::trusted_certificates(&self.bytes, self.password),
+            Format::Pem => pem::certificates(&self.bytes),
+        };
+        certificates.map_err(|problem| self.error(problem))
+    }
+
+    fn format(&self) -> Result<Format, TlsError> {
+        match self.bytes[..] {
+            [] => Err(self.error("the store is empty")),
+            [0xfe, 0xed, 0xfe, 0xed, ..] => Ok(Format::Jks),
+            [0xce, 0xce, 0xce, 0xce, ..] => {
+                Err(self
+                    .error("JCEKS isn't supported; convert it with `keytool -importkeystore -deststoretype PKCS12`"))
+            }
+            [0x30, 0x80..=0x84, ..] | [0x30, _, 0x02, ..] => Ok(Format::Pkcs12),
+            _ => Ok(Format::Pem),
+        }
+    }
+}

@@ -1,0 +1,21 @@
+//! The refusal of a certificate.
+
+use rustls::CertificateError;
+
+/// Why a certificate isn't trusted.
+#[derive(Debug, Clone)]
+pub(crate) struct Distrust {
+    /// Selects the alert for the peer.
+    pub(crate) alert: CertificateError,
+    pub(crate) reason: String,
+}
+
+impl From<String> for Distrust {
+    /// The peer gets the general alert `bad_certificate`.
+    fn from(reason: String) -> Self {
+        Self {
+            alert: CertificateError::BadEncoding,
+            reason,
+        }
+    }
+}

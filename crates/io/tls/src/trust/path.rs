@@ -1,0 +1,115 @@
+//! Searches a path from a leaf to a trusted certificate (RFC 5280, section 6, without policies and revocation).
+
+use rustls::CertificateError;
+use rustls::pki_types::UnixTime;
+
+use super::{Distrust, name_constraints, signatures, usage};
+use crate::certificate::Certificate;
+
+/// Bounds the work for a chain whose certificates have signed each other.
+const MAX_SIGNATURES: usize = 32;
+
+/// The input of a search.
+pub(super) struct Search<'a> {
+    pub(super) anchors: &'a [Certificate<'a>],
+    pub(super) intermediates: &'a [Certificate<'a>],
+    /// For errors.
+    pub(super) truststore: &'a str,
+    pub(super) allows_sha1: bool,
+    pub(super) now: UnixTime,
+}
+
+impl<'a> Search<'a> {
+    pub(super) fn run(&self, leaf: &'a Certificate<'a>) -> Result<(), Distrust> {
+        self.extend(&[], leaf, &mut 0)
+    }
+
+    /// Adds `top` to the path `below`, which starts at the leaf, and tries each issuer of `top`.
+    fn extend(
+        &self,
+        below: &[&'a Certificate<'a>],
+        top: &'a Certificate<'a>,
+        signatures: &mut usize,
+    ) -> Result<(), Distrust> {
+        top.check_dates(self.now).map_err(|reason| Distrust {
+            alert: CertificateError::Expired,
+            reason,
+        })?;
+        usage::check_extensions(top)?;
+        let path = [below, &[top]].concat();
+        let mut first_failure = None;
+        for anchor in self.anchors.iter().filter(|anchor| top.names_as_issuer(anchor)) {
+            let result = self
+                .check_link(&path, anchor, signatures)
+                .and_then(|()| Ok(usage::check_anchor(anchor)?));
+            let Err(failure) = result else { return Ok(()) };
+            first_failure.get_or_insert(failure);
+        }
+        let unused = self
+            .intermediates
+            .iter()
+            .filter(|issuer| path.iter().all(|used| used.der != issuer.der));
+        for issuer in unused.filter(|issuer| top.names_as_issuer(issuer)) {
+            let result = self.check_link(&path, issuer, signatures).and_then(|()| {
+                self.extend(&path, issuer, signatures)?;
+                usage::check_issuer(issuer)?;
+                Ok(check_path_length(issuer, &path[1..])?)
+            });
+            let Err(failure) = result else { return Ok(()) };
+            first_failure.get_or_insert(failure);
+        }
+        Err(first_failure.unwrap_or_else(|| Distrust {
+            alert: CertificateError::UnknownIssuer,
+            reason: format!(
+                "{} isn't trusted: '{}' is not in {}; add it there, or complete the certificate's chain",
+                path[0],
+                crate::distinguished_name::text(top.x509.issuer()),
+                self.truststore
+            ),
+        }))
+    }
+
+    /// Checks that `issuer` has signed the last certificate of `path`, and allows the names in `path`.
+    fn check_link(
+        &self,
+        path: &[&Certificate<'_>],
+        issuer: &Certificate<'_>,
+        signatures: &mut usize,
+    ) -> Result<(), Distrust> {
+        *signatures += 1;
+        if *signatures > MAX_SIGNATURES {
+            return Err(format!("the chain of {} has too many possible paths", path[0]).into());
+        }
+        let top = path[path.len() - 1];
+        if !signatures::has_signed(issuer, top, self.allows_sha1) {
+            return Err(Distrust {
+                alert: CertificateError::UnknownIssuer,
+                reason: format!(
+                    "{top} isn't trusted by {}: its signature is from another authority with the same name, or uses \
+                     MD5, DSA or RSA below 2048 bits",
+                    self.truststore
+                ),
+            });
+        }
+        Ok(name_constraints::check(issuer, path)?)
+    }
+}
+
+fn check_path_length(issuer: &Certificate<'_>, authorities_below: &[&Certificate<'_>]) -> Result<(), String> {
+    let limit = issuer
+        .x509
+        .basic_constraints()
+        .ok()
+        .flatten()
+        .and_then(|basic| basic.value.path_len_constraint);
+    let count = authorities_below
+        .iter()
+        .filter(|authority| !authority.names_as_issuer(authority))
+        .count();
+    match limit {
+        Some(limit) if count > limit as usize => Err(format!(
+            "{issuer} allows {limit} authorities below it, but the chain has {count}"
+        )),
+        _ => Ok(()),
+    }
+}
