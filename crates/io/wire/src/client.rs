@@ -11,13 +11,12 @@ use std::time::Duration;
 use bytes::{Buf, Bytes, BytesMut};
 use kafka_protocol::messages::{ApiKey, ApiVersionsRequest, ApiVersionsResponse, RequestHeader};
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Message, Request, StrBytes};
-use thiserror::Error;
+use tls::HandshakeError;
 use tokio::io::AsyncWriteExt;
-use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 use types::ErrorCode;
 
-use crate::frame::{FrameError, FrameReader, NotKafka};
+use crate::{ClientError, ConnectError, Connector, FrameError, FrameReader, NotKafka, Opened};
 
 /// The largest accepted response. Kafka's own clients have no limit. The metadata of a hundred thousand partitions has
 /// 10 MB.
@@ -40,120 +39,12 @@ pub struct ApiRange {
     pub max: i16,
 }
 
-/// Why a call failed, and what to do about it. The caller has to check the error codes inside a response.
-#[derive(Debug, Error)]
-pub enum ClientError {
-    /// The connection couldn't be opened.
-    #[error("cannot connect to {address}: {source}; check the address and that a broker is running there")]
-    Connect {
-        /// The address, as it was given.
-        address: String,
-        /// The socket's error.
-        source: std::io::Error,
-    },
-    /// There was no response in time. The connection can't be used any more.
-    #[error(
-        "{address} did not answer within {timeout:?} ({step}); the broker may be overloaded or paused, try again or raise the timeout"
-    )]
-    Timeout {
-        /// The address.
-        address: String,
-        /// The step that took too long.
-        step: &'static str,
-        /// The timeout.
-        timeout: Duration,
-    },
-    /// The broker closed the connection without a response.
-    #[error(
-        "{address} closed the connection; it may have stopped, or this listener wants TLS or SASL: check the port and security.protocol"
-    )]
-    Closed {
-        /// The address.
-        address: String,
-    },
-    /// The peer speaks another protocol.
-    #[error("{address} isn't a Kafka listener ({protocol:?}); check the port")]
-    NotKafka {
-        /// The address.
-        address: String,
-        /// The protocol.
-        protocol: NotKafka,
-    },
-    /// The response couldn't be read.
-    #[error("cannot read a response from {address}: {source}")]
-    Read {
-        /// The address.
-        address: String,
-        /// The error.
-        source: FrameError,
-    },
-    /// The request couldn't be sent.
-    #[error("cannot send to {address}: {source}; the connection is gone, try again")]
-    Write {
-        /// The address.
-        address: String,
-        /// The socket's error.
-        source: std::io::Error,
-    },
-    /// The broker doesn't support the API, or no version that this client has.
-    #[error(
-        "{address} does not support {api} in versions {min} to {max}; the broker may be older or newer than this command, or run another role"
-    )]
-    Unsupported {
-        /// The address.
-        address: String,
-        /// Kafka's name of the API.
-        api: String,
-        /// The oldest requested version.
-        min: i16,
-        /// The newest requested version.
-        max: i16,
-    },
-    /// The request can't be encoded in the common version, mostly because a field is newer than the broker.
-    #[error(
-        "the broker is too old for this request: it cannot be encoded in {api} version {version}, the newest that both support ({reason})"
-    )]
-    Encode {
-        /// Kafka's name of the API.
-        api: String,
-        /// The common version.
-        version: i16,
-        /// The codec's error.
-        reason: String,
-    },
-    /// The response is invalid.
-    #[error("{address} answered {api} version {version} with bytes that cannot be decoded: {reason}")]
-    Decode {
-        /// The address.
-        address: String,
-        /// Kafka's name of the API.
-        api: String,
-        /// The common version.
-        version: i16,
-        /// The error.
-        reason: String,
-    },
-    /// The broker refused `ApiVersions`.
-    #[error("{address} refused ApiVersions with {}", .error.name())]
-    Refused {
-        /// The address.
-        address: String,
-        /// The error code.
-        error: ErrorCode,
-    },
-    /// An earlier call failed or was cancelled, so responses may not match requests.
-    #[error("the connection to {address} is broken by an earlier failure; connect again")]
-    Broken {
-        /// The address.
-        address: String,
-    },
-}
-
 /// A connection to a broker.
 #[derive(Debug)]
 pub struct Client {
     address: String,
-    stream: TcpStream,
+    connector: Connector,
+    connection: Opened,
     reader: FrameReader,
     client_id: StrBytes,
     correlation_id: i32,
@@ -168,22 +59,35 @@ impl Client {
     /// # Errors
     /// See [`ClientError`].
     pub async fn connect(address: &str, client_id: &str, timeout: Duration) -> Result<Self, ClientError> {
+        Self::connect_with(&Connector::default(), address, client_id, timeout).await
+    }
+
+    /// Like [`Client::connect`], with the connector's TLS and SASL. The client logs in again before its session ends.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn connect_with(
+        connector: &Connector,
+        address: &str,
+        client_id: &str,
+        timeout: Duration,
+    ) -> Result<Self, ClientError> {
         let deadline = Deadline::after(timeout);
-        let stream = match timeout_at(deadline.at, TcpStream::connect(address)).await {
-            Ok(Ok(stream)) => stream,
-            Ok(Err(source)) => {
+        let connection = match timeout_at(deadline.at, connector.open(address, client_id)).await {
+            Ok(Ok(connection)) => connection,
+            Ok(Err(ConnectError::Io(source))) => {
                 return Err(ClientError::Connect {
                     address: address.to_owned(),
                     source,
                 });
             }
+            Ok(Err(error)) => return Err(error.into()),
             Err(_) => return Err(deadline.missed(address, "connect")),
         };
-        // Otherwise a small request may wait for the acknowledgement of the previous one. A failure only costs time.
-        let _ = stream.set_nodelay(true);
         let mut client = Self {
             address: address.to_owned(),
-            stream,
+            connector: connector.clone(),
+            connection,
             reader: FrameReader::new(RESPONSE_BYTES_MAX),
             client_id: StrBytes::from_string(client_id.to_owned()),
             correlation_id: 0,
@@ -324,8 +228,27 @@ impl Client {
         }
         self.correlation_id = self.correlation_id.wrapping_add(1);
         let frame = self.encode_request(request, version)?;
+        let mut body = self.send_and_receive(&frame, deadline).await?;
+        self.strip_header::<R>(version, &mut body)?;
+        self.broken = false;
+        Ok(body)
+    }
+
+    async fn send_and_receive(&mut self, frame: &[u8], deadline: Deadline) -> Result<Bytes, ClientError> {
         self.broken = true;
-        match timeout_at(deadline.at, self.stream.write_all(&frame)).await {
+        let Opened {
+            stream,
+            reauthenticate_at,
+        } = &mut self.connection;
+        if reauthenticate_at.is_some_and(|at| at <= Instant::now()) {
+            let login = timeout_at(deadline.at, self.connector.reauthenticate(stream, &self.client_id));
+            *reauthenticate_at = login.await.map_err(|_| deadline.missed(&self.address, "log in"))??;
+        }
+        let send = async {
+            stream.write_all(frame).await?;
+            stream.flush().await
+        };
+        match timeout_at(deadline.at, send).await {
             Ok(Ok(())) => {}
             Ok(Err(source)) => {
                 return Err(ClientError::Write {
@@ -335,33 +258,27 @@ impl Client {
             }
             Err(_) => return Err(deadline.missed(&self.address, "send")),
         }
-        let read = match timeout_at(deadline.at, self.reader.next(&mut self.stream)).await {
+        let read = match timeout_at(deadline.at, self.reader.next(stream)).await {
             Ok(read) => read,
             Err(_) => return Err(deadline.missed(&self.address, "receive")),
         };
-        let mut body = match read {
-            Ok(Some(frame)) => frame,
-            Ok(None) | Err(FrameError::Cut { .. }) => {
-                return Err(ClientError::Closed {
-                    address: self.address.clone(),
-                });
+        let address = || self.address.clone();
+        match read {
+            Ok(Some(frame)) => Ok(frame),
+            Ok(None) | Err(FrameError::Cut { .. }) => Err(ClientError::Closed { address: address() }),
+            Err(FrameError::NotKafka(NotKafka::Tls)) => Err(ClientError::NeedsTls { address: address() }),
+            Err(FrameError::NotKafka(protocol)) => Err(ClientError::NotKafka {
+                address: address(),
+                protocol,
+            }),
+            Err(FrameError::Io(error)) if HandshakeError::inside(&error).is_some() => {
+                Err(ClientError::Security(error.into()))
             }
-            Err(FrameError::NotKafka(protocol)) => {
-                return Err(ClientError::NotKafka {
-                    address: self.address.clone(),
-                    protocol,
-                });
-            }
-            Err(source) => {
-                return Err(ClientError::Read {
-                    address: self.address.clone(),
-                    source,
-                });
-            }
-        };
-        self.strip_header::<R>(version, &mut body)?;
-        self.broken = false;
-        Ok(body)
+            Err(source) => Err(ClientError::Read {
+                address: address(),
+                source,
+            }),
+        }
     }
 
     fn encode_request<R: Request>(&self, request: &R, version: i16) -> Result<Bytes, ClientError> {

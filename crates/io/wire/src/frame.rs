@@ -148,6 +148,24 @@ impl FrameReader {
         }
     }
 
+    /// Like [`FrameReader::next`], but reads no byte beyond the frame. After a login, another reader takes over.
+    ///
+    /// # Errors
+    /// See [`FrameError`]. The end of the stream is an error, too.
+    pub async fn next_exact<R: AsyncRead + Unpin + ?Sized>(&mut self, source: &mut R) -> Result<Bytes, FrameError> {
+        loop {
+            if let Some(frame) = self.buffered()? {
+                return Ok(frame);
+            }
+            let received_bytes = self.buffer.len();
+            let room = (SIZE_BYTES + self.size()?.unwrap_or(0) - received_bytes).min(READ_BYTES);
+            self.buffer.reserve(room);
+            if source.take(room as u64).read_buf(&mut self.buffer).await? == 0 {
+                return Err(FrameError::Cut { received_bytes });
+            }
+        }
+    }
+
     /// The size of the next frame, if its prefix has arrived.
     fn size(&mut self) -> Result<Option<usize>, FrameError> {
         let Some(prefix) = self.buffer.first_chunk::<SIZE_BYTES>().copied() else {

@@ -17,12 +17,15 @@ mod api_versions;
 mod apis;
 mod beyond_codec;
 mod client;
+mod client_error;
+mod connector;
 mod decode_guard;
 mod fetch_response;
 mod frame;
 mod own_tags;
 mod request;
 mod response;
+mod sasl_client;
 mod write;
 
 pub use api_versions::api_versions_fallback;
@@ -30,7 +33,9 @@ pub use apis::{
     ApiKey, ServedApi, advertised_min_version, request_header_version, response_header_version, served_api, served_apis,
 };
 pub use beyond_codec::{TopicReference, expected_node, marker_transaction_version, topic_reference};
-pub use client::{ApiRange, Client, ClientError};
+pub use client::{ApiRange, Client};
+pub use client_error::ClientError;
+pub use connector::{ConnectError, Connector, Opened};
 pub use decode_guard::{DECODED_ELEMENTS_MAX, GuardError, Violation, check_body};
 pub use fetch_response::{
     FetchAbortedTransaction, FetchEpochEnd, FetchLeader, FetchNodeEndpoint, FetchPartition, FetchResponse,
@@ -42,4 +47,6 @@ pub use kafka_protocol::protocol;
 pub use own_tags::{UNREACHABLE_BROKER_TAG, VERSIONS_TAG};
 pub use request::{DecodeError, MalformedReason, RequestHeader, decode_body, decode_header};
 pub use response::{EncodeError, ResponseFrame, encode_response};
-pub use write::write_frame;
+pub use sasl_client::{prove_password, scram_nonce};
+pub use tls::Stream;
+pub use write::{write_bare_frame, write_frame};

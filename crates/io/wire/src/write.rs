@@ -13,6 +13,16 @@ use crate::response::ResponseFrame;
 /// The most slices in one write. The kernel accepts 1024, but they must fit into an array on the stack.
 const SLICES_MAX: usize = 64;
 
+/// Writes a size and a small message without a header, and flushes.
+///
+/// # Errors
+/// The error of the sink.
+pub async fn write_bare_frame<W: AsyncWrite + Unpin + ?Sized>(sink: &mut W, message: &[u8]) -> io::Result<()> {
+    let size = i32::try_from(message.len()).map_err(io::Error::other)?;
+    sink.write_all(&[&size.to_be_bytes(), message].concat()).await?;
+    sink.flush().await
+}
+
 /// Writes a whole frame, with vectored writes, and flushes.
 ///
 /// Not cancel-safe: after a partial frame, the connection can't be used any more.

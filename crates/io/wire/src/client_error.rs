@@ -1,0 +1,126 @@
+//! The errors of [`crate::Client`].
+
+use std::time::Duration;
+
+use thiserror::Error;
+use types::ErrorCode;
+
+use crate::{ConnectError, FrameError, NotKafka};
+
+/// Why a call failed, and what to do about it. The caller has to check the error codes inside a response.
+#[derive(Debug, Error)]
+pub enum ClientError {
+    /// The connection couldn't be opened.
+    #[error("cannot connect to {address}: {source}; check the address and that a broker is running there")]
+    Connect {
+        /// The address, as it was given.
+        address: String,
+        /// The socket's error.
+        source: std::io::Error,
+    },
+    /// The TLS handshake or the login failed.
+    #[error(transparent)]
+    Security(#[from] ConnectError),
+    /// There was no response in time. The connection can't be used any more.
+    #[error(
+        "{address} did not answer within {timeout:?} ({step}); the broker may be overloaded or paused, try again or raise the timeout"
+    )]
+    Timeout {
+        /// The address.
+        address: String,
+        /// The step that took too long.
+        step: &'static str,
+        /// The timeout.
+        timeout: Duration,
+    },
+    /// The broker closed the connection without a response.
+    #[error(
+        "{address} closed the connection; it may have stopped, or this listener wants TLS or SASL: check the port and security.protocol"
+    )]
+    Closed {
+        /// The address.
+        address: String,
+    },
+    /// The listener answered with a TLS alert.
+    #[error("{address} is a TLS listener; set security.protocol to SSL or SASL_SSL in the file of --command-config")]
+    NeedsTls {
+        /// The address.
+        address: String,
+    },
+    /// The peer speaks another protocol.
+    #[error("{address} isn't a Kafka listener ({protocol:?}); check the port")]
+    NotKafka {
+        /// The address.
+        address: String,
+        /// The protocol.
+        protocol: NotKafka,
+    },
+    /// The response couldn't be read.
+    #[error("cannot read a response from {address}: {source}")]
+    Read {
+        /// The address.
+        address: String,
+        /// The error.
+        source: FrameError,
+    },
+    /// The request couldn't be sent.
+    #[error("cannot send to {address}: {source}; the connection is gone, try again")]
+    Write {
+        /// The address.
+        address: String,
+        /// The socket's error.
+        source: std::io::Error,
+    },
+    /// The broker doesn't support the API, or no version that this client has.
+    #[error(
+        "{address} does not support {api} in versions {min} to {max}; the broker may be older or newer than this command, or run another role"
+    )]
+    Unsupported {
+        /// The address.
+        address: String,
+        /// Kafka's name of the API.
+        api: String,
+        /// The oldest requested version.
+        min: i16,
+        /// The newest requested version.
+        max: i16,
+    },
+    /// The request can't be encoded in the common version, mostly because a field is newer than the broker.
+    #[error(
+        "the broker is too old for this request: it cannot be encoded in {api} version {version}, the newest that both support ({reason})"
+    )]
+    Encode {
+        /// Kafka's name of the API.
+        api: String,
+        /// The common version.
+        version: i16,
+        /// The codec's error.
+        reason: String,
+    },
+    /// The response is invalid.
+    #[error("{address} answered {api} version {version} with bytes that cannot be decoded: {reason}")]
+    Decode {
+        /// The address.
+        address: String,
+        /// Kafka's name of the API.
+        api: String,
+        /// The common version.
+        version: i16,
+        /// The error.
+        reason: String,
+    },
+    /// The broker refused `ApiVersions`.
+    #[error("{address} refused ApiVersions with {}", .error.name())]
+    Refused {
+        /// The address.
+        address: String,
+        /// The error code.
+        error: ErrorCode,
+    },
+    /// An earlier call failed or was cancelled, so responses may not match requests.
+    #[error("the connection to {address} is broken by an earlier failure; connect again")]
+    Broken {
+        /// The address.
+        address: String,
+    },
+}

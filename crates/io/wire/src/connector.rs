@@ -1,0 +1,164 @@
+//! Opens connections: TCP, then TLS and SASL if the settings ask for them. The caller sets the deadline.
+
+use std::io;
+use std::sync::Arc;
+
+use config::security::{ClientSecurity, TlsConfig};
+use thiserror::Error;
+use tls::{HandshakeError, Stream, TlsError};
+use tokio::net::TcpStream;
+use tokio::time::Instant;
+
+use crate::FrameError;
+use crate::sasl_client::SaslClient;
+
+/// Opens connections with one set of credentials. The default is PLAINTEXT.
+#[derive(Debug, Clone, Default)]
+pub struct Connector {
+    tls: Option<Arc<tls::Client>>,
+    sasl: Option<Arc<SaslClient>>,
+}
+
+/// A connection that is ready for requests.
+#[derive(Debug)]
+pub struct Opened {
+    /// The connection.
+    pub stream: Stream,
+    /// From this time on, [`Connector::reauthenticate`] must precede the next request (KIP-368).
+    pub reauthenticate_at: Option<Instant>,
+}
+
+/// Why a connection can't be opened.
+#[derive(Debug, Error)]
+pub enum ConnectError {
+    /// A keystore or a truststore can't be used.
+    #[error(transparent)]
+    Stores(#[from] TlsError),
+    /// No token could be retrieved.
+    #[error(transparent)]
+    Token(#[from] oauth::OAuthError),
+    /// The connection failed.
+    #[error(transparent)]
+    Io(io::Error),
+    /// The TLS handshake failed.
+    #[error(transparent)]
+    Tls(#[from] HandshakeError),
+    /// The server's answer couldn't be read.
+    #[error("the login was interrupted ({0}); compare security.protocol with the listener's")]
+    Interrupted(FrameError),
+    /// The server's SASL message is wrong.
+    #[error("the login failed: {0}")]
+    Sasl(#[from] sasl::SaslError),
+    /// The server refused the mechanism or the credentials.
+    #[error("{0}")]
+    Refused(String),
+}
+
+impl ConnectError {
+    /// Whether the cause is a certificate, a credential or a setting, so that a retry won't help.
+    #[must_use]
+    pub fn is_refusal(&self) -> bool {
+        match self {
+            Self::Stores(_) | Self::Token(_) | Self::Sasl(_) | Self::Refused(_) => true,
+            Self::Tls(error) => error.is_refusal(),
+            Self::Interrupted(error) => matches!(error, FrameError::NotKafka(_)),
+            Self::Io(_) => false,
+        }
+    }
+}
+
+impl From<io::Error> for ConnectError {
+    fn from(error: io::Error) -> Self {
+        HandshakeError::inside(&error)
+            .cloned()
+            .map_or(Self::Io(error), Self::Tls)
+    }
+}
+
+impl From<FrameError> for ConnectError {
+    fn from(error: FrameError) -> Self {
+        match error {
+            FrameError::Io(error) => error.into(),
+            other => Self::Interrupted(other),
+        }
+    }
+}
+
+impl Connector {
+    /// Loads the stores of a client. It blocks.
+    ///
+    /// # Errors
+    /// A store or a setting can't be used.
+    pub fn new(security: &ClientSecurity) -> Result<Self, ConnectError> {
+        Self::with_tls(security, tls::Client::new)
+    }
+
+    /// Like [`Self::new`], for calls to the internal services of another node.
+    ///
+    /// # Errors
+    /// A store or a setting can't be used.
+    pub fn for_node(security: &ClientSecurity) -> Result<Self, ConnectError> {
+        Self::with_tls(security, tls::Client::for_node)
+    }
+
+    fn with_tls(
+        security: &ClientSecurity,
+        load: fn(&TlsConfig) -> Result<Arc<tls::Client>, TlsError>,
+    ) -> Result<Self, ConnectError> {
+        Ok(Self {
+            tls: security.tls.as_ref().map(load).transpose()?,
+            sasl: security.sasl.as_ref().map(SaslClient::new).transpose()?.map(Arc::new),
+        })
+    }
+
+    /// Whether connections have neither TLS nor SASL.
+    #[must_use]
+    pub fn is_plaintext(&self) -> bool {
+        self.tls.is_none() && self.sasl.is_none()
+    }
+
+    /// The TLS side, to reload its stores.
+    #[must_use]
+    pub fn tls(&self) -> Option<&Arc<tls::Client>> {
+        self.tls.as_ref()
+    }
+
+    /// Connects to `address` (`host:port`) and logs in.
+    ///
+    /// # Errors
+    /// See [`ConnectError`].
+    pub async fn open(&self, address: &str, client_id: &str) -> Result<Opened, ConnectError> {
+        let tcp = TcpStream::connect(address).await?;
+        // Otherwise a small request may wait for the acknowledgement of the previous one. A failure only costs time.
+        let _ = tcp.set_nodelay(true);
+        let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+        self.log_in(tcp, host, client_id).await
+    }
+
+    /// Logs in on a new connection to `host`.
+    ///
+    /// # Errors
+    /// See [`ConnectError`].
+    pub async fn log_in(&self, tcp: TcpStream, host: &str, client_id: &str) -> Result<Opened, ConnectError> {
+        let mut stream = match &self.tls {
+            Some(tls) => Box::pin(tls.connect(host, tcp)).await?,
+            None => Stream::plain(tcp),
+        };
+        let reauthenticate_at = self.reauthenticate(&mut stream, client_id).await?;
+        Ok(Opened {
+            stream,
+            reauthenticate_at,
+        })
+    }
+
+    /// Logs in again while no request is in flight. Returns the time for the next login.
+    ///
+    /// # Errors
+    /// See [`ConnectError`].
+    pub async fn reauthenticate(&self, stream: &mut Stream, client_id: &str) -> Result<Option<Instant>, ConnectError> {
+        match &self.sasl {
+            Some(sasl) => Box::pin(sasl.log_in(stream, client_id)).await,
+            None => Ok(None),
+        }
+    }
+}

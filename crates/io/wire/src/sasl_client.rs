@@ -1,0 +1,195 @@
+//! The client's half of a SASL login: SaslHandshake, then SaslAuthenticate for each message of the mechanism.
+//!
+//! Both use version 1, which Kafka has since 2.2, so no ApiVersions is needed. The server isn't trusted yet, and the
+//! codec allocates by declared counts. So the two responses are read here (WIRE-1).
+
+use std::io;
+use std::time::Duration;
+
+use bytes::{Buf, BufMut, Bytes};
+use config::security::{SaslLogin, Secret};
+use kafka_protocol::messages::ApiKey;
+use oauth::Retriever;
+use rand::distr::{Alphanumeric, SampleString};
+use sasl::scram::{ExpectedSignature, ScramClient};
+use sasl::{Mechanism, SaslError, oauthbearer, plain};
+use tls::Stream;
+use tokio::time::Instant;
+use types::ErrorCode;
+
+use crate::{ConnectError, FrameReader, write_bare_frame};
+
+const VERSION: i16 = 1;
+/// The largest response. SASL's messages have a few hundred bytes.
+const RESPONSE_BYTES_MAX: usize = 64 * 1024;
+/// The share of a session after which the client logs in again.
+const SESSION_USED: f64 = 0.75;
+/// Brokers refuse to authenticate a connection twice within a second.
+const LOGIN_INTERVAL_MIN: Duration = Duration::from_secs(1);
+
+/// A client's credentials.
+#[derive(Debug)]
+pub(crate) struct SaslClient {
+    login: SaslLogin,
+    /// With OAUTHBEARER.
+    tokens: Option<Retriever>,
+}
+
+/// One login in progress.
+struct Exchange<'a> {
+    stream: &'a mut Stream,
+    client_id: &'a str,
+    /// From the last response. 0: unlimited.
+    session_lifetime_ms: u64,
+}
+
+/// A random nonce for SCRAM.
+#[must_use]
+pub fn scram_nonce() -> String {
+    Alphanumeric.sample_string(&mut rand::rng(), 24)
+}
+
+/// [`ScramClient::prove`] on a thread that may block.
+///
+/// # Errors
+/// The server's challenge is malformed.
+pub async fn prove_password(
+    client: ScramClient,
+    password: &Secret,
+    challenge: Bytes,
+) -> Result<(String, ExpectedSignature), ConnectError> {
+    let password = password.clone();
+    let proving = tokio::task::spawn_blocking(move || client.prove(&password, &challenge));
+    Ok(proving.await.map_err(io::Error::from)??)
+}
+
+impl SaslClient {
+    pub(crate) fn new(login: &SaslLogin) -> Result<Self, ConnectError> {
+        let tokens = match login {
+            SaslLogin::OAuthBearer(oauth) => Some(Retriever::new(&oauth.source)?),
+            SaslLogin::Plain { .. } | SaslLogin::Scram { .. } => None,
+        };
+        Ok(Self {
+            login: login.clone(),
+            tokens,
+        })
+    }
+
+    /// Logs in, and returns the time for the next login.
+    pub(crate) async fn log_in(&self, stream: &mut Stream, client_id: &str) -> Result<Option<Instant>, ConnectError> {
+        let token = match &self.tokens {
+            Some(tokens) => tokens.token().await?,
+            None => Secret::default(),
+        };
+        let mut exchange = Exchange {
+            stream,
+            client_id,
+            session_lifetime_ms: 0,
+        };
+        exchange.handshake(self.login.mechanism()).await?;
+        let began = Instant::now();
+        match &self.login {
+            SaslLogin::Plain { user, password } => drop(exchange.authenticate(&plain::message(user, password)).await?),
+            SaslLogin::Scram {
+                mechanism,
+                user,
+                password,
+                is_token,
+            } => {
+                let client = ScramClient::new(*mechanism, user, *is_token, &scram_nonce());
+                let challenge = exchange.authenticate(client.first().as_bytes()).await?;
+                let (proof, expected) = prove_password(client, password, challenge).await?;
+                expected.verify(&exchange.authenticate(proof.as_bytes()).await?)?;
+            }
+            SaslLogin::OAuthBearer(oauth) => {
+                if !exchange
+                    .authenticate(&oauthbearer::message(&token, &oauth.extensions))
+                    .await?
+                    .is_empty()
+                {
+                    exchange.authenticate(oauthbearer::ACKNOWLEDGEMENT).await?;
+                    return Err(SaslError::Malformed("success after an error").into());
+                }
+            }
+        }
+        let lifetime = Duration::from_millis(exchange.session_lifetime_ms);
+        let next = began.checked_add(lifetime.mul_f64(SESSION_USED).max(LOGIN_INTERVAL_MIN));
+        Ok(next.filter(|_| !lifetime.is_zero()))
+    }
+}
+
+impl Exchange<'_> {
+    async fn handshake(&mut self, mechanism: Mechanism) -> Result<(), ConnectError> {
+        let name = mechanism.name();
+        let (error, mut rest) = self.call(ApiKey::SaslHandshake, &string(name)).await?;
+        let reason = match error {
+            ErrorCode::None => return Ok(()),
+            ErrorCode::UnsupportedSaslMechanism => {
+                let count = rest.try_get_i32().unwrap_or(0);
+                let enabled: Vec<String> = (0..count).map_while(|_| take_string(&mut rest)).collect();
+                format!(
+                    "the listener doesn't offer {name}; set sasl.mechanism to {}",
+                    enabled.join(" or ")
+                )
+            }
+            ErrorCode::IllegalSaslState => {
+                "the listener doesn't use SASL; check the port and security.protocol".to_owned()
+            }
+            other => format!("SaslHandshake was refused with {}", other.name()),
+        };
+        Err(ConnectError::Refused(reason))
+    }
+
+    /// Sends a message of the mechanism, and returns the server's.
+    async fn authenticate(&mut self, message: &[u8]) -> Result<Bytes, ConnectError> {
+        let size = i32::try_from(message.len()).map_err(io::Error::other)?;
+        let (error, mut rest) = self
+            .call(ApiKey::SaslAuthenticate, &[&size.to_be_bytes(), message].concat())
+            .await?;
+        let reason = take_string(&mut rest).ok_or(CUT)?;
+        if error != ErrorCode::None {
+            return Err(ConnectError::Refused(format!(
+                "{reason} ({}); check sasl.mechanism and sasl.jaas.config",
+                error.name()
+            )));
+        }
+        let size = rest.try_get_i32().map_err(|_| CUT)?;
+        let answer = take(&mut rest, size).ok_or(CUT)?;
+        self.session_lifetime_ms = rest.try_get_i64().map_err(|_| CUT)?.try_into().unwrap_or(0);
+        Ok(answer)
+    }
+
+    /// Returns the response's error code, and the fields after it.
+    async fn call(&mut self, api: ApiKey, body: &[u8]) -> Result<(ErrorCode, Bytes), ConnectError> {
+        let mut request = Vec::new();
+        request.put_i16(api as i16);
+        request.put_i16(VERSION);
+        request.put_i32(0);
+        request.extend(string(self.client_id));
+        request.extend(body);
+        write_bare_frame(self.stream, &request).await?;
+        let mut response = FrameReader::new(RESPONSE_BYTES_MAX).next_exact(self.stream).await?;
+        let code = response
+            .try_get_i32()
+            .and_then(|_correlation_id| response.try_get_i16());
+        Ok((ErrorCode::from_code(code.map_err(|_| CUT)?), response))
+    }
+}
+
+const CUT: SaslError = SaslError::Malformed("the response ends within a field");
+
+/// Encodes a string. One that is too long becomes empty.
+fn string(text: &str) -> Vec<u8> {
+    i16::try_from(text.len()).map_or(vec![0, 0], |size| [&size.to_be_bytes(), text.as_bytes()].concat())
+}
+
+fn take_string(fields: &mut Bytes) -> Option<String> {
+    let size = fields.try_get_i16().ok()?;
+    Some(String::from_utf8_lossy(&take(fields, size.into())?).into_owned())
+}
+
+/// Takes `size` bytes. A negative size means null, which counts as empty.
+fn take(fields: &mut Bytes, size: i32) -> Option<Bytes> {
+    let size = usize::try_from(size).unwrap_or(0);
+    (size <= fields.len()).then(|| fields.split_to(size))
+}
