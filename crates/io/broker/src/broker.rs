@@ -340,7 +340,10 @@ fn registration(environment: &BrokerEnvironment, logs: &LogManager, found: &Foun
             })
             .collect(),
         previous_broker_epoch: found.previous_epoch.map(|epoch| epoch.0),
-        features: vec![environment.identity.release().to_feature()],
+        features: vec![
+            environment.identity.release().to_feature(),
+            metadata::inter_broker_feature(&environment.inter_broker_listener),
+        ],
         previous_incarnation_lives: false,
     }
 }

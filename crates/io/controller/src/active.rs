@@ -20,7 +20,7 @@ pub struct ControllerConfig {
     pub session_timeout: Duration,
     /// `broker.heartbeat.interval.ms`, at most 250 ms and an eighth of the session.
     pub heartbeat_interval: Duration,
-    /// The brokers' listener that other nodes connect to (`inter.broker.listener.name`).
+    /// This node's `inter.broker.listener.name`, for brokers of release 0.1, which don't register theirs.
     pub inter_broker_listener: String,
     /// Static defaults that decisions use, such as `num.partitions`.
     pub defaults: ControlDefaults,

@@ -109,9 +109,7 @@ impl Controller {
         let Some(registration) = image.broker(broker).filter(|broker| !broker.unreachable) else {
             return false;
         };
-        let listener = registration
-            .listener(&self.config.inter_broker_listener)
-            .or_else(|| registration.listeners.first());
+        let listener = registration.inter_broker_listener(&self.config.inter_broker_listener);
         let Some(listener) = listener else { return false };
         let address = PeerAddress::new(&listener.host, listener.port);
         self.network.dial(&address, DIAL_TIMEOUT).await == DialOutcome::Refused
@@ -231,7 +229,7 @@ impl Controller {
             return false;
         }
         let moved = registered
-            .listener(&self.config.inter_broker_listener)
+            .inter_broker_listener(&self.config.inter_broker_listener)
             .is_some_and(|old| {
                 let same = |new: &Listener| new.host == old.host && new.port == u32::from(old.port);
                 !register.listeners.iter().any(same)

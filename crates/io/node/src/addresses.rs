@@ -41,7 +41,7 @@ pub(crate) fn advertised_listeners(config: &ServerConfig, host_name: &str) -> Ve
         name: listener.name.clone(),
         host: advertised_host(&listener.endpoint.host, host_name),
         port: u32::from(listener.endpoint.port),
-        security_protocol: 0,
+        security_protocol: metadata::security_protocol_code(listener.protocol).into(),
     });
     advertised.collect()
 }

@@ -27,17 +27,15 @@ pub struct AdvertisedAddress {
     pub reported: bool,
 }
 
-/// The addresses of a broker to try, the inter-broker address first.
+/// The addresses of a broker to try, the inter-broker address first. `assumed_listener` is for a broker that
+/// registered no inter-broker listener.
 #[must_use]
 pub fn addresses_to_try(
     image: &MetadataImage,
     broker: &BrokerRegistration,
-    inter_broker_listener: &str,
+    assumed_listener: &str,
 ) -> Vec<AdvertisedAddress> {
-    let Some(inter_broker) = broker
-        .listener(inter_broker_listener)
-        .or_else(|| broker.listeners.first())
-    else {
+    let Some(inter_broker) = broker.inter_broker_listener(assumed_listener) else {
         return Vec::new();
     };
     let one_machine = endpoint(inter_broker).is_loopback();

@@ -11,6 +11,7 @@ pub mod control;
 mod delta;
 pub mod features;
 mod image;
+mod inter_broker;
 pub mod invariants;
 pub mod levels;
 pub mod proto;
@@ -24,5 +25,6 @@ pub use image::{
     MetadataImage, PartitionRegistration, QuotaEntity, QuotaMap, QuotaValue, TopicImage, USER, security_protocol_code,
     security_protocol_from_code,
 };
+pub use inter_broker::inter_broker_feature;
 pub use record::ReplayError;
 pub use safe_to_stop::{PartitionRisk, QuorumRisk, StopPartition, StopRisks, StopVoter, risks_of_stopping};
