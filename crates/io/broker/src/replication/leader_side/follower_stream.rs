@@ -22,7 +22,7 @@ use rpc::proto::{
 };
 use rpc::{Link, PeerIdentity, ReplicationService};
 use tokio::sync::Notify;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 use types::{BrokerEpoch, BrokerId, ErrorCode, FollowId, LeaderEpoch, Offset, TopicId, TopicIdPartition, Uuid};
 
 use crate::partition::{ColdRead, FollowReply, NextPush, PushStream};
@@ -33,6 +33,8 @@ use super::follows::Follows;
 use super::ready_queue::ReadyQueue;
 use crate::replication::throttle::Sending;
 
+/// A follower must send its first message within this time.
+const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum unacknowledged bytes of a stream (REPL-1). Enough for a fast disk, and a limit for the memory that a stalled follower
 /// holds.
 const IN_FLIGHT_BYTES: usize = 8 << 20;
@@ -289,9 +291,9 @@ impl ReplicationServer {
 impl ReplicationService for ReplicationServer {
     async fn stream(&self, link: Link<LeaderToFollower, FollowerToLeader>) {
         let Link { tx, mut rx } = link;
-        let Some(FollowerToLeader {
+        let Ok(Some(FollowerToLeader {
             message: Some(FromFollower::Hello(hello)),
-        }) = rx.recv().await
+        })) = timeout(HELLO_TIMEOUT, rx.recv()).await
         else {
             return;
         };

@@ -115,3 +115,14 @@ async fn a_disk_that_hangs_keeps_only_the_partitions_waiting_that_are_read_from_
     disk.resume();
     assert_eq!(both, Ok(BTreeSet::from([1, 2])));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_stream_without_a_first_message_is_closed() {
+    let lone = LoneBroker::with_topics(&[]).await;
+    let server = ReplicationServer::new(
+        Arc::clone(&lone.context().replicas),
+        PeerIdentity::new(BrokerId(1), None),
+    );
+    let (_silent, far) = Link::<FollowerToLeader, LeaderToFollower>::pair();
+    assert_eq!(timeout(HELLO_TIMEOUT * 2, server.stream(far)).await, Ok(()));
+}
