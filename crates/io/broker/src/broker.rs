@@ -179,6 +179,7 @@ impl Broker {
             identity.clone(),
             Arc::clone(&host),
             environment.controllers.clone(),
+            config.listeners.controller_names.first().cloned().unwrap_or_default(),
         ));
         let groups = GroupCoordinator::new(Arc::clone(&replicas), &config.groups);
         let transaction_calls = TransactionCalls::new(&environment, &replicas, &groups, &controllers);

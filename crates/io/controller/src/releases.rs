@@ -73,7 +73,13 @@ impl Controller {
 
     /// The releases of all members of the quorum.
     pub(crate) async fn member_releases(&self) -> Vec<NodeRelease> {
-        controller_releases(self.network.as_ref(), &self.identity, &self.describe_quorum()).await
+        controller_releases(
+            self.network.as_ref(),
+            &self.identity,
+            &self.describe_quorum(),
+            self.quorum.listener_name(),
+        )
+        .await
     }
 
     /// The digest of the image, if the image has this offset.

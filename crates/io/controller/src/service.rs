@@ -23,6 +23,7 @@ use crate::log_ends::LogEnds;
 use crate::raft::MetadataQuorum;
 use crate::reachability::RefusedAddresses;
 use crate::sessions::Sessions;
+use crate::voters::listener_message;
 use crate::write_totals::WriteTotals;
 use crate::writer::{WriteFailure, Writer, WriterHandle};
 
@@ -110,11 +111,11 @@ impl Controller {
                 leader_id: id.0,
                 host: address.host,
                 port: u32::from(address.port),
+                listeners: leadership.listeners.iter().map(listener_message).collect(),
             },
             None => NotActive {
                 leader_id: -1,
-                host: String::new(),
-                port: 0,
+                ..NotActive::default()
             },
         }
     }

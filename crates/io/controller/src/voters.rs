@@ -6,11 +6,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use rpc::PeerAddress;
-use rpc::proto::{ChangeVotersCall, ChangeVotersReply, QuorumReplica, QuorumStatusCall, QuorumStatusReply};
+use rpc::proto::{
+    ChangeVotersCall, ChangeVotersReply, ControllerListener, QuorumReplica, QuorumStatusCall, QuorumStatusReply,
+};
 use types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, MetadataOffset, Uuid};
 
-use crate::raft::{MembershipError, ReplicaStatus, VoterAddress};
+use crate::raft::{MemberListener, MembershipError, ReplicaStatus, VoterAddress};
 use crate::service::Controller;
 
 /// Longest time for adding a voter, which first has to copy a snapshot.
@@ -62,13 +63,12 @@ impl Controller {
         let Some(elsewhere) = &own.not_active else {
             return Ok(own);
         };
-        let port = u16::try_from(elsewhere.port).ok().filter(|port| *port > 0);
-        let port = port.ok_or("the metadata quorum has no leader")?;
+        let address = elsewhere.address(self.quorum.listener_name());
+        let address = address.ok_or("the metadata quorum has no leader")?;
         let call = QuorumStatusCall {
             header: Some(self.identity.header(BrokerEpoch::NONE)),
             digest_offset: digest_offset.map(|offset| offset.0),
         };
-        let address = PeerAddress::new(&elsewhere.host, port);
         let answer = self.network.quorum_status(&address, call, deadline).await;
         answer
             .map_err(|error| error.to_string())
@@ -91,8 +91,7 @@ impl Controller {
                 log_end_offset: end(self.quorum.index_at(session.applied)),
                 last_fetch_ms_ago: seen,
                 last_caught_up_ms_ago: if session.applied >= committed { seen } else { -1 },
-                host: String::new(),
-                port: 0,
+                ..QuorumReplica::default()
             })
         });
         observers.collect()
@@ -107,14 +106,17 @@ impl Controller {
         let changed = if call.remove {
             self.quorum.remove_voter(node, directory).await
         } else {
-            if call.host.len() > MAX_HOST_BYTES {
+            let address = call.address(self.quorum.listener_name());
+            if address
+                .as_ref()
+                .is_some_and(|address| address.host.len() > MAX_HOST_BYTES)
+            {
                 return answer(ErrorCode::InvalidRequest, "the host name is too long");
             }
-            let port = u16::try_from(call.port).ok().filter(|port| *port > 0);
-            let address = port.filter(|_| !call.host.is_empty()).map(|port| VoterAddress {
+            let address = address.map(|address| VoterAddress {
                 node_id: Some(node),
-                host: call.host.clone(),
-                port,
+                host: address.host,
+                port: address.port,
             });
             let deadline = Duration::from_millis(u64::from(call.deadline_ms)).min(DEADLINE_MAX);
             self.quorum.add_voter(node, directory, address, deadline).await
@@ -167,6 +169,15 @@ fn member(replica: &ReplicaStatus) -> QuorumReplica {
         },
         host: replica.address.host.clone(),
         port: u32::from(replica.address.port),
+        listeners: replica.listeners.iter().map(listener_message).collect(),
+    }
+}
+
+pub(crate) fn listener_message(listener: &MemberListener) -> ControllerListener {
+    ControllerListener {
+        name: listener.name.clone(),
+        host: listener.host.clone(),
+        port: u32::from(listener.port),
     }
 }
 

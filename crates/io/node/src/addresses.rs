@@ -1,7 +1,7 @@
 //! Where nodes reach each other, by the configuration.
 
 use config::{Endpoint, ServerConfig};
-use controller::raft::VoterAddress;
+use controller::raft::{MemberListener, VoterAddress};
 use metadata::proto::Listener;
 
 /// The controllers that the configuration names.
@@ -19,20 +19,34 @@ pub(crate) fn voters(config: &ServerConfig) -> Vec<VoterAddress> {
     listed.chain(servers).collect()
 }
 
-/// Where the others reach this controller. The list of voters comes first, then the advertised listener, then the listener itself.
-/// Without a host that can be dialled it is the machine's name, as in Kafka.
-pub(crate) fn own_controller_address(config: &ServerConfig, listens: &Endpoint, host_name: &str) -> Endpoint {
+/// Where the others reach this controller, in the order of `controller.listener.names`. The list of voters has the address of
+/// the first listener. Otherwise the advertised listener counts, then the listener itself.
+pub(crate) fn controller_listeners(config: &ServerConfig, host_name: &str) -> Vec<MemberListener> {
+    let all = &config.listeners;
     let listed = config.quorum.voters.iter().find(|voter| voter.id == config.node_id);
-    if let Some(voter) = listed {
-        return voter.endpoint.clone();
-    }
-    let advertised = config.listeners.advertised_controller.first();
-    let own = advertised.map_or(listens, |own| &own.endpoint);
-    let host = if own.is_unroutable() { "" } else { own.host.as_str() };
-    Endpoint {
-        host: advertised_host(host, host_name),
-        port: own.port,
-    }
+    let mut listed = listed.map(|voter| &voter.endpoint);
+    let has_host = |endpoint: &&Endpoint| !endpoint.host.is_empty() && !endpoint.is_unroutable();
+    // A listener on all interfaces gets the host of another one. Without any, it gets the machine's name, as in Kafka.
+    let mut known = listed
+        .into_iter()
+        .chain(all.advertised_controller.iter().map(|own| &own.endpoint));
+    let default_host = known.find(has_host).map_or(host_name, |endpoint| &endpoint.host);
+    let listeners = all.controller_names.iter().filter_map(|name| {
+        let bound = all.controller.iter().find(|own| own.name == *name)?;
+        let advertised = all.advertised_controller.iter().find(|own| own.name == *name);
+        let endpoint = listed.take().unwrap_or(&advertised.unwrap_or(bound).endpoint);
+        let host = if has_host(&endpoint) {
+            &endpoint.host
+        } else {
+            default_host
+        };
+        Some(MemberListener {
+            name: name.clone(),
+            host: host.to_owned(),
+            port: endpoint.port,
+        })
+    });
+    listeners.collect()
 }
 
 /// The broker's listeners as its registration names them.
@@ -49,4 +63,38 @@ pub(crate) fn advertised_listeners(config: &ServerConfig, host_name: &str) -> Ve
 fn advertised_host(host: &str, host_name: &str) -> String {
     let host = if host.is_empty() { host_name } else { host };
     host.to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use config::Properties;
+
+    use super::*;
+
+    fn advertised(lines: &str) -> Vec<String> {
+        let text = format!(
+            "process.roles=controller\nnode.id=1\nlisteners=OLD://:1,NEW://0.0.0.0:2\ncontroller.listener.names=NEW,OLD\n{lines}"
+        );
+        let (config, _) = ServerConfig::from_properties(&Properties::parse(&text)).unwrap();
+        let listeners = controller_listeners(&config, "machine").into_iter();
+        listeners
+            .map(|own| format!("{}://{}:{}", own.name, own.host, own.port))
+            .collect()
+    }
+
+    #[test]
+    fn the_list_of_voters_has_the_first_listeners_address() {
+        let voters = "controller.quorum.voters=1@listed:20";
+        assert_eq!(advertised(voters), ["NEW://listed:20", "OLD://listed:1"]);
+        let both = format!("{voters}\nadvertised.listeners=OLD://old:10,NEW://new:30");
+        assert_eq!(advertised(&both), ["NEW://listed:20", "OLD://old:10"]);
+    }
+
+    #[test]
+    fn a_listener_on_all_interfaces_gets_an_advertised_host_or_the_machines_name() {
+        let servers = "controller.quorum.bootstrap.servers=any:2";
+        assert_eq!(advertised(servers), ["NEW://machine:2", "OLD://machine:1"]);
+        let one = format!("{servers}\nadvertised.listeners=OLD://old:10");
+        assert_eq!(advertised(&one), ["NEW://old:2", "OLD://old:10"]);
+    }
 }

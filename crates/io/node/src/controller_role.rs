@@ -10,7 +10,7 @@ use metadata::control::{ControlDefaults, KafkaConfigRules};
 use rpc::{PeerIdentity, Services};
 use storage::FileSystem;
 
-use crate::addresses::{own_controller_address, voters};
+use crate::addresses::{controller_listeners, voters};
 use crate::directories::{self, METADATA_LOG, NamedCluster};
 use crate::environment::NodeEnvironment;
 use crate::error::NodeError;
@@ -25,16 +25,20 @@ pub(crate) async fn start<P: Ports>(
     named: NamedCluster,
 ) -> Result<(MetadataQuorum, Arc<Controller>), NodeError> {
     let listeners = &config.listeners.controller;
-    let own = listeners.first().ok_or(NodeError::NoControllerListener)?;
+    let advertised = controller_listeners(config, &environment.host_name);
+    let first = advertised.first().ok_or(NodeError::NoControllerListener)?;
     // The listeners are bound before the quorum starts: voters that form a new cluster wait until each of them answers.
     let bound = ports.bind(listeners).await.map_err(NodeError::Port)?;
-    let address = own_controller_address(config, &own.endpoint, &environment.host_name);
     let mut quorum_config = QuorumConfig::new(
         config.node_id,
-        address.host,
-        address.port,
+        first.host.clone(),
+        first.port,
         config.metadata_log_dir.join(METADATA_LOG),
     );
+    if advertised.len() > 1 {
+        quorum_config.listeners = advertised;
+    }
+    quorum_config.listener_name = config.listeners.controller_names.first().cloned().unwrap_or_default();
     quorum_config.cluster_id.clone_from(&config.cluster_id);
     quorum_config.registered_in = named.registered;
     quorum_config.formatted_for = named.formatted;

@@ -8,6 +8,7 @@
 
 mod address;
 mod connections;
+mod controller_listeners;
 mod grpc;
 mod host_addresses;
 mod image_check;

@@ -50,27 +50,35 @@ pub struct ControllerClient {
     identity: PeerIdentity,
     host: Arc<BrokerShared>,
     controllers: Vec<PeerAddress>,
+    listener_name: String,
     active: Mutex<Option<PeerAddress>>,
     image_check: ImageCheck,
 }
 
 impl ControllerClient {
-    /// A client for the controllers in the configuration.
+    /// A client for the controllers in the configuration. It connects to their listener `listener_name`.
     #[must_use]
     pub fn new(
         network: Arc<dyn Network>,
         identity: PeerIdentity,
         host: Arc<BrokerShared>,
         controllers: Vec<PeerAddress>,
+        listener_name: String,
     ) -> Self {
         Self {
             network,
             identity,
             host,
             controllers,
+            listener_name,
             active: Mutex::new(None),
             image_check: ImageCheck::default(),
         }
+    }
+
+    /// The first of `controller.listener.names`.
+    pub(crate) fn listener_name(&self) -> &str {
+        &self.listener_name
     }
 
     /// The controllers to ask, the last known active one first.
@@ -93,8 +101,7 @@ impl ControllerClient {
 
     /// Takes over the active controller's address from the answer of an inactive one, if it names one.
     pub fn note_not_active(&self, answer: &NotActive) {
-        let port = u16::try_from(answer.port).unwrap_or(0);
-        *self.active.lock() = (answer.leader_id >= 0 && port > 0).then(|| PeerAddress::new(&answer.host, port));
+        *self.active.lock() = answer.address(&self.listener_name);
     }
 
     /// Sends a request until an active controller answers or the deadline passes.
@@ -213,7 +220,7 @@ impl ControllerClient {
 
     /// The cluster's level, and the releases of the brokers and of the quorum's members.
     pub(crate) async fn versions(&self, quorum: &QuorumStatusReply) -> ClusterVersions {
-        let controllers = controller_releases(self.network.as_ref(), &self.identity, quorum).await;
+        let controllers = controller_releases(self.network.as_ref(), &self.identity, quorum, &self.listener_name).await;
         let image = self.host.image.load();
         let brokers = image.brokers().map(|broker| NodeRelease {
             node_id: broker.id.0,

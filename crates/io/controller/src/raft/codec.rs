@@ -7,8 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use openraft::EntryPayload;
 use types::{BrokerId, DirectoryId, MetadataOffset, Uuid};
 
-use super::proto;
 use super::type_config::{Entry, LogId, Member, Membership, Proposal, SnapshotMeta, StoredMembership, Vote, log_id};
+use super::{MemberListener, proto};
+
+/// More controller listeners than any node has. The log stores them.
+const MAX_LISTENERS: usize = 64;
 
 /// A message with a missing or invalid field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -56,11 +59,31 @@ pub(super) fn member_to(member: &Member) -> proto::Member {
         directory_id: bytes::Bytes::copy_from_slice(member.directory_id.0.as_bytes()),
         host: member.host.clone(),
         port: u32::from(member.port),
+        listeners: member.listeners.iter().map(listener_to).collect(),
     }
+}
+
+fn listener_to(listener: &MemberListener) -> proto::MemberListener {
+    proto::MemberListener {
+        name: listener.name.clone(),
+        host: listener.host.clone(),
+        port: u32::from(listener.port),
+    }
+}
+
+fn listener_from(listener: proto::MemberListener) -> Result<MemberListener, Malformed> {
+    Ok(MemberListener {
+        name: listener.name,
+        host: listener.host,
+        port: u16::try_from(listener.port).map_err(|_| Malformed("invalid port"))?,
+    })
 }
 
 /// Decodes a member that identifies itself. Its Raft id must match its node id and directory id.
 pub(super) fn member_from(member: proto::Member) -> Result<Member, Malformed> {
+    if member.listeners.len() > MAX_LISTENERS {
+        return Err(Malformed("too many controller listeners"));
+    }
     let raft_id = member.raft_id;
     let decoded = listed_member_from(member)?;
     if decoded.raft_id() != raft_id {
@@ -77,6 +100,11 @@ fn listed_member_from(member: proto::Member) -> Result<Member, Malformed> {
         directory_id: DirectoryId(directory),
         host: member.host,
         port: u16::try_from(member.port).map_err(|_| Malformed("invalid port"))?,
+        listeners: member
+            .listeners
+            .into_iter()
+            .map(listener_from)
+            .collect::<Result<_, _>>()?,
     })
 }
 
@@ -182,6 +210,11 @@ mod tests {
             directory_id: DirectoryId(Uuid::from_u128(u128::from(node.cast_unsigned()) << 64 | 5)),
             host: format!("host-{node}"),
             port: 9093,
+            listeners: vec![MemberListener {
+                name: "TLS".to_owned(),
+                host: format!("tls-{node}"),
+                port: 9095,
+            }],
         }
     }
 

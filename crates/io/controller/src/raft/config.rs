@@ -28,6 +28,17 @@ impl std::fmt::Display for VoterAddress {
     }
 }
 
+/// One of a member's controller listeners.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MemberListener {
+    /// Its name, in upper case.
+    pub name: String,
+    /// The advertised host.
+    pub host: String,
+    /// The advertised port.
+    pub port: u16,
+}
+
 /// The thread that writes and syncs the metadata log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LogIo {
@@ -52,10 +63,14 @@ pub enum RaftThreads {
 pub struct QuorumConfig {
     /// This node's `node.id`.
     pub node_id: BrokerId,
-    /// Host name under which other nodes reach this node's controller listener.
+    /// Host name under which other nodes reach this node's first controller listener.
     pub host: String,
-    /// Port of this node's controller listener.
+    /// Port of this node's first controller listener.
     pub port: u16,
+    /// All controller listeners of this node. Empty if it has only one.
+    pub listeners: Vec<MemberListener>,
+    /// The listener on which this node connects to the others: the first of `controller.listener.names`.
+    pub listener_name: String,
     /// The metadata log directory. It is created if it doesn't exist.
     pub directory: PathBuf,
     /// The directory id in `meta.properties`. `None`: the id stored in `directory`, or a new one.
@@ -112,6 +127,8 @@ impl QuorumConfig {
             node_id,
             host: host.into(),
             port,
+            listeners: Vec::new(),
+            listener_name: String::new(),
             image_cache: Some(directory.join("image-cache")),
             directory,
             directory_id: None,

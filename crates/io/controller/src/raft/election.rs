@@ -117,9 +117,14 @@ impl Node {
     /// Dials the leader of `vote` for a moment. Returns why it is gone. `None` if it may be alive, or if this node has
     /// a newer vote.
     async fn why_dead(&self, leader: u64, member: &Member, vote: Vote) -> Option<&'static str> {
+        let address = self.wire.address_of(member);
+        // This node's log may still have a port that the leader has closed (RAFT-10).
+        if self.wire.peers.has_left(leader, &address) {
+            return None;
+        }
         let (until, mut pause) = (Instant::now() + REDIAL_FOR, REDIAL);
         loop {
-            let gone = match self.wire.transport.dial(&member.address()).await {
+            let gone = match self.wire.transport.dial(&address).await {
                 DialOutcome::Refused => Some("its port refuses connections"),
                 DialOutcome::Accepted if self.was_restarted(leader, member).await => Some("its process was restarted"),
                 DialOutcome::Accepted | DialOutcome::Silent => None,
@@ -137,7 +142,7 @@ impl Node {
 
     /// Whether the process at the leader's address says that it doesn't lead, or has another directory id.
     async fn was_restarted(&self, leader: u64, member: &Member) -> bool {
-        let address = member.address();
+        let address = self.wire.address_of(member);
         let asked = self.wire.call(
             &address,
             0,
@@ -176,7 +181,12 @@ impl Node {
             let deadline = self.config.patience().max(Duration::from_millis(100));
             let asked = self
                 .wire
-                .call(&member.address(), voter, Call::TransferLeader(request), deadline)
+                .call(
+                    &self.wire.address_of(member),
+                    voter,
+                    Call::TransferLeader(request),
+                    deadline,
+                )
                 .await;
             if let Ok(Reply::TransferLeader(response)) = asked
                 && response.accepted

@@ -9,15 +9,17 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant, ServerState};
 use types::BrokerId;
 
-use super::VoterAddress;
 use super::node::{Node, stopped};
 use super::type_config::Metrics;
+use super::{MemberListener, VoterAddress};
 
 /// The quorum's leader, as known by this node.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Leadership {
-    /// The leader and the address of its controller listener. `None` while there is no leader.
+    /// The leader and the address at which this node reaches it. `None` while there is no leader.
     pub leader: Option<(BrokerId, VoterAddress)>,
+    /// The leader's controller listeners. Empty if it has only one.
+    pub listeners: Vec<MemberListener>,
     /// The current term, which is the controller epoch.
     pub term: u64,
     /// Whether this node is the active controller. It is when it leads, a majority answered it recently, and the first
@@ -96,7 +98,8 @@ impl Node {
             .last_applied
             .is_some_and(|applied| applied.leader_id.term == term);
         Leadership {
-            leader: leader.map(|member| (member.node_id, member.address())),
+            leader: leader.map(|member| (member.node_id, self.wire.address_of(member))),
+            listeners: leader.map(|member| member.listeners.clone()).unwrap_or_default(),
             term,
             active: leads && answered && own_term_applied,
         }

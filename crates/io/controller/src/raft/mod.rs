@@ -21,6 +21,8 @@
 //!   healthy, it joins again with another directory id. Otherwise it catches up first.
 //! - RAFT-9: a learner whose vote is in a higher term than the leader's catches up, because the leader is elected
 //!   again above that term. Learners can raise the term at most once a minute, by 1000 at most.
+//! - RAFT-10: a node connects to every member on its own first controller listener, whichever that member uses. A port
+//!   that the leader no longer names doesn't prove its death.
 
 mod answers;
 mod applied;
@@ -49,7 +51,7 @@ mod type_config;
 mod tests;
 
 pub use applied::{AppliedBatch, AppliedImage};
-pub use config::{LogIo, QuorumConfig, RaftThreads, VoterAddress};
+pub use config::{LogIo, MemberListener, QuorumConfig, RaftThreads, VoterAddress};
 pub use errors::{FatalError, MembershipError, QuorumError, ReadError, WriteError};
 pub use leadership::Leadership;
 pub use members::recover::Survivor;

@@ -50,6 +50,8 @@ const CHUNK_ATTEMPTS: u32 = 5;
 pub(super) struct Wire {
     pub(super) member: Member,
     pub(super) raft_id: u64,
+    /// The listener on which this node connects to the others.
+    pub(super) listener_name: String,
     pub(super) identity: Arc<Identity>,
     pub(super) transport: Arc<dyn RaftTransport>,
     pub(super) peers: Peers,
@@ -76,6 +78,11 @@ impl std::fmt::Debug for Votes {
 }
 
 impl Wire {
+    /// The address at which this node reaches a member (RAFT-10).
+    pub(super) fn address_of(&self, member: &Member) -> VoterAddress {
+        member.address_on(&self.listener_name)
+    }
+
     /// Sends a request. A refusal is an error. `to` is 0 if only the address is known.
     pub(super) async fn call(
         &self,
@@ -111,6 +118,9 @@ impl Wire {
         let response =
             proto::RaftResponse::decode(bytes).map_err(|error| TransportError::Refused(error.to_string()))?;
         let from = response.from.and_then(|from| member_from(from).ok());
+        if let Some(from) = &from {
+            self.peers.note_address(from.raft_id(), self.address_of(from));
+        }
         let by_voter = from
             .as_ref()
             .is_some_and(|from| self.is_voter(to, from, &response.cluster_id));
@@ -178,7 +188,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
         Peer {
             wire: Arc::clone(&self.0),
             target,
-            address: node.address(),
+            first_address: self.0.address_of(node),
         }
     }
 }
@@ -188,13 +198,24 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 pub(super) struct Peer {
     wire: Arc<Wire>,
     target: u64,
-    address: VoterAddress,
+    /// The address until Raft's metrics list the member.
+    first_address: VoterAddress,
 }
 
 impl Peer {
+    /// The address in the newest membership. openraft keeps a `Peer` for a whole term, even if the member moves.
+    fn address(&self) -> VoterAddress {
+        let newest = self.wire.votes.0.get().and_then(|metrics| {
+            let metrics: &Metrics = &metrics.borrow_watched();
+            let member = metrics.membership_config.membership().get_node(&self.target)?;
+            Some(self.wire.address_of(member))
+        });
+        newest.unwrap_or_else(|| self.first_address.clone())
+    }
+
     async fn call(&self, what: RPCTypes, call: Call, deadline: Duration) -> Request<(Reply, bool)> {
         self.wire
-            .call_member(&self.address, self.target, call, deadline)
+            .call_member(&self.address(), self.target, call, deadline)
             .await
             .map_err(|error| match error {
                 TransportError::Timeout => RPCError::Timeout(Timeout {
@@ -380,7 +401,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
                 self.wire.log.promises().receive(self.target, promise);
             }
             AppendOutcome::Reverted => tracing::warn!(
-                member = %self.address,
+                member = %self.address(),
                 "a member's metadata log lacks acknowledged entries (restored from a copy?): sending them again"
             ),
             AppendOutcome::Other => {}

@@ -7,11 +7,15 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use super::VoterAddress;
+
 /// The last contact with each member by Raft id, and when each was last caught up.
 #[derive(Debug, Default)]
 pub(super) struct Peers {
     heard: Mutex<BTreeMap<u64, Instant>>,
     caught_up: Mutex<BTreeMap<u64, Instant>>,
+    /// The address in each member's last message.
+    addresses: Mutex<BTreeMap<u64, VoterAddress>>,
     contact: Notify,
 }
 
@@ -30,6 +34,22 @@ impl Peers {
         }
         drop(heard);
         self.contact.notify_one();
+    }
+
+    pub(super) fn note_address(&self, raft_id: u64, address: VoterAddress) {
+        let mut addresses = self.addresses.lock();
+        if addresses.len() >= MAX_PEERS {
+            addresses.clear();
+        }
+        addresses.insert(raft_id, address);
+    }
+
+    /// Whether the member's last message named another address than this one.
+    pub(super) fn has_left(&self, raft_id: u64, address: &VoterAddress) -> bool {
+        self.addresses
+            .lock()
+            .get(&raft_id)
+            .is_some_and(|named| named != address)
     }
 
     /// Waits for the next contact with any member. A contact since the last call counts, too. Supports one waiting

@@ -318,6 +318,11 @@ impl MetadataQuorum {
         self.inner.node.node_id()
     }
 
+    /// The listener on which this node connects to other controllers.
+    pub(crate) fn listener_name(&self) -> &str {
+        &self.inner.node.config.listener_name
+    }
+
     /// The id of this node's metadata log directory.
     #[must_use]
     pub fn directory_id(&self) -> DirectoryId {

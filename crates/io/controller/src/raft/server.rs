@@ -142,6 +142,9 @@ impl Node {
                     self.wire.hear_promise(request.promised, &from);
                 }
                 self.wire.identity.adopt(&cluster_id, recoveries)?;
+                self.wire
+                    .peers
+                    .note_address(from.raft_id(), self.wire.address_of(&from));
                 self.wire.peers.heard_from(from.raft_id());
                 self.dispatch_raft(call, &from).await
             }
@@ -363,7 +366,9 @@ fn chunk_answer(next_position: u64, vote: &super::type_config::Vote, installed: 
 fn finish(receiving: Receiving) -> io::Result<SnapshotFile> {
     receiving.file.sync_data()?;
     let snapshot = crate::raft::files::snapshots::check(&receiving.path, Arc::clone(&receiving.file))?;
-    if snapshot.crc32c != receiving.crc32c || snapshot.meta != receiving.meta {
+    // The members aren't compared, because release 0.1 announces them without the listeners that its file may have.
+    let position = |meta: &proto::SnapshotMeta| (meta.last_log_id, meta.offset);
+    if snapshot.crc32c != receiving.crc32c || position(&snapshot.meta) != position(&receiving.meta) {
         return Err(io::Error::new(
             io::ErrorKind::InvalidData,
             "the received snapshot differs from the announced one",

@@ -80,11 +80,13 @@ async fn open(
         directory_id: identity.directory_id,
         host: config.host.clone(),
         port: config.port,
+        listeners: config.listeners.clone(),
     };
     let raft_id = member.raft_id();
     let wire = Arc::new(Wire {
         member,
         raft_id,
+        listener_name: config.listener_name.clone(),
         identity,
         transport: Arc::clone(transport),
         peers: Peers::default(),
@@ -268,7 +270,8 @@ impl Node {
                 None => None,
             };
             super::ReplicaStatus {
-                address: member.address(),
+                address: self.wire.address_of(member),
+                listeners: member.listeners.clone(),
                 node_id: member.node_id,
                 directory_id: member.directory_id,
                 matched_index,

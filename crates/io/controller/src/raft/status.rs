@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use types::{BrokerId, ClusterId, DirectoryId};
 
-use super::VoterAddress;
+use super::{MemberListener, VoterAddress};
 
 /// The quorum as this node sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,8 +36,10 @@ pub struct QuorumStatus {
 /// One member of the quorum.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReplicaStatus {
-    /// Address of its controller listener.
+    /// The address at which this node reaches it.
     pub address: VoterAddress,
+    /// Its controller listeners. Empty if it has only one.
+    pub listeners: Vec<MemberListener>,
     /// Its `node.id`.
     pub node_id: BrokerId,
     /// The id of its metadata log directory.

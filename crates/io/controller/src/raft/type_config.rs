@@ -4,8 +4,8 @@ use bytes::Bytes;
 use openraft::impls::leader_id_std;
 use types::{BrokerId, DirectoryId, MetadataOffset};
 
-use super::VoterAddress;
 use super::runtime::RaftRuntime;
+use super::{MemberListener, VoterAddress};
 
 openraft::declare_raft_types!(
     /// The types of the metadata quorum. It uses standard Raft with one leader in each term, so a term identifies a
@@ -67,6 +67,8 @@ pub(super) struct Member {
     pub(super) directory_id: DirectoryId,
     pub(super) host: String,
     pub(super) port: u16,
+    /// Empty if it has only one controller listener.
+    pub(super) listeners: Vec<MemberListener>,
 }
 
 impl Member {
@@ -78,11 +80,14 @@ impl Member {
         (u64::from(self.node_id.0.cast_unsigned()) << 32) | u64::try_from(folded).unwrap_or_default()
     }
 
-    pub(super) fn address(&self) -> VoterAddress {
+    /// The address of this listener. Without such a listener, the address of the member's first one.
+    pub(super) fn address_on(&self, listener: &str) -> VoterAddress {
+        let named = self.listeners.iter().find(|own| own.name == listener);
+        let (host, port) = named.map_or((&self.host, self.port), |own| (&own.host, own.port));
         VoterAddress {
             node_id: Some(self.node_id),
-            host: self.host.clone(),
-            port: self.port,
+            host: host.clone(),
+            port,
         }
     }
 }

@@ -39,6 +39,18 @@ fn endpoint(text: &str) -> Endpoint {
 }
 
 #[test]
+fn the_voters_have_the_ports_of_the_first_controller_listener() {
+    let found = errors(
+        "listeners=PLAINTEXT://:29092,CONTROLLER://:29093,TLS://:29095\ncontroller.listener.names=TLS,CONTROLLER\n\
+         listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,TLS:SSL",
+    );
+    assert!(
+        found.contains("this is the port of CONTROLLER: list the ports of TLS"),
+        "{found}"
+    );
+}
+
+#[test]
 fn a_configuration_file_of_apache_kafka_works_unchanged() {
     let (config, warnings) = read(PASTED).unwrap();
     assert_eq!(warnings, []);

@@ -42,6 +42,7 @@ impl ServerConfig {
             reader.invalid("max.connections.per.ip", "0", expected);
         }
         self.check_http_port(reader);
+        self.check_voter_port(reader);
         self.warn(reader);
         self.warn_of_other_listeners(reader);
         warn_of_overruled(reader);
@@ -68,6 +69,27 @@ impl ServerConfig {
                 http.port, listener.name
             );
             reader.invalid("klamm.http.listener", http.to_string(), expected);
+        }
+    }
+
+    /// The own entry among the voters is advertised for the first controller listener. With the port of a listener with another
+    /// security protocol, other nodes couldn't connect.
+    fn check_voter_port(&self, reader: &mut Reader<'_>) {
+        let own = &self.listeners.controller;
+        let first = own
+            .iter()
+            .find(|listener| Some(&listener.name) == self.listeners.controller_names.first());
+        let voter = self.quorum.voters.iter().find(|voter| voter.id == self.node_id);
+        if let (Some(first), Some(voter)) = (first, voter)
+            && first.endpoint.port != voter.endpoint.port
+            && let Some(other) = own.iter().find(|other| other.endpoint.port == voter.endpoint.port)
+            && other.protocol != first.protocol
+        {
+            let expected = format!(
+                "this is the port of {}: list the ports of {}, the first of controller.listener.names",
+                other.name, first.name
+            );
+            reader.invalid("controller.quorum.voters", voter.to_string(), expected);
         }
     }
 

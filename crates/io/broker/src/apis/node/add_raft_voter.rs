@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rpc::proto::ChangeVotersCall;
+use rpc::proto::{ChangeVotersCall, ControllerListener};
 use wire::messages::{AddRaftVoterRequest, AddRaftVoterResponse};
 
 use super::change_voters::change_voters;
@@ -10,16 +10,29 @@ use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond};
 use crate::context::{ApiRequest, BrokerContext};
 
+/// More controller listeners than any node has.
+const MAX_LISTENERS: usize = 64;
+
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;
     let body: AddRaftVoterRequest = decode(&header, request.body)?;
-    // The other voters connect to the first listener, as in Kafka.
+    let listeners = body
+        .listeners
+        .iter()
+        .take(MAX_LISTENERS)
+        .map(|listener| ControllerListener {
+            name: listener.name.to_string(),
+            host: listener.host.to_string(),
+            port: u32::from(listener.port),
+        });
+    // The active controller connects to the first listener if none has the name of its own.
     let listener = body.listeners.first();
     let change = ChangeVotersCall {
         node_id: body.voter_id,
         directory_id: body.voter_directory_id.as_bytes().to_vec().into(),
         host: listener.map(|listener| listener.host.to_string()).unwrap_or_default(),
         port: listener.map_or(0, |listener| u32::from(listener.port)),
+        listeners: listeners.collect(),
         ..ChangeVotersCall::default()
     };
     let response = match change_voters(&broker, body.cluster_id.as_deref(), change, body.timeout_ms).await {

@@ -16,7 +16,6 @@ use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::context::{ApiRequest, BrokerContext};
 
-const CONTROLLER_LISTENER: &str = "CONTROLLER";
 const FIRST_VERSION_WITH_TIMES: i16 = 1;
 const FIRST_VERSION_WITH_NODES: i16 = 2;
 /// Longer than an election. After that, the response reports soon that there is no leader.
@@ -54,7 +53,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         .with_partitions(vec![partition]);
     let mut response = DescribeQuorumResponse::default().with_topics(vec![topic]);
     if version >= FIRST_VERSION_WITH_NODES {
-        response.nodes = nodes(&status);
+        response.nodes = nodes(&status, broker.controllers.listener_name());
     }
     if body.unknown_tagged_fields.contains_key(&VERSIONS_TAG) {
         let versions = broker.controllers.versions(&status).await.encode_to_vec();
@@ -110,17 +109,28 @@ fn state(replica: &QuorumReplica, now: TimestampMs, version: i16) -> ReplicaStat
     state
 }
 
-/// The controller endpoints of the voters, and of those observers that can become voters.
-fn nodes(status: &QuorumStatusReply) -> Vec<Node> {
+/// The controller endpoints of the voters, and of those observers that can become voters. A controller with a
+/// single listener sends no name, so it gets the name by which this broker connects to it.
+fn nodes(status: &QuorumStatusReply, own_name: &str) -> Vec<Node> {
+    let listener = |name: &str, host: &str, port: u32| {
+        Listener::default()
+            .with_name(text(name))
+            .with_host(text(host))
+            .with_port(u16::try_from(port).unwrap_or(0))
+    };
     let observers = status.observers.iter().filter(|observer| observer.port > 0);
     let nodes = status.voters.iter().chain(observers).map(|voter| {
-        let listener = Listener::default()
-            .with_name(text(CONTROLLER_LISTENER))
-            .with_host(text(&voter.host))
-            .with_port(u16::try_from(voter.port).unwrap_or(0));
+        let named = voter
+            .listeners
+            .iter()
+            .map(|named| listener(&named.name, &named.host, named.port));
+        let single = voter
+            .listeners
+            .is_empty()
+            .then(|| listener(own_name, &voter.host, voter.port));
         Node::default()
             .with_node_id(voter.node_id.into())
-            .with_listeners(vec![listener])
+            .with_listeners(named.chain(single).collect())
     });
     nodes.collect()
 }
@@ -142,6 +152,7 @@ mod tests {
             last_caught_up_ms_ago: -1,
             host: "h".to_owned(),
             port: 9093,
+            listeners: Vec::new(),
         };
         for version in 0..=2 {
             let voters = vec![state(&voter, TimestampMs(10), version)];
@@ -151,10 +162,13 @@ mod tests {
             let topic = TopicData::default().with_partitions(vec![partition]);
             let mut response = DescribeQuorumResponse::default().with_topics(vec![topic]);
             if version == 2 {
-                response.nodes = nodes(&QuorumStatusReply {
-                    voters: vec![voter.clone()],
-                    ..Default::default()
-                });
+                response.nodes = nodes(
+                    &QuorumStatusReply {
+                        voters: vec![voter.clone()],
+                        ..Default::default()
+                    },
+                    "CONTROLLER",
+                );
             }
             let received = received::<DescribeQuorumRequest>(version, &response);
             let partition = &received.topics[0].partitions[0];

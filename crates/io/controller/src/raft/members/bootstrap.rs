@@ -34,7 +34,7 @@ use crate::raft::{TransportError, VoterAddress};
 const FIRST_PAUSE: Duration = Duration::from_millis(10);
 const ASK_DEADLINE: Duration = Duration::from_secs(2);
 /// Timeout of a join request. The leader has to commit a membership change.
-const JOIN_DEADLINE: Duration = Duration::from_secs(15);
+pub(super) const JOIN_DEADLINE: Duration = Duration::from_secs(15);
 /// Interval between two log lines about the same wait.
 const LOG_INTERVAL: Duration = Duration::from_secs(5);
 /// Interval between two warnings about the same wait.
@@ -165,33 +165,40 @@ impl Node {
         let metrics = self.metrics();
         let membership = metrics.membership_config.membership();
         let is_voter = membership.voter_ids().any(|voter| voter == self.raft_id());
-        let is_known = membership.get_node(&self.raft_id()) == Some(&self.wire.member);
+        let stored = membership.get_node(&self.raft_id());
+        let is_known = stored.is_some_and(|stored| stored.equals_except_listeners(&self.wire.member));
         let is_member = is_known && (is_voter || !self.wants_vote());
         let leads = metrics.state.is_leader();
         let alone = membership.voter_ids().count() <= 1;
         // A leader with followers belongs to their cluster. A leader without any may have been configured for the wrong
         // cluster.
         let in_touch = is_member && self.leader_in_touch().is_some();
+        if in_touch && stored != Some(&self.wire.member) {
+            self.announce_listeners().await;
+        }
         let heard_of_recovery = self.heard_of_recovery.swap(false, Ordering::Relaxed);
         if in_touch && !(leads && alone) && !heard_of_recovery {
             return Ok(());
         }
         let listed: BTreeSet<VoterAddress> = self.config.voters.iter().cloned().collect();
         let mut addresses = listed.clone();
-        addresses.extend(membership.nodes().map(|(_, member)| member.address()));
+        addresses.extend(membership.nodes().map(|(_, member)| self.wire.address_of(member)));
         addresses.retain(|address| !self.is_own(address));
         let asked = addresses.iter().map(|address| self.ask(address));
         let answers: Answers = futures::future::join_all(asked).await.into_iter().collect();
         self.refuse_strangers(&listed, &answers)?;
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
         let voters = membership.nodes().filter(|(id, _)| voters.contains(id));
-        let trusted: BTreeSet<VoterAddress> = voters.map(|(_, voter)| voter.address()).chain(listed.clone()).collect();
+        let trusted: BTreeSet<VoterAddress> = voters
+            .map(|(_, voter)| self.wire.address_of(voter))
+            .chain(listed.clone())
+            .collect();
         self.end_when_left_behind(&trusted, &answers)?;
         if is_member && leads || in_touch {
             return Ok(());
         }
-        // A single voter with a new address has no other leader to ask, so it commits the address itself.
-        if leads && alone && is_voter {
+        // A leader with a new address commits the address itself.
+        if leads && is_voter {
             let moved = self.admission_step(&self.wire.member, true).await;
             return moved
                 .map(drop)
@@ -366,7 +373,7 @@ impl Node {
         let request = Call::Join(proto::JoinRequest { wants_vote });
         let joined = self
             .wire
-            .call(&to.address(), to.raft_id(), request, JOIN_DEADLINE)
+            .call(&self.wire.address_of(to), to.raft_id(), request, JOIN_DEADLINE)
             .await;
         let reason = match joined {
             Ok(Reply::Join(response)) => match response.outcome() {

@@ -113,7 +113,8 @@ impl Survivor {
             .membership
             .nodes()
             .filter(|(id, member)| voters.contains(id) && member.directory_id != self.member.directory_id);
-        others.map(|(_, member)| member.address()).collect()
+        let listener = self.member.listeners.first().map_or("", |first| &first.name);
+        others.map(|(_, member)| member.address_on(listener)).collect()
     }
 
     /// Term of the last entry.

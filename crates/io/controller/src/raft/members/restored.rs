@@ -62,7 +62,7 @@ impl Node {
         let mut asked: FuturesUnordered<_> = others
             .map(|(id, member)| async move {
                 let question = Call::Identify(proto::IdentifyRequest {});
-                let address = member.address();
+                let address = self.wire.address_of(member);
                 self.wire.call(&address, *id, question, self.config.heartbeat).await
             })
             .collect();
@@ -82,7 +82,12 @@ impl Node {
         let request = Call::Replace(proto::ReplaceRequest {});
         let leave = self
             .wire
-            .call(&leader.address(), leader.raft_id(), request, LEAVE_DEADLINE)
+            .call(
+                &self.wire.address_of(&leader),
+                leader.raft_id(),
+                request,
+                LEAVE_DEADLINE,
+            )
             .await;
         match leave {
             Ok(Reply::Replace(answer)) if answer.granted => true,

@@ -47,6 +47,7 @@ impl Node {
                 directory_id: directory,
                 host: address.host,
                 port: address.port,
+                listeners: Vec::new(),
             },
             (None, None) => return Err(MembershipError::Unknown(node)),
         };
@@ -55,7 +56,13 @@ impl Node {
         if voters.contains(&id) {
             return Err(MembershipError::AlreadyVoter(node));
         }
-        self.check_answers(&member).await?;
+        let answered = self.check_answers(&member).await?;
+        // The given address is only one of the node's listeners.
+        let member = if answered.listeners.is_empty() {
+            member
+        } else {
+            answered
+        };
         // The change also removes a dead directory of the same node.
         let replaced = |voter: &u64| {
             membership
@@ -113,13 +120,13 @@ impl Node {
             .await
     }
 
-    /// Checks that the member answers at its address with its own identity.
-    pub(crate) async fn check_answers(&self, member: &Member) -> Result<(), MembershipError> {
+    /// Checks that the member answers at its address with its own identity. Returns its own description.
+    pub(crate) async fn check_answers(&self, member: &Member) -> Result<Member, MembershipError> {
         let unreachable = |why: String| MembershipError::Unreachable {
             node: member.node_id,
             why,
         };
-        let answered = match self.identify_at(&member.address()).await {
+        let answered = match self.identify_at(&self.wire.address_of(member)).await {
             Answer::Cluster(found) => {
                 if let Some(mismatch) = self.wire.identity.mismatch(&found.cluster_id, true) {
                     return Err(unreachable(mismatch));
@@ -127,16 +134,21 @@ impl Node {
                 found.member
             }
             Answer::Blank(found) => found,
-            Answer::ThisNode if member.raft_id() == self.raft_id() => return Ok(()),
+            Answer::ThisNode if member.raft_id() == self.raft_id() => return Ok(self.wire.member.clone()),
             Answer::ThisNode => return Err(unreachable(format!("{member} is the address of the active controller"))),
-            Answer::Silent(why) => return Err(unreachable(format!("{} doesn't answer: {why}", member.address()))),
+            Answer::Silent(why) => {
+                return Err(unreachable(format!(
+                    "{} doesn't answer: {why}",
+                    self.wire.address_of(member)
+                )));
+            }
         };
         if answered.raft_id() == member.raft_id() {
-            Ok(())
+            Ok(answered)
         } else {
             Err(unreachable(format!(
                 "at {} node {} answers with directory id {}",
-                member.address(),
+                self.wire.address_of(member),
                 answered.node_id,
                 answered.directory_id
             )))
@@ -146,7 +158,7 @@ impl Node {
     /// Whether another process answers at a voter's old address. If the voter only has a new name, its old address may
     /// still reach it, and it answers with the new one.
     pub(crate) async fn another_answers(&self, known: &Member, renamed: &Member) -> bool {
-        let answered = match self.identify_at(&known.address()).await {
+        let answered = match self.identify_at(&self.wire.address_of(known)).await {
             Answer::Cluster(found) => found.member,
             Answer::Blank(found) => found,
             Answer::ThisNode | Answer::Silent(_) => return false,

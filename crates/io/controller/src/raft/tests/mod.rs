@@ -2,6 +2,7 @@
 
 mod cluster;
 mod learner_terms;
+mod listeners;
 mod recovery;
 mod restored;
 mod stalled;

@@ -19,6 +19,7 @@ pub(super) fn stranger() -> Member {
         directory_id: DirectoryId(types::Uuid::from_u128(9)),
         host: "test".to_owned(),
         port: port(STRANGER),
+        listeners: Vec::new(),
     }
 }
 
@@ -186,6 +187,7 @@ pub(super) fn member_of(quorum: &MetadataQuorum) -> Member {
         directory_id: quorum.directory_id(),
         host: "test".to_owned(),
         port: port(quorum.node_id().0),
+        listeners: Vec::new(),
     }
 }
 

@@ -1,0 +1,59 @@
+//! Selects the address of a controller in a message. A node connects to the first of its own `controller.listener.names`.
+
+use crate::PeerAddress;
+use crate::proto::{ChangeVotersCall, ControllerListener, NotActive, QuorumReplica};
+
+impl NotActive {
+    /// The active controller's address on `listener`. `None` if no controller is active.
+    #[must_use]
+    pub fn address(&self, listener: &str) -> Option<PeerAddress> {
+        select(&self.listeners, listener, (&self.host, self.port))
+    }
+}
+
+impl QuorumReplica {
+    /// The member's address on `listener`. `None` for a broker.
+    #[must_use]
+    pub fn address(&self, listener: &str) -> Option<PeerAddress> {
+        select(&self.listeners, listener, (&self.host, self.port))
+    }
+}
+
+impl ChangeVotersCall {
+    /// The new voter's address on `listener`, if the call has one.
+    #[must_use]
+    pub fn address(&self, listener: &str) -> Option<PeerAddress> {
+        select(&self.listeners, listener, (&self.host, self.port))
+    }
+}
+
+fn select(listeners: &[ControllerListener], name: &str, otherwise: (&str, u32)) -> Option<PeerAddress> {
+    let named = listeners
+        .iter()
+        .find(|listener| listener.name.eq_ignore_ascii_case(name));
+    let (host, port) = named.map_or(otherwise, |listener| (&listener.host, listener.port));
+    let port = u16::try_from(port).ok()?;
+    (port > 0 && !host.is_empty()).then(|| PeerAddress::new(host, port))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_callers_listener_counts_before_the_senders() {
+        let hint = NotActive {
+            leader_id: 1,
+            host: "old".to_owned(),
+            port: 9093,
+            listeners: vec![ControllerListener {
+                name: "NEW".to_owned(),
+                host: "new".to_owned(),
+                port: 9095,
+            }],
+        };
+        assert_eq!(hint.address("NEW"), Some(PeerAddress::new("new", 9095)));
+        assert_eq!(hint.address("OTHER"), Some(PeerAddress::new("old", 9093)));
+        assert_eq!(NotActive::default().address("NEW"), None);
+    }
+}
