@@ -6,6 +6,7 @@ mod container;
 mod data_threads;
 mod dev;
 mod error_text;
+mod first_users_file;
 mod http;
 mod listening;
 mod logging;

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use config::broker_keys::BROKER_TABLES;
 use config::group_keys::GROUP_KEYS;
+use config::security::needs_restart;
 use config::topic_keys::{TOPIC_KEYS, broker_synonyms};
 use config::{ConfigKey, ConfigType, DefaultValue, Support, UpdateMode, without_effect};
 
@@ -88,6 +89,7 @@ fn allowed(key: &ConfigKey) -> String {
 fn changes(key: &ConfigKey) -> &'static str {
     match key.update {
         UpdateMode::ReadOnly => "restart",
+        _ if needs_restart(key.name) => "restart",
         UpdateMode::PerBroker => "broker",
         UpdateMode::ClusterWide => "cluster",
     }

@@ -19,6 +19,14 @@ use crate::sockets::Sockets;
 /// Starts the node's roles. The HTTP endpoints start first: the roles may have to wait for other nodes, and `/readyz`
 /// then names the reason.
 pub(crate) async fn start(config: ServerConfig) -> anyhow::Result<Node<Sockets>> {
+    anyhow::ensure!(
+        config.security.listeners.is_empty()
+            && config.security.to_brokers == Default::default()
+            && config.security.to_controllers == Default::default()
+            && config.security.authorizer.is_none()
+            && config.security.cluster_secret.is_none(),
+        "TLS, SASL, authorizer.class.name and klamm.cluster.secret aren't supported yet"
+    );
     let config = Arc::new(config);
     let health = NodeHealth::new(Arc::clone(&config));
     if let Some(endpoint) = &config.http_listener {

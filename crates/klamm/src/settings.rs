@@ -4,8 +4,18 @@ use std::path::Path;
 
 use admin::client_properties::Machine;
 use admin::text_files::read_properties_text;
-use anyhow::{Result, anyhow, bail};
-use config::{ConfigErrors, GatheredProperties, ServerConfig, Warning, refuse_unknown_keys, resolve_providers};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use config::{
+    ConfigErrors, GatheredProperties, Properties, ServerConfig, Warning, refuse_unknown_keys, resolve_providers,
+};
+
+use crate::first_users_file;
+
+/// Variables that name a file with the value of a key, as secrets are mounted into containers.
+const SECRET_FILES: [(&str, &str); 2] = [
+    ("KLAMM_BOOTSTRAP_SCRAM_FILE", "klamm.bootstrap.scram"),
+    ("KLAMM_CLUSTER_SECRET_FILE", "klamm.cluster.secret"),
+];
 
 /// The parts of the command line that concern the configuration.
 #[derive(Debug, Default)]
@@ -31,28 +41,43 @@ impl Settings {
     /// Reads the file, then the environment, then the overrides; later values win. Variables in the values are replaced at the
     /// end.
     pub(crate) fn read(source: &SettingsSource<'_>, variables: impl IntoIterator<Item = (String, String)>) -> Self {
-        let mut settings = Self {
-            config: Err(anyhow!("not read")),
-            warnings: Vec::new(),
-            gathered: GatheredProperties::new(),
-        };
-        settings.config = settings.try_read(source, variables);
+        let mut settings = Self::unread();
+        let properties = settings.gather(source, variables.into_iter().collect());
+        settings.config = properties.and_then(|properties| settings.check(&properties, source.strict));
         settings
     }
 
-    fn try_read(
-        &mut self,
-        source: &SettingsSource<'_>,
-        variables: impl IntoIterator<Item = (String, String)>,
-    ) -> Result<ServerConfig> {
+    /// The configuration in a file, for `kafka-storage`. As in Kafka, that tool doesn't need the node's JAAS file.
+    pub(crate) fn without_security(file: &Path) -> Result<ServerConfig> {
+        let mut settings = Self::unread();
+        let source = SettingsSource {
+            file: Some(file),
+            ..SettingsSource::default()
+        };
+        let properties = settings.gather(&source, Vec::new())?;
+        ServerConfig::without_security(&properties).map_err(|errors| settings.explain(&errors))
+    }
+
+    fn unread() -> Self {
+        Self {
+            config: Err(anyhow!("not read")),
+            warnings: Vec::new(),
+            gathered: GatheredProperties::new(),
+        }
+    }
+
+    fn gather(&mut self, source: &SettingsSource<'_>, variables: Vec<(String, String)>) -> Result<Properties> {
         if let Some(path) = source.file {
             self.gathered
                 .add_file(&path.display().to_string(), &read_properties_text(path)?);
         }
-        self.gathered.add_environment(variables);
+        self.gathered.add_environment(variables.clone());
+        let secrets = self.add_secret_files(&variables);
         for assignment in source.overrides {
             self.gathered.add_override(assignment)?;
         }
+        // `kafka-server-stop` needs the overrides even if it can't read the node's secrets.
+        secrets?;
         if self.gathered.properties().is_empty() {
             let place = source.file.map(|path| format!("{} is empty", path.display()));
             bail!(
@@ -65,21 +90,34 @@ impl Settings {
         let resolved = resolve_providers(self.gathered.properties(), &Machine);
         let (properties, warnings) = resolved.map_err(|errors| self.explain(&errors))?;
         self.warn(&warnings);
-        match ServerConfig::from_properties(&properties) {
-            Ok((config, warnings)) if source.strict => {
-                let kept = refuse_unknown_keys(warnings).map_err(|errors| self.explain(&errors))?;
-                self.warn(&kept);
-                Ok(config)
-            }
-            Ok((config, warnings)) => {
-                self.warn(&warnings);
-                Ok(config)
-            }
-            Err(errors) => {
-                self.warn(&ServerConfig::warnings(&properties));
-                Err(self.explain(&errors))
+        Ok(properties)
+    }
+
+    fn add_secret_files(&mut self, variables: &[(String, String)]) -> Result<()> {
+        for (variable, key) in SECRET_FILES {
+            if let Some((_, path)) = variables
+                .iter()
+                .find(|(name, path)| name == variable && !path.is_empty())
+            {
+                let secret = read_secret(variable, Path::new(path))?;
+                ensure!(!secret.trim().is_empty(), "{variable}: {path} is empty");
+                self.gathered.set(key.to_owned(), secret, path.clone());
             }
         }
+        Ok(())
+    }
+
+    fn check(&mut self, properties: &Properties, strict: bool) -> Result<ServerConfig> {
+        let (config, mut warnings) = ServerConfig::with_sources(properties, &Machine);
+        if strict && config.is_ok() {
+            warnings = refuse_unknown_keys(warnings).map_err(|errors| self.explain(&errors))?;
+        }
+        self.warn(&warnings);
+        let mut config = config.map_err(|errors| self.explain(&errors))?;
+        config
+            .security
+            .add_first_users(first_users_file::read(&config.metadata_log_dir)?);
+        Ok(config)
     }
 
     fn warn(&mut self, warnings: &[Warning]) {
@@ -92,5 +130,39 @@ impl Settings {
 
     fn explain(&self, errors: &ConfigErrors) -> anyhow::Error {
         anyhow!(self.gathered.explain(errors))
+    }
+}
+
+/// The content of a file that a variable names, without the line break at its end.
+pub(crate) fn read_secret(variable: &str, path: &Path) -> Result<String> {
+    let text = read_properties_text(path).with_context(|| variable.to_owned())?;
+    Ok(text.trim_end_matches(['\n', '\r']).to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_secret_comes_from_the_file_that_a_variable_names() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let variables = [
+            ("KLAMM_CLUSTER_SECRET_FILE", file.path().to_str().unwrap()),
+            ("KLAMM_CLUSTER_SECRET", "loses"),
+            ("KAFKA_PROCESS_ROLES", "broker"),
+            ("KAFKA_NODE_ID", "1"),
+            ("KAFKA_CONTROLLER_QUORUM_VOTERS", "2@c:1"),
+            ("KAFKA_CONTROLLER_LISTENER_NAMES", "C"),
+        ];
+        let read = || {
+            Settings::read(
+                &SettingsSource::default(),
+                variables.map(|(name, value)| (name.into(), value.into())),
+            )
+            .config
+        };
+        assert!(read().unwrap_err().to_string().ends_with("is empty"));
+        std::fs::write(file.path(), "wins\r\n").unwrap();
+        assert_eq!(read().unwrap().security.cluster_secret.unwrap().secret.expose(), "wins");
     }
 }

@@ -53,8 +53,24 @@ const READ: &[(&str, &str)] = &[
         "listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9092",
     ),
     (
-        "a protocol that isn't served",
-        "listeners=SSL://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093",
+        "TLS without a keystore",
+        "listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:PLAINTEXT",
+    ),
+    (
+        "SASL without mechanisms",
+        "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+    ),
+    (
+        "JAAS without its last semicolon",
+        "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT\n\
+         sasl.enabled.mechanisms=PLAIN\nsasl.mechanism.controller.protocol=PLAIN\n\
+         listener.name.controller.plain.sasl.jaas.config=\
+         org.apache.kafka.common.security.plain.PlainLoginModule required user_a=\"secret\"",
+    ),
+    ("a keystore without TLS", "ssl.keystore.location=/etc/kafka/node.p12"),
+    (
+        "ZooKeeper's authorizer",
+        "authorizer.class.name=kafka.security.authorizer.AclAuthorizer",
     ),
     (
         "a listener's name without a protocol",

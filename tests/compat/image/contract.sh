@@ -79,7 +79,7 @@ derived_listener() {
       KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:7000 KLAMM_HTTP_LISTENER=:9645 && eventually has_id 7000 && has_id 9092
 }
 
-refused() { start -e "$1" "$IMAGE" && [ "$(timeout 60 docker wait "$node")" = 1 ] && has_logged "$node" 'supported yet'; }
+refused() { start -e "$1" "$IMAGE" && [ "$(timeout 60 docker wait "$node")" = 1 ] && has_logged "$node" "$2"; }
 
 run_case 'a node starts without variables' no_variables
 run_case 'the usual health checks work' health_checks
@@ -93,6 +93,6 @@ run_case "a start script that edits Confluent's steps" copied_script 'cd /etc/co
   'sed -i /ZOOKEEPER/d configure' "echo kafka-storage format -t $id -c /etc/kafka/kafka.properties >>configure" ./configure ./launch
 run_case 'the command `server` and the default command use the same volume' own_command
 run_case 'format, start in the background, stop' daemon
-run_case 'credentials refuse the start' refused KAFKA_CLIENT_USERS=alice
-run_case 'a TLS listener refuses the start' refused KAFKA_CFG_LISTENERS=SSL://:9092
+run_case 'a forbidden PLAINTEXT listener refuses the start' refused ALLOW_PLAINTEXT_LISTENER=no 'all listeners are PLAINTEXT'
+run_case 'a TLS listener without a keystore refuses the start' refused KAFKA_CFG_LISTENERS=SSL://:9092 kafka.keystore.jks
 result

@@ -38,11 +38,18 @@ impl ContainerCommand {
         let mounts = Mounts {
             file: file.map(read_properties).transpose()?.unwrap_or_default(),
             is_bitnamis_file: file.is_some_and(|file| file.iter().any(|part| part == "bitnami")),
+            root: "/".into(),
             has_data: Path::new(DATA_VOLUME).join("meta.properties").exists(),
         };
         let node = NodeVariables::new(std::env::vars().collect(), mounts)?;
         if node.replaces_zookeeper {
             note("ZooKeeper isn't used: this broker is its own controller, and forms a cluster of one node.");
+        }
+        if !node.unused.is_empty() {
+            let names = node.unused.join(", ");
+            note(&format!(
+                "warning: set without effect: {names} (no TLS or SASL listener uses them, or other settings win)"
+            ));
         }
         match self {
             Self::Run => {

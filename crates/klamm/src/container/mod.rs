@@ -1,7 +1,9 @@
 //! `klamm container`: configures a node as the images of Apache Kafka, Confluent and Bitnami do. The scripts in
 //! `deploy/docker/root` call it.
 
+mod bitnami_security;
 mod command;
+mod security;
 mod variables;
 
 pub(crate) use command::ContainerCommand;

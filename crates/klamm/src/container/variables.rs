@@ -3,28 +3,15 @@
 //! Variables win over the mounted file, and both win over the defaults.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
-use anyhow::{Result, bail, ensure};
-use config::{Endpoint, Properties, properties_from_environment};
+use anyhow::{Result, ensure};
+use config::{Endpoint, Properties, SecurityProtocol, properties_from_environment};
 
 /// The image's volume, and the default of `log.dirs`.
 pub(super) const DATA_VOLUME: &str = "/var/lib/kafka/data";
 /// `KAFKA_LOG_DIRS` as the Dockerfile sets it. The last dot tells this default from a value of the user.
 const MARKED_DATA_VOLUME: &str = "/var/lib/kafka/data/.";
-
-/// The beginnings of the images' own variables for credentials. The node itself refuses secure listeners and authorizers.
-const CREDENTIALS: &[&str] = &[
-    "KAFKA_CERTIFICATE_PASSWORD",
-    "KAFKA_CLIENT_PASSWORDS",
-    "KAFKA_CLIENT_USERS",
-    "KAFKA_CONTROLLER_PASSWORD",
-    "KAFKA_CONTROLLER_USER",
-    "KAFKA_INTER_BROKER_PASSWORD",
-    "KAFKA_INTER_BROKER_USER",
-    "KAFKA_SSL_KEYSTORE_FILENAME",
-    "KAFKA_SSL_TRUSTSTORE_FILENAME",
-    "KAFKA_TLS_TRUSTSTORE_FILE",
-];
 
 /// Variables that only Bitnami's start scripts read.
 const BITNAMI_SWITCHES: [&str; 3] = [
@@ -51,22 +38,25 @@ pub(super) struct Mounts {
     pub(super) is_bitnamis_file: bool,
     /// Whether a node has used [`DATA_VOLUME`].
     pub(super) has_data: bool,
+    /// The root of the container's file system.
+    pub(super) root: PathBuf,
 }
 
-/// The environment for `klamm server`.
-#[derive(Debug, Default)]
+/// The environment for `klamm server`. It has no `Debug`, because variables contain passwords.
+#[derive(Default)]
 pub(super) struct NodeVariables {
     pub(super) variables: BTreeMap<String, String>,
     /// Whether the configuration was written for ZooKeeper.
     pub(super) replaces_zookeeper: bool,
     /// Whether the configuration is also valid with the default listener, so that a published port may lead to 9092.
     pub(super) keeps_default_port: bool,
-    mounts: Mounts,
+    /// The images' variables for TLS and SASL that have no effect.
+    pub(super) unused: Vec<String>,
+    pub(super) mounts: Mounts,
 }
 
 impl NodeVariables {
     pub(super) fn new(variables: BTreeMap<String, String>, mounts: Mounts) -> Result<Self> {
-        refuse_security(&variables)?;
         let mut node = Self {
             variables,
             mounts,
@@ -74,6 +64,7 @@ impl NodeVariables {
         };
         node.variables
             .retain(|name, value| name != "KAFKA_LOG_DIRS" || value != MARKED_DATA_VOLUME);
+        let wishes = node.security_wishes();
         let is_bitnami = node.translate_bitnami() || node.mounts.is_bitnamis_file;
         // Templates that brokers and controllers share leave this variable empty for controllers.
         node.variables
@@ -97,6 +88,7 @@ impl NodeVariables {
         if cluster_keys.iter().all(|key| node.get(key).is_none()) {
             node.form_single_node()?;
         }
+        node.translate_security(wishes)?;
         Ok(node)
     }
 
@@ -107,19 +99,20 @@ impl NodeVariables {
         properties
     }
 
-    fn get(&self, key: &str) -> Option<String> {
+    pub(super) fn get(&self, key: &str) -> Option<String> {
         self.properties()
             .get(key)
             .map(|value| value.trim().to_owned())
             .filter(|value| !value.is_empty())
     }
 
-    fn set(&mut self, key: &str, value: &str) {
-        let name = format!("KAFKA_{}", key.to_ascii_uppercase().replace('.', "_"));
+    pub(super) fn set(&mut self, key: &str, value: &str) {
+        let name = key.replace('_', "__").replace('-', "___").replace('.', "_");
+        let name = format!("KAFKA_{}", name.to_ascii_uppercase());
         self.variables.insert(name, value.to_owned());
     }
 
-    fn set_default(&mut self, key: &str, value: &str) {
+    pub(super) fn set_default(&mut self, key: &str, value: &str) {
         if self.get(key).is_none() {
             self.set(key, value);
         }
@@ -131,6 +124,10 @@ impl NodeVariables {
         for (name, value) in &given {
             if let Some(rest) = name.strip_prefix("KAFKA_CFG_") {
                 self.variables.remove(name);
+                // Bitnami keeps the underscore in these two names of listeners.
+                let rest = rest
+                    .replace("SASL_SSL", "SASL__SSL")
+                    .replace("SASL_PLAINTEXT", "SASL__PLAINTEXT");
                 self.variables.insert(format!("KAFKA_{rest}"), value.clone());
             }
         }
@@ -175,7 +172,7 @@ impl NodeVariables {
         self.get("node.id").or_else(|| self.get("broker.id"))
     }
 
-    fn controller_name(&self) -> Option<String> {
+    pub(super) fn controller_name(&self) -> Option<String> {
         Some(
             self.get("controller.listener.names")?
                 .split(',')
@@ -215,6 +212,17 @@ impl NodeVariables {
             self.set("listeners", &format!("{listeners},{name}://localhost:{port}"));
         }
         let map_key = "listener.security.protocol.map";
+        // Beside TLS or SASL, the controller's listener needs an entry. The one that is added here is on localhost.
+        if given.is_none()
+            && !self
+                .listeners_with(|protocol| protocol != SecurityProtocol::Plaintext)
+                .is_empty()
+        {
+            self.set_default(
+                map_key,
+                "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL",
+            );
+        }
         if let Some(map) = self.get(map_key).filter(|map| !map.contains(&format!("{name}:"))) {
             self.set(map_key, &format!("{map},{name}:PLAINTEXT"));
         }
@@ -227,25 +235,16 @@ impl NodeVariables {
 }
 
 /// The names and ports in a list of listeners. The node reports entries that are invalid.
-fn ports(listeners: &str) -> impl Iterator<Item = (&str, u16)> {
+pub(super) fn ports(listeners: &str) -> impl Iterator<Item = (&str, u16)> {
     listeners.split(',').filter_map(|listener| {
         let (name, address) = listener.trim().split_once("://")?;
         Some((name, Endpoint::parse(address)?.port))
     })
 }
 
-fn refuse_security(variables: &BTreeMap<String, String>) -> Result<()> {
-    for (name, value) in variables {
-        let is_credential = !value.is_empty() && CREDENTIALS.iter().any(|known| name.starts_with(known));
-        if is_credential || name == "ALLOW_PLAINTEXT_LISTENER" && ["no", "false"].contains(&value.as_str()) {
-            bail!("{name} asks for TLS or SASL, which aren't supported yet: remove it if every client may connect");
-        }
-    }
-    Ok(())
-}
-
 #[cfg(test)]
 mod tests {
+    use anyhow::bail;
     use config::ServerConfig;
 
     use super::*;
@@ -313,21 +312,6 @@ mod tests {
         assert_eq!(value(line, VOTERS), "1@localhost:9094");
         for more in ["KAFKA_BROKER_ID=2", "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=3"] {
             assert!(node(&format!("{line} {more}"), Mounts::default()).is_err(), "{more}");
-        }
-    }
-
-    #[test]
-    fn variables_that_ask_for_security_refuse_the_start() {
-        for line in [
-            "KAFKA_CLIENT_PASSWORDS_FILE=/secret",
-            "KAFKA_SSL_KEYSTORE_FILENAME=a.jks",
-            "ALLOW_PLAINTEXT_LISTENER=no",
-            "KAFKA_ADVERTISED_LISTENERS=SSL://a:1",
-            "KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=PLAINTEXT:SASL_PLAINTEXT",
-            "KAFKA_CFG_AUTHORIZER_CLASS_NAME=a.B",
-        ] {
-            let error = node(line, Mounts::default()).unwrap_err().to_string();
-            assert!(error.contains("supported yet"), "{line}: {error}");
         }
     }
 }

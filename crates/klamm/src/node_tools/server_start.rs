@@ -44,7 +44,7 @@ pub(super) fn run(words: &[OsString]) -> Result<ExitCode> {
         overrides: &arguments.overrides,
         strict: false,
     };
-    Settings::read(&source, []).config?;
+    Settings::read(&source, std::env::vars().filter(|(name, _)| name.starts_with("KLAMM_"))).config?;
     let program = words.first().map(PathBuf::from).unwrap_or_default();
     let directory = std::env::var_os("LOG_DIR").map_or_else(|| default_log_directory(&program), PathBuf::from);
     let path = directory.join("kafkaServer.out");

@@ -1,6 +1,6 @@
 //! `kafka-storage`: `random-uuid`, `format` and `info`.
 //!
-//! A node needs no formatted directories. `format` only writes `meta.properties`, so that the cluster gets the given id.
+//! A node needs no formatted directories. `format` only stores the id and the first SCRAM users for a new cluster.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -8,16 +8,18 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use admin::output::{note, write_line};
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use clap::{Args, Parser};
 use config::ServerConfig;
+use config::security::FirstUser;
 use storage::{MetaProperties, RealFileSystem, create_dir_durably, write_file_atomically};
 use types::{DirectoryId, random_uuid};
 
-use crate::settings::{Settings, SettingsSource};
+use crate::first_users_file;
+use crate::settings::Settings;
 
 /// Prepares and shows the directories of a node.
-#[derive(Debug, Parser)]
+#[derive(Parser)]
 enum Arguments {
     /// Print a random UUID.
     RandomUuid,
@@ -31,7 +33,7 @@ enum Arguments {
     },
 }
 
-#[derive(Debug, Args)]
+#[derive(Args)]
 struct Format {
     /// Kafka's server.properties
     #[arg(long, short)]
@@ -42,7 +44,7 @@ struct Format {
     /// Skip formatted directories instead of failing
     #[arg(long, short = 'g')]
     ignore_formatted: bool,
-    /// Refused: SASL isn't supported yet
+    /// A user of the new cluster, as in `SCRAM-SHA-512=[name=alice,password=secret]`
     #[arg(long, short = 'S')]
     add_scram: Vec<String>,
     /// No effect: a new cluster has the newest feature levels
@@ -66,7 +68,7 @@ pub(super) fn run(words: &[OsString]) -> Result<ExitCode> {
     match Arguments::try_parse_from(words)? {
         Arguments::RandomUuid => write_line(&new_id())?,
         Arguments::Format(format) => format.run()?,
-        Arguments::Info { config } => return info(&read_config(&config)?),
+        Arguments::Info { config } => return info(&Settings::without_security(&config)?),
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -76,26 +78,16 @@ fn new_id() -> String {
     DirectoryId(random_uuid(rand::random)).to_string()
 }
 
-fn read_config(file: &Path) -> Result<ServerConfig> {
-    Settings::read(
-        &SettingsSource {
-            file: Some(file),
-            ..SettingsSource::default()
-        },
-        [],
-    )
-    .config
-}
-
 fn directories(config: &ServerConfig) -> BTreeSet<&PathBuf> {
     config.log_dirs.iter().chain([&config.metadata_log_dir]).collect()
 }
 
 impl Format {
     fn run(&self) -> Result<()> {
-        let config = read_config(&self.config)?;
+        let config = Settings::without_security(&self.config)?;
         self.check_options(&config)?;
         let blank = self.blank_directories(&config)?;
+        self.store_users(&config.metadata_log_dir, blank.contains(&&config.metadata_log_dir))?;
         if blank.is_empty() {
             return write_line("All of the log directories are already formatted.");
         }
@@ -119,9 +111,24 @@ impl Format {
         Ok(())
     }
 
+    fn store_users(&self, directory: &Path, is_blank: bool) -> Result<()> {
+        let users =
+            FirstUser::parse_list(&self.add_scram.join("\n")).map_err(|mistake| anyhow!("--add-scram: {mistake}"))?;
+        if is_blank {
+            create_dir_durably(&RealFileSystem, directory)
+                .with_context(|| format!("can't write {}", directory.display()))?;
+            first_users_file::write(directory, &users)?;
+        }
+        match users.len() {
+            0 => {}
+            count if is_blank => note(&format!("Stored {count} SCRAM credential(s) for the new cluster.")),
+            _ => note("--add-scram has no effect: the metadata directory is already formatted."),
+        }
+        Ok(())
+    }
+
     fn check_options(&self, config: &ServerConfig) -> Result<()> {
         let id = &self.cluster_id;
-        ensure!(self.add_scram.is_empty(), "--add-scram: SASL isn't supported yet");
         ensure!(
             !id.is_empty() && id.chars().all(|letter| letter.is_ascii_graphic() && letter != '\\'),
             "{id:?} isn't a valid cluster id: `kafka-storage random-uuid` prints one"
@@ -221,7 +228,10 @@ fn write_list(one: &str, many: &str, lines: &[String]) -> Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
     use super::*;
+    use crate::settings::SettingsSource;
 
     /// Runs the tool for a broker with the directories `a` and `b`.
     fn tool(folder: &Path, line: &str) -> Result<ExitCode> {
@@ -263,7 +273,27 @@ mod tests {
     }
 
     #[test]
-    fn credentials_and_invalid_ids_are_refused_before_anything_is_written() {
+    fn the_node_gets_the_users_of_the_first_format_as_derived_keys() {
+        let folder = tempfile::tempdir().unwrap();
+        let (folder, entry) = (folder.path(), "SCRAM-SHA-256=[name=a,password=top-secret]");
+        tool(folder, &format!("format -t id -S {entry}")).unwrap();
+        tool(folder, "format -g -t id -S SCRAM-SHA-256=[name=b,password=x]").unwrap();
+        let stored = folder.join("a/klamm.bootstrap.scram");
+        assert_eq!(stored.metadata().unwrap().permissions().mode() & 0o777, 0o600);
+        assert!(!std::fs::read_to_string(stored).unwrap().contains("top-secret"));
+        let file = folder.join("server.properties");
+        let source = SettingsSource {
+            file: Some(&file),
+            ..SettingsSource::default()
+        };
+        let users = Settings::read(&source, []).config.unwrap().security.first_users;
+        assert_eq!(users.len(), 1);
+        let keys = users[0].credential(&[]);
+        assert_eq!(keys, FirstUser::parse_list(entry).unwrap()[0].credential(&keys.salt));
+    }
+
+    #[test]
+    fn invalid_users_and_ids_are_refused_before_anything_is_written() {
         let folder = tempfile::tempdir().unwrap();
         for line in [
             "format -t id -S SCRAM-SHA-256=[name=a]",

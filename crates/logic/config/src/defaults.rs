@@ -3,8 +3,6 @@
 //! Values set at run time for this broker come first, then those for all brokers. Both are metadata records (KIP-226).
 //! The broker's properties file follows, and finally the tables' defaults.
 
-use std::collections::BTreeMap;
-
 use crate::describe::ConfigSource;
 use crate::dynamic::{BrokerScope, validate_broker_config};
 use crate::sources::properties::Properties;
@@ -17,8 +15,8 @@ use crate::{broker_keys, value};
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct BrokerDefaults {
     file: Properties,
-    cluster: BTreeMap<String, String>,
-    broker: BTreeMap<String, String>,
+    cluster: Properties,
+    broker: Properties,
 }
 
 impl BrokerDefaults {
@@ -45,9 +43,9 @@ impl BrokerDefaults {
         K: AsRef<str>,
         V: AsRef<str>,
     {
-        let valid = |scope, mut configs: BTreeMap<String, String>| {
-            configs.retain(|key, value| validate_broker_config(key, value, scope).is_ok());
-            configs
+        let valid = |scope, configs: Properties| {
+            let is_valid = |(key, value): &(&str, &str)| validate_broker_config(key, value, scope).is_ok();
+            configs.iter().filter(is_valid).collect()
         };
         Self {
             file: self.file.clone(),
@@ -73,7 +71,7 @@ impl BrokerDefaults {
     /// The values that win, as a single set of properties.
     pub(crate) fn merged(&self) -> Properties {
         let mut merged = self.file.clone();
-        for (key, value) in self.cluster.iter().chain(&self.broker) {
+        for (key, value) in self.cluster.iter().chain(self.broker.iter()) {
             merged.set(key, value);
         }
         merged
@@ -98,10 +96,15 @@ impl BrokerDefaults {
         &self.file
     }
 
+    /// The values that were set at run time for this broker.
+    pub(crate) fn of_broker(&self) -> &Properties {
+        &self.broker
+    }
+
     /// The layers that set a broker key, most specific first.
     pub(crate) fn layers<'a>(&'a self, key: &str) -> impl Iterator<Item = (ConfigSource, &'a str)> {
-        let broker = self.broker.get(key).map(String::as_str);
-        let cluster = self.cluster.get(key).map(String::as_str);
+        let broker = self.broker.get(key);
+        let cluster = self.cluster.get(key);
         [
             (ConfigSource::DynamicBroker, broker),
             (ConfigSource::DynamicDefaultBroker, cluster),
@@ -142,7 +145,7 @@ fn converted(synonym: BrokerSynonym, text: &str) -> String {
     }
 }
 
-fn owned<K: AsRef<str>, V: AsRef<str>>(entries: impl IntoIterator<Item = (K, V)>) -> BTreeMap<String, String> {
+fn owned<K: AsRef<str>, V: AsRef<str>>(entries: impl IntoIterator<Item = (K, V)>) -> Properties {
     entries
         .into_iter()
         .map(|(key, value)| (key.as_ref().to_owned(), value.as_ref().to_owned()))

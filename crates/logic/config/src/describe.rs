@@ -4,12 +4,14 @@
 //! table's default. A secret never has a value here, so no caller can leak it. `apis/configs/describe_configs` encodes the
 //! entries, and filters them by the requested names.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use crate::broker_keys::{broker_key, broker_keys, dynamic_keys};
 use crate::defaults::BrokerDefaults;
 use crate::group_keys::{GROUP_KEYS, broker_key_of};
 use crate::key::{ConfigKey, ConfigType, UpdateMode};
+use crate::security::is_security_key;
 use crate::topic::validate_topic_config;
 use crate::topic_keys::{BrokerSynonym, TOPIC_KEYS, broker_synonyms};
 use crate::value;
@@ -61,7 +63,7 @@ pub struct ConfigSynonym {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigEntry {
     /// The key.
-    pub name: &'static str,
+    pub name: Cow<'static, str>,
     /// The effective value; `None` if it is unset or secret.
     pub value: Option<String>,
     /// The source of the effective value.
@@ -146,9 +148,29 @@ pub fn describe_broker(broker: &BrokerDefaults) -> Vec<ConfigEntry> {
             let synonyms = places_of(row.name, &names_for(row.name), broker);
             entry(row, value, synonyms, row.update == UpdateMode::ReadOnly)
         })
+        .chain(listeners_security(broker))
         .collect();
-    entries.sort_unstable_by_key(|entry| entry.name);
+    entries.sort_unstable_by(|one, other| one.name.cmp(&other.name));
     entries
+}
+
+/// The security keys that are set with a listener's prefix.
+fn listeners_security(broker: &BrokerDefaults) -> Vec<ConfigEntry> {
+    let describe = |(key, value): (&str, &str)| {
+        let row = broker_key(key).filter(|row| row.name != key && is_security_key(key))?;
+        let own = broker_places(key, broker).filter(|place| place.source != ConfigSource::Default);
+        let synonyms = own.chain(broker_places(row.name, broker)).collect();
+        Some(ConfigEntry {
+            name: key.to_owned().into(),
+            ..entry(
+                row,
+                Some(value.to_owned()),
+                synonyms,
+                row.update == UpdateMode::ReadOnly,
+            )
+        })
+    };
+    broker.merged().iter().filter_map(describe).collect()
 }
 
 /// All configurations of a group, ordered by name. Broker keys set the defaults. The source of the group's own values
@@ -199,13 +221,13 @@ pub fn describe_cluster_default(broker: &BrokerDefaults) -> Vec<ConfigEntry> {
             ))
         })
         .collect();
-    entries.sort_unstable_by_key(|entry| entry.name);
+    entries.sort_unstable_by(|one, other| one.name.cmp(&other.name));
     entries
 }
 
 fn entry(row: &ConfigKey, value: Option<String>, synonyms: Vec<ConfigSynonym>, read_only: bool) -> ConfigEntry {
     ConfigEntry {
-        name: row.name,
+        name: row.name.into(),
         value: value
             .filter(|_| !row.is_sensitive())
             .map(|text| normalized(row.kind, &text)),
@@ -219,7 +241,7 @@ fn entry(row: &ConfigKey, value: Option<String>, synonyms: Vec<ConfigSynonym>, r
 }
 
 /// All sources that set a broker key, in order of precedence.
-fn broker_places<'a>(name: &'static str, broker: &'a BrokerDefaults) -> impl Iterator<Item = ConfigSynonym> + 'a {
+fn broker_places<'a>(name: &'a str, broker: &'a BrokerDefaults) -> impl Iterator<Item = ConfigSynonym> + 'a {
     let row = broker_key(name);
     let default = row
         .and_then(ConfigKey::default_text)
@@ -393,6 +415,6 @@ mod tests {
     fn internal_keys_are_not_described() {
         let entries = describe_broker(&BrokerDefaults::default());
         assert!(entries.iter().all(|entry| !entry.name.starts_with("unstable.")));
-        assert!(entries.is_sorted_by_key(|entry| entry.name));
+        assert!(entries.is_sorted_by_key(|entry| &entry.name));
     }
 }

@@ -75,6 +75,9 @@ pub const DEFAULTS: &[DifferentDefault] = &[
 /// Keys that Klamm has and Apache Kafka doesn't.
 pub const OWN_KEYS: &[&str] = &[
     "cluster.id",
+    "klamm.bootstrap.scram",
+    "klamm.cluster.secret",
+    "klamm.cluster.secret.required",
     "klamm.empty.log.dirs.enable",
     "klamm.http.listener",
     "klamm.suspend.idle.threads.enable",

@@ -8,7 +8,7 @@ use crate::defaults::BrokerDefaults;
 use crate::error::{ConfigError, ConfigErrors};
 use crate::key::UpdateMode;
 use crate::server::ServerConfig;
-use crate::value;
+use crate::{security, value};
 
 /// The default of `log.local.retention.ms` and `log.local.retention.bytes`: the same as the whole retention.
 const SAME_AS_RETENTION: i64 = -2;
@@ -88,7 +88,8 @@ impl BrokerDefaults {
         V: AsRef<str>,
     {
         let next = self.replacing(scope, configs);
-        let errors = |configs: &Self| match ServerConfig::from_properties(&configs.merged()) {
+        security::check_change(self, &next)?;
+        let errors = |configs: &Self| match ServerConfig::without_security(&configs.merged()) {
             Ok(_) => Vec::new(),
             Err(ConfigErrors(errors)) => errors,
         };

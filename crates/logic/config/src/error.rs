@@ -7,6 +7,8 @@ use std::fmt;
 
 use thiserror::Error;
 
+use crate::value::HIDDEN;
+
 /// A key with a value that can't be used.
 ///
 /// A client's request is answered with `INVALID_CONFIG` (40). A node doesn't start with such a value in its file.
@@ -31,7 +33,7 @@ pub enum ConfigError {
         expected: String,
     },
     /// Neither Kafka nor Klamm has this key.
-    #[error("unknown configuration {key}{}", did_you_mean(.nearest.as_deref()))]
+    #[error("unknown configuration {}{}", shown_key(.key), did_you_mean(.nearest.as_deref()))]
     Unknown {
         /// The key as the user wrote it.
         key: String,
@@ -68,6 +70,17 @@ impl ConfigError {
             | Self::NotDynamic { key, .. } => key,
         }
     }
+}
+
+/// Hides a key that looks like Base64 or a quoted value. If a backslash is missing, each further line of a private key or of a
+/// JAAS entry is read as a key.
+pub(crate) fn shown_key(key: &str) -> &str {
+    let is_base64 = key
+        .bytes()
+        .all(|byte| byte.is_ascii_alphanumeric() || b"+/".contains(&byte));
+    let is_word = key.bytes().skip(1).all(|byte| byte.is_ascii_lowercase());
+    let is_value = key.contains(['"', '\'']) && (key.ends_with(';') || !key.contains('.'));
+    if is_base64 && !is_word || is_value { HIDDEN } else { key }
 }
 
 fn did_you_mean(nearest: Option<&str>) -> String {
@@ -137,12 +150,13 @@ impl fmt::Display for Warning {
             Self::UnknownKey { key, nearest } => {
                 write!(
                     f,
-                    "unknown configuration {key} is ignored{}",
+                    "unknown configuration {} is ignored{}",
+                    shown_key(key),
                     did_you_mean(nearest.as_deref())
                 )
             }
             Self::NotActedOn { keys, instead } => write!(f, "set without effect: {keys} ({instead})"),
-            Self::Doubtful { key, message } => write!(f, "configuration {key}: {message}"),
+            Self::Doubtful { key, message } => write!(f, "configuration {}: {message}", shown_key(key)),
         }
     }
 }

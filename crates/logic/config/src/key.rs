@@ -138,7 +138,7 @@ impl ConfigKey {
 
     fn redacted(&self, value: &str) -> String {
         if self.is_sensitive() {
-            "[hidden]".to_owned()
+            value::HIDDEN.to_owned()
         } else {
             value.to_owned()
         }

@@ -6,6 +6,7 @@
 //! - Tables: [`broker_keys`], [`topic_keys`] and [`group_keys`] have a [`ConfigKey`] for each key. [`differences`] lists
 //!   the defaults that differ from Kafka's.
 //! - Types: [`ServerConfig`] is the checked configuration of a node, [`TopicSettings`] that of a topic.
+//! - Security: [`security`] has the settings of TLS, SASL and authorization, also for clients.
 //! - DescribeConfigs: [`describe`] has the entries of its responses.
 //!
 //! The caller reads the files and the environment. No text causes a panic.
@@ -59,4 +60,4 @@ pub use sources::providers::{ProviderSources, resolve_providers};
 pub use throttled_replicas::ThrottledReplicas;
 pub use topic::{CleanupPolicy, TimestampType, TopicCompression, TopicSettings};
 pub use validator::Validator;
-pub use without_effect::without_effect;
+pub use without_effect::{stored_without_effect, without_effect};

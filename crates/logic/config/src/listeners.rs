@@ -9,10 +9,11 @@ use std::fmt;
 use crate::reader::Reader;
 use crate::server::ProcessRoles;
 
-/// The security protocol of a listener. Only `Plaintext` is supported so far.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+/// The security protocol of a listener.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub enum SecurityProtocol {
     /// Neither encrypted nor authenticated.
+    #[default]
     Plaintext,
     /// TLS.
     Ssl,
@@ -23,7 +24,9 @@ pub enum SecurityProtocol {
 }
 
 impl SecurityProtocol {
-    fn parse(text: &str) -> Option<Self> {
+    /// The protocol with this name, in any case.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
         match text.to_ascii_uppercase().as_str() {
             "PLAINTEXT" => Some(Self::Plaintext),
             "SSL" => Some(Self::Ssl),
@@ -31,6 +34,18 @@ impl SecurityProtocol {
             "SASL_SSL" => Some(Self::SaslSsl),
             _ => None,
         }
+    }
+
+    /// Whether connections are encrypted.
+    #[must_use]
+    pub fn has_tls(self) -> bool {
+        matches!(self, Self::Ssl | Self::SaslSsl)
+    }
+
+    /// Whether clients log in with SASL.
+    #[must_use]
+    pub fn has_sasl(self) -> bool {
+        matches!(self, Self::SaslPlaintext | Self::SaslSsl)
     }
 
     /// Kafka's name of the protocol.
@@ -138,12 +153,13 @@ pub struct Listeners {
     pub controller: Vec<Listener>,
     /// The addresses that clients and brokers connect to. An empty host stands for the machine's name, and port 0 for
     /// the port that the listener was bound to.
-    /// the machine's name, a port 0 by the bound one.
     pub advertised: Vec<Listener>,
     /// The advertised addresses of controller listeners, if any.
     pub advertised_controller: Vec<Listener>,
     /// `controller.listener.names`, in upper case. Brokers use the first one.
     pub controller_names: Vec<String>,
+    /// The protocol of the first of `controller_names`.
+    pub controller_protocol: SecurityProtocol,
     /// The listener for traffic between brokers; empty without the broker role.
     pub inter_broker: String,
 }
@@ -158,6 +174,10 @@ impl Listeners {
             .collect();
         let protocols = Protocols::read(reader, &controller_names);
         let all = parse_listeners(reader, "listeners", &protocols);
+        let first = controller_names.first();
+        let controller_protocol = first
+            .map(|name| protocols.of_controllers(reader, name, &all))
+            .unwrap_or_default();
         let (controller, broker): (Vec<_>, Vec<_>) = all
             .into_iter()
             .partition(|listener| controller_names.contains(&listener.name));
@@ -174,6 +194,7 @@ impl Listeners {
             advertised,
             advertised_controller,
             controller_names,
+            controller_protocol,
             inter_broker: String::new(),
         };
         listeners.check_roles(reader, roles);
@@ -305,7 +326,10 @@ impl Protocols {
             }
         }
         // KIP-631: if the map isn't set, controller listeners use PLAINTEXT, so that small clusters don't need a map.
-        if reader.given(Self::KEY).is_none() {
+        // A node with TLS or SASL must choose their protocol itself, as in Kafka.
+        let named = reader.list("listeners").into_iter();
+        let mut named = named.filter_map(|text| SecurityProtocol::parse(text.split_once("://")?.0));
+        if reader.given(Self::KEY).is_none() && named.all(|protocol| protocol == SecurityProtocol::Plaintext) {
             for name in controller_names {
                 if !entries.iter().any(|(known, _)| known == name) {
                     entries.push((name.clone(), SecurityProtocol::Plaintext));
@@ -313,6 +337,18 @@ impl Protocols {
             }
         }
         Self { entries }
+    }
+
+    /// A broker without TLS and SASL on its `own` listeners doesn't need an entry for the controllers.
+    fn of_controllers(&self, reader: &mut Reader<'_>, name: &str, own: &[Listener]) -> SecurityProtocol {
+        let is_secured = own
+            .iter()
+            .any(|listener| listener.protocol != SecurityProtocol::Plaintext);
+        if self.of(name).is_none() && is_secured && !reader.is_wrong("listeners") {
+            let expected = format!("{} doesn't say which security protocol {name} has", Self::KEY);
+            reader.invalid("controller.listener.names", name, expected);
+        }
+        self.of(name).unwrap_or_default()
     }
 
     fn of(&self, name: &str) -> Option<SecurityProtocol> {
@@ -338,15 +374,7 @@ fn parse_listeners(reader: &mut Reader<'_>, key: &str, protocols: &Protocols) ->
             continue;
         };
         let protocol = match protocols.of(&name) {
-            Some(SecurityProtocol::Plaintext) => SecurityProtocol::Plaintext,
-            Some(other) => {
-                let expected = format!(
-                    "{} isn't supported yet: use a listener with the protocol PLAINTEXT",
-                    other.name()
-                );
-                reader.invalid(key, text, expected);
-                other
-            }
+            Some(protocol) => protocol,
             None => {
                 let expected = format!(
                     "{} doesn't say which security protocol {name} has; add {name}:PLAINTEXT",

@@ -3,10 +3,11 @@
 //! The constructor checks each value against its row. After that the typed getters can't fail. They return the default
 //! for an invalid value, so that one error doesn't hide the next.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::broker_keys::{broker_key, broker_keys, is_plugins, is_removed, nearest_broker_key};
-use crate::error::{ConfigError, Warning};
+use crate::error::{ConfigError, ConfigErrors, Warning};
 use crate::key::DefaultValue;
 use crate::sources::properties::Properties;
 use crate::value;
@@ -14,6 +15,8 @@ use crate::value;
 #[derive(Debug)]
 pub(crate) struct Reader<'a> {
     properties: &'a Properties,
+    /// The keys that [`Self::use_key`] has found.
+    used: BTreeSet<String>,
     pub(crate) errors: Vec<ConfigError>,
     pub(crate) warnings: Vec<Warning>,
 }
@@ -21,11 +24,7 @@ pub(crate) struct Reader<'a> {
 impl<'a> Reader<'a> {
     /// Checks each value, and that no required key is missing.
     pub(crate) fn new(properties: &'a Properties) -> Self {
-        let mut reader = Self {
-            properties,
-            errors: Vec::new(),
-            warnings: Vec::new(),
-        };
+        let mut reader = Self::unchecked(properties);
         for (key, text) in properties.iter() {
             match broker_key(key) {
                 Some(row) => {
@@ -51,6 +50,40 @@ impl<'a> Reader<'a> {
             }
         }
         reader
+    }
+
+    /// A reader for properties that aren't a node's whole configuration.
+    pub(crate) fn unchecked(properties: &'a Properties) -> Self {
+        Self {
+            properties,
+            used: BTreeSet::new(),
+            errors: Vec::new(),
+            warnings: Vec::new(),
+        }
+    }
+
+    /// The value unless there are errors, and the warnings. A mistake that several listeners share is reported once.
+    pub(crate) fn finish<T>(self, value: T) -> (Result<T, ConfigErrors>, Vec<Warning>) {
+        let errors = distinct(self.errors);
+        let result = if errors.is_empty() {
+            Ok(value)
+        } else {
+            Err(ConfigErrors(errors))
+        };
+        (result, distinct(self.warnings))
+    }
+
+    /// The configured value without blanks around it, even if it is empty. The key then isn't among [`Self::unused`].
+    pub(crate) fn use_key(&mut self, key: &str) -> Option<&'a str> {
+        let value = self.properties.get(key)?;
+        self.used.insert(key.to_owned());
+        Some(value.trim())
+    }
+
+    /// The entries with a value that [`Self::use_key`] hasn't returned.
+    pub(crate) fn unused(&self) -> Vec<(&'a str, &'a str)> {
+        let keys = self.keys().filter(|key| !self.used.contains(*key));
+        keys.filter_map(|key| Some((key, self.given(key)?))).collect()
     }
 
     pub(crate) fn invalid(&mut self, key: &str, value: impl Into<String>, expected: impl Into<String>) {
@@ -129,4 +162,14 @@ impl<'a> Reader<'a> {
             .and_then(|text| parse(text).ok());
         given.or_else(|| parse(row.default_text()?).ok())
     }
+}
+
+fn distinct<T: PartialEq>(all: Vec<T>) -> Vec<T> {
+    let mut kept = Vec::new();
+    for item in all {
+        if !kept.contains(&item) {
+            kept.push(item);
+        }
+    }
+    kept
 }

@@ -184,6 +184,9 @@ impl Sources {
     fn read() -> Self {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
         let mut sources = Self::default();
+        // Security keys change fields only on a secured listener, so their names count. `security/tests.rs` checks the fields.
+        sources.gather(&root.join("crates/logic/config/src/security"));
+        sources.fields.clear();
         for place in PRODUCT {
             sources.gather(&root.join(place));
         }

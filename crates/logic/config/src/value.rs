@@ -6,6 +6,9 @@ use std::collections::HashSet;
 
 use crate::key::ConfigType;
 
+/// Stands for a secret in messages.
+pub(crate) const HIDDEN: &str = "[hidden]";
+
 /// `true` or `false`, in any case.
 pub(crate) fn boolean(text: &str) -> Result<bool, String> {
     let text = text.trim();

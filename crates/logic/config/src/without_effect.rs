@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 
 use crate::broker_keys::{broker_key, is_plugins};
+use crate::defaults::BrokerDefaults;
 use crate::error::Warning;
 use crate::key::{ConfigKey, Support};
+use crate::security::{is_of_tls_listener, is_security_key, needs_restart};
 use crate::sources::properties::Properties;
 use crate::topic_keys::topic_key;
 
@@ -15,8 +17,6 @@ const OWN_PACE: &str = "Klamm adapts its threads, buffers and intervals to the l
 const QUORUM: &str = "Klamm's metadata quorum has its own timeouts and file sizes: nothing needs to be set";
 const REPLICATION: &str = "leaders push new records to followers at once: nothing needs to be set";
 const TIERED: &str = "tiered storage isn't supported: keep records with retention.ms and retention.bytes";
-const SECURITY: &str =
-    "TLS, SASL and authorization aren't supported yet: let only trusted networks reach the listeners";
 const TRANSACTIONS: &str = "the coordinator has a timer for each transaction, and requests wait for it without polling";
 const SHARE_GROUPS: &str = "share groups aren't supported yet: use consumer groups";
 const STREAMS_GROUPS: &str = "the streams protocol isn't supported yet: run Kafka Streams with group.protocol=classic";
@@ -98,17 +98,24 @@ const INSTEAD: &[(&[&str], &str)] = &[
         TIERED,
     ),
     (
-        &[
-            "sasl.",
-            "ssl.",
-            "delegation.token.",
-            "authorizer.class.name",
-            "connection.failed.authentication.delay.ms",
-            "connections.max.reauth.ms",
-            "principal.builder.class",
-            "security.providers",
-        ],
-        SECURITY,
+        &["sasl.kerberos."],
+        "GSSAPI (Kerberos) isn't supported: use SCRAM, OAUTHBEARER or client certificates",
+    ),
+    (
+        &["sasl.oauthbearer.assertion."],
+        "assertions aren't supported: a node gets its token with a client secret or from a file",
+    ),
+    (
+        &["sasl.login.", "sasl.oauthbearer.jwks.endpoint.retry."],
+        "requests to the identity provider have their own timeouts and intervals: nothing needs to be set",
+    ),
+    (
+        &["ssl.protocol"],
+        "the newest common version of TLS is used: limit the versions with ssl.enabled.protocols",
+    ),
+    (
+        &["ssl.secure.random.implementation"],
+        "the TLS library has its own random numbers: nothing needs to be set",
     ),
     (
         &["transaction.two.phase.commit.enable"],
@@ -174,7 +181,20 @@ pub fn without_effect(key: &str, value: &str) -> Option<&'static str> {
     }
 }
 
-fn is_default(row: &ConfigKey, value: &str) -> bool {
+/// Like [`without_effect`], for a value that was set while this broker ran.
+#[must_use]
+pub fn stored_without_effect(key: &str, value: &str, broker: &BrokerDefaults) -> Option<&'static str> {
+    let is_acting = |row: &&ConfigKey| row.support == Support::Acts && !is_default(row, value);
+    match broker_key(key).filter(is_acting) {
+        Some(_) if needs_restart(key) => Some("a node reads it only from its file: set it there and restart the node"),
+        Some(_) if is_security_key(key) && !is_of_tls_listener(key, broker) => {
+            Some("this node has no TLS listener with this name")
+        }
+        Some(_) | None => without_effect(key, value),
+    }
+}
+
+pub(crate) fn is_default(row: &ConfigKey, value: &str) -> bool {
     let value = value.trim();
     value.is_empty()
         || row
@@ -195,7 +215,9 @@ pub(crate) fn warnings(properties: &Properties) -> Vec<Warning> {
         let own = key.strip_prefix("listener.name.").and_then(|rest| rest.split_once('.'));
         let acts_for_all = own.filter(|(_, name)| {
             let row = broker_key(key);
-            row.is_some_and(|row| row.support == Support::Acts) && !OF_ONE_LISTENER.contains(name)
+            row.is_some_and(|row| row.support == Support::Acts)
+                && !OF_ONE_LISTENER.contains(name)
+                && !is_security_key(key)
         });
         let instead = match acts_for_all {
             Some(_) => Some("it can't be set for one listener: set it without listener.name.NAME"),
@@ -232,7 +254,7 @@ mod tests {
     #[test]
     fn keys_with_the_same_alternative_share_a_warning() {
         let text = "num.io.threads=16\nnum.network.threads=3\nbackground.threads=4\nmetric.reporters=com.example.Reporter\n\
-                    listener.name.a.ssl.keystore.location=/x\nlistener.name.a.num.partitions=5\nlistener.name.a.max.connections=5\n\
+                    listener.name.a.ssl.protocol=TLS\nlistener.name.a.num.partitions=5\nlistener.name.a.max.connections=5\n\
                     rsm.config.chunk.size=1\nremote.log.storage.system.enable=TRUE\ntransaction.max.timeout.ms=\n";
         let texts: Vec<String> = warnings(&Properties::parse(text))
             .iter()
@@ -241,7 +263,7 @@ mod tests {
         for (named, others) in [
             ("background.threads, num.io.threads", "nothing needs to be set"),
             ("metric.reporters", "klamm.http.listener"),
-            ("listener.name.a.ssl.keystore.location", "TLS"),
+            ("listener.name.a.ssl.protocol", "TLS"),
             ("listener.name.a.num.partitions", "without listener.name"),
             ("remote.log.storage.system.enable, rsm.config.chunk.size", "tiered"),
         ] {

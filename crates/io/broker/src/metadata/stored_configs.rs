@@ -3,13 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use config::without_effect;
+use config::{BrokerDefaults, stored_without_effect};
 use metadata::control::stored_value_error;
 use metadata::{ConfigResource, ImageDelta, MetadataImage};
 use types::BrokerId;
 
 /// Checks the configurations that a metadata change touched. At the start these are all.
-pub(crate) fn warn_of_ignored(local: BrokerId, image: &MetadataImage, delta: &ImageDelta) {
+pub(crate) fn warn_of_ignored(local: BrokerId, defaults: &BrokerDefaults, image: &MetadataImage, delta: &ImageDelta) {
     let mut idle: BTreeMap<&str, Idle<'_>> = BTreeMap::new();
     for resource in &delta.configs_changed {
         if matches!(resource, ConfigResource::Broker(id) if *id != local) {
@@ -20,7 +20,7 @@ pub(crate) fn warn_of_ignored(local: BrokerId, image: &MetadataImage, delta: &Im
         for (key, value) in image.config(resource) {
             if let Some(reason) = stored_value_error(resource, key, value) {
                 tracing::warn!(entity = %entity(resource), %reason, "a stored configuration value is ignored: set it again or delete it");
-            } else if let Some(instead) = without_effect(key, value).filter(|_| !is_own) {
+            } else if let Some(instead) = stored_without_effect(key, value, defaults).filter(|_| !is_own) {
                 let idle = idle.entry(instead).or_default();
                 idle.keys.insert(key);
                 idle.entities.insert(entity(resource));

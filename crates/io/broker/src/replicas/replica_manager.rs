@@ -230,7 +230,7 @@ impl ReplicaManager {
     /// Applies a new metadata image to the replicas.
     pub async fn apply(self: &Arc<Self>, image: &Arc<MetadataImage>, delta: &ImageDelta) {
         let _one = self.applying.lock().await;
-        warn_of_ignored(self.host.local, image, delta);
+        warn_of_ignored(self.host.local, self.defaults(), image, delta);
         let configs = self.configs(image);
         self.throttles.configure(&configs);
         self.cleaner.configure(&configs);

@@ -22,6 +22,7 @@ const INTERNAL_TABLES: &[&[ConfigKey]] = &[
     log::INTERNAL_KEYS,
     replication::INTERNAL_KEYS,
     groups::INTERNAL_KEYS,
+    security::AUTHORIZER_KEYS,
     tiered::INTERNAL_KEYS,
 ];
 
@@ -137,8 +138,11 @@ mod tests {
         let count = names.len();
         names.dedup();
         assert_eq!(names.len(), count);
-        // The keys of Kafka 4.4, and Klamm's own.
-        assert_eq!(count, 370 + crate::differences::OWN_KEYS.len());
+        // The keys of Kafka 4.4 and of its authorizer, and Klamm's own.
+        assert_eq!(
+            count,
+            370 + security::AUTHORIZER_KEYS.len() + crate::differences::OWN_KEYS.len()
+        );
     }
 
     #[test]

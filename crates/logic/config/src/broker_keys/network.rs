@@ -18,11 +18,11 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "Whether a request for an unknown topic creates it.";
     "client.quota.callback.class": Class = null, Any; Low ReadOnly Accepts;
         "A Java class that decides client quotas. Not loaded here.";
-    "connection.failed.authentication.delay.ms": Int = "100", AtLeast(0); Low ReadOnly Accepts;
+    "connection.failed.authentication.delay.ms": Int = "100", AtLeast(0); Low ReadOnly Acts;
         "The pause before a connection that failed to authenticate is closed.";
     "connections.max.idle.ms": Long = "600000", Any; Medium ReadOnly Acts;
         "Connections idle for longer are closed.";
-    "connections.max.reauth.ms": Long = "0", Any; Medium ReadOnly Accepts;
+    "connections.max.reauth.ms": Long = "0", Any; Medium ReadOnly Acts;
         "The time after which a SASL client must authenticate again; 0 means never.";
     "controller.quota.window.num": Int = "11", AtLeast(1); Low ReadOnly Acts;
         "The number of windows over which the quota for changes of topics is measured.";

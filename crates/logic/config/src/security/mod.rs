@@ -1,15 +1,34 @@
 //! The settings of TLS, SASL and authorization, for a node and for a client.
+//!
+//! `node`, `client`, `tls` and `oauth` have the types. The `read_*` modules fill them through a `view` of the properties.
 
+mod changes;
 mod client;
+mod first_users;
+mod jaas;
+mod jaas_syntax;
+mod java;
 mod node;
 mod oauth;
+mod read_client;
+mod read_node;
+mod read_oauth;
+mod read_sasl;
+mod read_tls;
+mod review;
+#[cfg(test)]
+mod tests;
 mod tls;
+mod view;
 
+pub use changes::needs_restart;
+pub(crate) use changes::{check_change, is_of_tls_listener, is_security_key};
 pub use client::{ClientSecurity, SaslLogin};
+pub use jaas::login_module;
 pub use node::{
     AuthorizerConfig, ClusterSecret, EnabledMechanism, FirstPassword, FirstUser, ListenerSecurity, SecurityConfig,
     TokenConfig, Verifier,
 };
 pub use oauth::{JwksConfig, OAuthLogin, OAuthValidation, TokenSource};
-pub use sasl::Secret;
+pub use sasl::{Mechanism, Secret};
 pub use tls::{ClientAuth, Setting, Store, TlsConfig};

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use sasl::Secret;
 use sasl::scram::{ScramCredential, ScramMechanism};
+use sasl::{Mechanism, Secret};
 
 use super::{ClientSecurity, OAuthValidation, TlsConfig};
 
@@ -58,6 +58,18 @@ pub enum Verifier {
     Scram(ScramMechanism),
     /// The rules for tokens.
     OAuthBearer(OAuthValidation),
+}
+
+impl Verifier {
+    /// The mechanism.
+    #[must_use]
+    pub fn mechanism(&self) -> Mechanism {
+        match self {
+            Self::Plain(_) => Mechanism::Plain,
+            Self::Scram(mechanism) => Mechanism::Scram(*mechanism),
+            Self::OAuthBearer(_) => Mechanism::OAuthBearer,
+        }
+    }
 }
 
 /// The settings of Kafka's `StandardAuthorizer`.

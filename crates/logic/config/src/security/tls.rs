@@ -13,6 +13,15 @@ pub struct Setting<T> {
     pub value: T,
 }
 
+impl<T> Setting<T> {
+    pub(super) fn map<U>(self, convert: impl FnOnce(T) -> U) -> Setting<U> {
+        Setting {
+            key: self.key,
+            value: convert(self.value),
+        }
+    }
+}
+
 /// A keystore or a truststore.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Store {

@@ -16,6 +16,7 @@ use crate::quorum::QuorumConfig;
 use crate::reader::Reader;
 use crate::security::SecurityConfig;
 use crate::sources::properties::Properties;
+use crate::sources::providers::{NoSources, ProviderSources};
 use crate::{tight_limits, without_effect};
 
 /// The replica selector that prefers the consumer's rack. Besides it and the default, no class can be loaded.
@@ -193,18 +194,29 @@ impl ServerConfig {
     /// # Errors
     /// All errors, each with its key, its value and what is allowed.
     pub fn from_properties(properties: &Properties) -> Result<(Self, Vec<Warning>), ConfigErrors> {
-        let (config, reader) = Self::check(properties);
-        if reader.errors.is_empty() {
-            Ok((config, reader.warnings))
-        } else {
-            Err(ConfigErrors(reader.errors))
-        }
+        let (config, warnings) = Self::with_sources(properties, &NoSources);
+        Ok((config?, warnings))
     }
 
-    /// The warnings alone. If a required key is missing, one of them may name its misspelt form.
-    #[must_use]
-    pub fn warnings(properties: &Properties) -> Vec<Warning> {
-        Self::check(properties).1.warnings
+    /// Like [`Self::from_properties`], with Java's options in `KAFKA_OPTS` and the JAAS file that they name.
+    ///
+    /// The warnings also come with errors. If a required key is missing, one of them may name its misspelt form.
+    pub fn with_sources(
+        properties: &Properties,
+        sources: &dyn ProviderSources,
+    ) -> (Result<Self, ConfigErrors>, Vec<Warning>) {
+        let (mut config, mut reader) = Self::check(properties);
+        config.security = SecurityConfig::read(&mut reader, sources, &config);
+        reader.finish(config)
+    }
+
+    /// Leaves `security` empty, so the result must not start a node. For tools that run without the node's JAAS file.
+    ///
+    /// # Errors
+    /// All errors of the other settings.
+    pub fn without_security(properties: &Properties) -> Result<Self, ConfigErrors> {
+        let (config, reader) = Self::check(properties);
+        reader.finish(config).0
     }
 
     fn check(properties: &Properties) -> (Self, Reader<'_>) {

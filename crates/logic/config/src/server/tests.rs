@@ -196,19 +196,6 @@ fn an_address_for_all_interfaces_cannot_be_advertised() {
 }
 
 #[test]
-fn unsupported_security_protocols_and_authorizers_are_refused() {
-    assert!(errors("listeners=SSL://:29092,CONTROLLER://:29093").contains("SSL isn't supported yet"));
-    assert!(
-        errors("listener.security.protocol.map=PLAINTEXT:SASL_SSL,CONTROLLER:PLAINTEXT")
-            .contains("SASL_SSL isn't supported yet")
-    );
-    assert!(
-        errors("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
-            .contains("isn't supported yet")
-    );
-}
-
-#[test]
 fn listener_names_need_a_protocol_and_are_unique() {
     assert!(errors("listeners=FOO://:1,CONTROLLER://:2,PLAINTEXT://:3").contains("add FOO:PLAINTEXT"));
     assert!(errors("listeners=PLAINTEXT://:1,PLAINTEXT://:3,CONTROLLER://:2").contains("PLAINTEXT occurs twice"));

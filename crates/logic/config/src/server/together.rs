@@ -25,10 +25,6 @@ impl ServerConfig {
         self.check_cordoned(reader);
         check_assignment_intervals(reader);
         check_protocols(reader);
-        if let Some(class) = reader.given("authorizer.class.name") {
-            let expected = "authorization isn't supported yet, so every client could do everything: leave it out";
-            reader.invalid("authorizer.class.name", class, expected);
-        }
         if self.groups.min_session_timeout > self.groups.max_session_timeout {
             let given = reader.text("group.min.session.timeout.ms").unwrap_or_default();
             reader.invalid(

@@ -64,7 +64,8 @@ impl GatheredProperties {
         Ok(())
     }
 
-    fn set(&mut self, key: String, value: String, place: String) {
+    /// Adds a value from another source, which `place` names.
+    pub fn set(&mut self, key: String, value: String, place: String) {
         self.places.insert(key.clone(), place);
         self.properties.set(key, value);
     }

@@ -2,14 +2,17 @@
 //!
 //! The format is that of `java.util.Properties`. Comments begin with `#` or `!`. An `=`, a `:` or blanks separate key
 //! and value. A backslash continues the line, or begins an escape: `\t \n \r \f \uXXXX`, and `\x` for any other x. If a
-//! key occurs twice, the later line counts. This module doesn't know which keys exist.
+//! key occurs twice, the later line counts.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
-use crate::error::ConfigError;
+use crate::broker_keys::broker_key;
+use crate::error::{ConfigError, shown_key};
+use crate::value::HIDDEN;
 
 /// Keys and values in text, ordered by key.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub struct Properties {
     entries: BTreeMap<String, String>,
 }
@@ -69,7 +72,11 @@ impl Properties {
                 self.set(key.trim(), value.trim());
                 Ok(())
             }
-            Some(_) | None => Err(ConfigError::invalid("--override", assignment, "expected key=value")),
+            Some(_) | None => {
+                // The text after a wrong separator may be a secret.
+                let key = assignment.split_inclusive(['=', ':', ' ']).next().unwrap_or_default();
+                Err(ConfigError::invalid("--override", key, "expected key=value"))
+            }
         }
     }
 
@@ -88,6 +95,17 @@ impl Properties {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
+    }
+}
+
+impl fmt::Debug for Properties {
+    /// Hides secrets, and the values of unknown keys, which may be secrets.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let is_public = |key| broker_key(key).is_some_and(|row| !row.is_sensitive());
+        let shown = self
+            .iter()
+            .map(|(key, value)| (shown_key(key), if is_public(key) { value } else { HIDDEN }));
+        f.debug_map().entries(shown).finish()
     }
 }
 

@@ -30,6 +30,23 @@ pub trait ProviderSources {
     fn text(&self, path: &Path) -> Result<String, String>;
 }
 
+/// An empty environment without files.
+pub(crate) struct NoSources;
+
+impl ProviderSources for NoSources {
+    fn variable(&self, _: &str) -> Option<String> {
+        None
+    }
+
+    fn real_path(&self, _: &Path) -> Option<PathBuf> {
+        None
+    }
+
+    fn text(&self, _: &Path) -> Result<String, String> {
+        Err("files can't be used here".to_owned())
+    }
+}
+
 /// Replaces the variables in all values, except those of the providers' own keys.
 ///
 /// # Errors

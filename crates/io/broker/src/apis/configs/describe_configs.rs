@@ -147,7 +147,7 @@ fn to_response(entry: &ConfigEntry, detail: Detail) -> DescribeConfigsResourceRe
             .with_source(synonym.source.wire_code())
     });
     DescribeConfigsResourceResult::default()
-        .with_name(text(entry.name))
+        .with_name(text(&entry.name))
         .with_value(entry.value.as_deref().map(text))
         .with_read_only(entry.read_only)
         .with_config_source(entry.source.wire_code())

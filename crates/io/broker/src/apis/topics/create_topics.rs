@@ -141,7 +141,7 @@ fn configs(broker: &BrokerContext, topic: &CreatableTopic) -> Vec<CreatableTopic
         .into_iter()
         .map(|entry| {
             CreatableTopicConfigs::default()
-                .with_name(text(entry.name))
+                .with_name(text(&entry.name))
                 .with_value(entry.value.as_deref().map(text))
                 .with_read_only(entry.read_only)
                 .with_config_source(entry.source.wire_code())

@@ -1,0 +1,106 @@
+//! The images' own variables for TLS and SASL: those of Apache's and Confluent's image here, Bitnami's in `bitnami_security`.
+//!
+//! As in those images, they apply only to listeners with such a protocol. A variable that stays unused causes a warning.
+
+use anyhow::{Result, ensure};
+use config::SecurityProtocol;
+
+use super::bitnami_security::is_bitnamis_variable;
+use super::variables::{NodeVariables, ports};
+use crate::settings::read_secret;
+
+const SECRETS: &str = "etc/kafka/secrets";
+
+/// Variables that name a file in [`SECRETS`]. A location is the file's path, and a password is its content.
+const SECRET_FILES: [(&str, &str); 5] = [
+    ("KAFKA_SSL_KEYSTORE_FILENAME", "ssl.keystore.location"),
+    ("KAFKA_SSL_KEYSTORE_CREDENTIALS", "ssl.keystore.password"),
+    ("KAFKA_SSL_KEY_CREDENTIALS", "ssl.key.password"),
+    ("KAFKA_SSL_TRUSTSTORE_FILENAME", "ssl.truststore.location"),
+    ("KAFKA_SSL_TRUSTSTORE_CREDENTIALS", "ssl.truststore.password"),
+];
+
+/// What the variables say before they are translated.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct SecurityWishes {
+    has_bitnamis_defaults: bool,
+    forbids_plaintext: bool,
+}
+
+impl NodeVariables {
+    pub(super) fn security_wishes(&self) -> SecurityWishes {
+        let allows_plaintext = self.variables.get("ALLOW_PLAINTEXT_LISTENER");
+        let is_bitnamis = |name: &String| name.starts_with("KAFKA_CFG_") || is_bitnamis_variable(name);
+        SecurityWishes {
+            // Bitnami's image adds nothing to a mounted file.
+            has_bitnamis_defaults: self.variables.keys().any(is_bitnamis) && !self.mounts.is_bitnamis_file,
+            forbids_plaintext: allows_plaintext.is_some_and(|value| ["no", "false"].contains(&value.as_str())),
+        }
+    }
+
+    /// Replaces the variables by keys. The listeners must be complete.
+    pub(super) fn translate_security(&mut self, wishes: SecurityWishes) -> Result<()> {
+        let has_tls = !self.listeners_with(SecurityProtocol::has_tls).is_empty();
+        ensure!(
+            !wishes.forbids_plaintext || has_tls || !self.listeners_with(SecurityProtocol::has_sasl).is_empty(),
+            "ALLOW_PLAINTEXT_LISTENER asks for TLS or SASL, but all listeners are PLAINTEXT: change \
+             KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP, or remove the variable"
+        );
+        if has_tls {
+            self.translate_secret_files()?;
+        }
+        self.find_bitnamis_login_file();
+        if wishes.has_bitnamis_defaults {
+            self.translate_bitnami_tls()?;
+            self.translate_bitnami_sasl()?;
+        }
+        self.variables.retain(|name, value| {
+            let is_images = is_bitnamis_variable(name) || SECRET_FILES.iter().any(|(known, _)| known == name);
+            if is_images && !value.is_empty() {
+                self.unused.push(name.clone());
+            }
+            !is_images
+        });
+        Ok(())
+    }
+
+    fn translate_secret_files(&mut self) -> Result<()> {
+        // The images' scripts run only for such a listener name, and then overwrite the keys.
+        let overwrites = self
+            .get("advertised.listeners")
+            .is_some_and(|list| list.contains("SSL://"));
+        for (variable, key) in SECRET_FILES {
+            if (overwrites || self.get(key).is_none())
+                && let Some(name) = self.variables.remove(variable).filter(|name| !name.is_empty())
+            {
+                let path = self.mounts.root.join(format!("{SECRETS}/{name}"));
+                let value = if key.ends_with(".location") {
+                    path.display().to_string()
+                } else {
+                    read_secret(variable, &path)?
+                };
+                self.set(key, &value);
+            }
+        }
+        Ok(())
+    }
+
+    /// The names of the listeners with such a protocol that the node opens or connects to, in lower case.
+    pub(super) fn listeners_with(&self, fits: fn(SecurityProtocol) -> bool) -> Vec<String> {
+        let lower = |key| self.get(key).unwrap_or_default().to_ascii_lowercase();
+        let mut names: Vec<String> = ports(&lower("listeners")).map(|(name, _)| name.to_owned()).collect();
+        let controller = self.controller_name().map(|name| name.to_ascii_lowercase());
+        names.extend(controller.filter(|name| !names.contains(name)));
+        let map = lower("listener.security.protocol.map");
+        names.retain(|name| {
+            let mut entries = map.split(',').filter_map(|entry| entry.split_once(':'));
+            let entry = entries.find(|(known, _)| known.trim() == name);
+            SecurityProtocol::parse(entry.map_or(name, |(_, protocol)| protocol.trim())).is_some_and(fits)
+        });
+        names
+    }
+}
+
+#[cfg(test)]
+#[path = "security_tests.rs"]
+mod tests;

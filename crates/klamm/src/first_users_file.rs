@@ -1,0 +1,43 @@
+//! The file in the metadata directory in which `kafka-storage format --add-scram` leaves the users of a new cluster.
+//!
+//! It has salts and derived keys, never passwords. The keys allow guessing passwords offline, so only the owner may read them.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
+
+use admin::text_files::read_text;
+use anyhow::{Context as _, Result, anyhow};
+use config::security::FirstUser;
+
+const NAME: &str = "klamm.bootstrap.scram";
+
+/// Replaces the file. Write `meta.properties` afterwards: that syncs the directory, and marks the format step as complete.
+pub(crate) fn write(directory: &Path, users: &[FirstUser]) -> Result<()> {
+    let path = directory.join(NAME);
+    replace(&path, users).with_context(|| format!("can't write {}", path.display()))
+}
+
+fn replace(path: &Path, users: &[FirstUser]) -> io::Result<()> {
+    if path.exists() {
+        fs::remove_file(path)?;
+    }
+    if users.is_empty() {
+        return Ok(());
+    }
+    let mut file = File::options().write(true).create_new(true).mode(0o600).open(path)?;
+    for user in users {
+        writeln!(file, "{}", user.derived_entry(&rand::random::<[u8; 24]>()))?;
+    }
+    file.sync_all()
+}
+
+/// The users in the file, if there is one. The node reports a directory that can't be read when it opens it.
+pub(crate) fn read(directory: &Path) -> Result<Vec<FirstUser>> {
+    let path = directory.join(NAME);
+    if !path.is_file() {
+        return Ok(Vec::new());
+    }
+    FirstUser::parse_list(&read_text(&path)?).map_err(|mistake| anyhow!("{} is damaged: {mistake}", path.display()))
+}

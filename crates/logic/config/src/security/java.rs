@@ -1,0 +1,47 @@
+//! Settings that Kafka leaves to Java: system properties, and the names of classes.
+
+use super::view::View;
+use crate::sources::providers::ProviderSources;
+
+/// The package of Kafka's own security classes.
+pub(super) const PACKAGE: &str = "org.apache.kafka.common.security.";
+
+/// The variables from which Kafka's scripts and the JVM take options. A later one wins.
+const VARIABLES: [&str; 7] = [
+    "JAVA_TOOL_OPTIONS",
+    "JDK_JAVA_OPTIONS",
+    "KAFKA_HEAP_OPTS",
+    "KAFKA_JVM_PERFORMANCE_OPTS",
+    "KAFKA_JMX_OPTS",
+    "KAFKA_OPTS",
+    "EXTRA_ARGS",
+];
+
+/// The value of `-Dname=value`.
+pub(super) fn system_property(sources: &dyn ProviderSources, name: &str) -> Option<String> {
+    let (start, quotes) = (format!("-D{name}="), ['"', '\'']);
+    VARIABLES.iter().rev().find_map(|variable| {
+        let options = sources.variable(variable)?;
+        let mut options = options.split_whitespace().rev();
+        let value = options.find_map(|option| option.trim_start_matches(quotes).strip_prefix(&start))?;
+        Some(value.trim_matches(quotes).to_owned())
+    })
+}
+
+impl<'a> View<'_, 'a> {
+    /// The configured class without [`PACKAGE`]. A class that isn't built in is an error, because it may restrict access.
+    pub(super) fn class(&mut self, key: &str, built_in: &[&str]) -> Option<&'a str> {
+        let given = self.given(key)?;
+        let class = given
+            .value
+            .strip_prefix(PACKAGE)
+            .filter(|class| built_in.contains(class));
+        if class.is_none() {
+            self.invalid(
+                &given,
+                "Java classes can't be loaded: leave the key out to get Kafka's default behavior",
+            );
+        }
+        class
+    }
+}

@@ -1,0 +1,128 @@
+//! Reads the security keys of a client, with the names of Java's client or of librdkafka.
+
+use super::view::View;
+use super::{ClientSecurity, SaslLogin, TlsConfig};
+use crate::broker_keys::{broker_key, broker_keys};
+use crate::error::{ConfigErrors, Warning};
+use crate::listeners::SecurityProtocol;
+use crate::nearest::nearest;
+use crate::reader::Reader;
+use crate::sources::properties::Properties;
+use crate::sources::providers::{NoSources, ProviderSources};
+use crate::without_effect::is_default;
+
+/// The supported keys that a broker doesn't have.
+const CLIENT_KEYS: &[&str] = &[
+    "sasl.mechanism",
+    "sasl.mechanisms",
+    "sasl.oauthbearer.client.id",
+    "sasl.oauthbearer.client.secret",
+    "sasl.oauthbearer.extensions",
+    "sasl.oauthbearer.header.urlencode",
+    "sasl.password",
+    "sasl.username",
+    "security.protocol",
+    "ssl.ca.location",
+    "ssl.ca.pem",
+    "ssl.certificate.location",
+    "ssl.certificate.pem",
+    "ssl.key.location",
+    "ssl.key.pem",
+];
+
+/// Keys of librdkafka with the only value that is supported.
+const FIXED: [(&str, &str); 3] = [
+    ("enable.ssl.certificate.verification", "true"),
+    ("enable.sasl.oauthbearer.unsecure.jwt", "false"),
+    ("sasl.oauthbearer.method", "oidc"),
+];
+
+impl ClientSecurity {
+    /// Whether a key is about security. Such a key is honored, refused or named in a warning here.
+    #[must_use]
+    pub fn reads(key: &str) -> bool {
+        let starts = ["security.", "ssl.", "sasl.", "enable.ssl.", "enable.sasl.", "https.ca."];
+        starts.iter().any(|start| key.starts_with(start))
+    }
+
+    /// Like [`Self::with_sources`], without an environment and without files.
+    ///
+    /// # Errors
+    /// All keys that are wrong, missing or not supported.
+    pub fn from_properties(properties: &Properties) -> Result<(Self, Vec<Warning>), ConfigErrors> {
+        Self::with_sources(properties, &NoSources)
+    }
+
+    /// Reads a client's properties. Tools pass `admin::client_properties::Machine` as `sources`, which provides:
+    ///
+    /// - the section `KafkaClient` of the file in `KAFKA_OPTS=-Djava.security.auth.login.config=FILE`, if `sasl.jaas.config`
+    ///   isn't set
+    /// - the files in librdkafka's `ssl.key.location` and `ssl.certificate.location`
+    ///
+    /// # Errors
+    /// All keys that are wrong, missing or not supported.
+    pub fn with_sources(
+        properties: &Properties,
+        sources: &dyn ProviderSources,
+    ) -> Result<(Self, Vec<Warning>), ConfigErrors> {
+        let mut reader = Reader::unchecked(properties);
+        let view = &mut View::new(&mut reader, sources);
+        let protocol = view.given("security.protocol").and_then(|given| {
+            let protocol = SecurityProtocol::parse(given.value);
+            if protocol.is_none() {
+                view.invalid(&given, "must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL");
+            }
+            protocol
+        });
+        let security = Self::read(view, protocol.unwrap_or_default(), "sasl.mechanism");
+        for (key, supported) in FIXED {
+            if let Some(given) = view
+                .given(key)
+                .filter(|given| !given.value.eq_ignore_ascii_case(supported))
+            {
+                view.invalid(&given, format!("only {supported} is supported"));
+            }
+        }
+        check_unused(view);
+        let (security, warnings) = reader.finish(security);
+        Ok((security?, warnings))
+    }
+
+    /// The security of connections with a protocol. `mechanism_key` names the mechanism.
+    pub(super) fn read(view: &mut View<'_, '_>, protocol: SecurityProtocol, mechanism_key: &str) -> Self {
+        Self {
+            tls: protocol.has_tls().then(|| TlsConfig::read(view)),
+            sasl: protocol
+                .has_sasl()
+                .then(|| SaslLogin::read(view, mechanism_key))
+                .flatten(),
+        }
+    }
+}
+
+/// An unknown key may ask for a protection, as `ssl.crl.location` does, so it is an error.
+fn check_unused(view: &mut View<'_, '_>) {
+    let mut idle = Vec::new();
+    for (key, value) in view
+        .reader
+        .unused()
+        .into_iter()
+        .filter(|(key, _)| ClientSecurity::reads(key))
+    {
+        match broker_key(key) {
+            Some(row) if is_default(row, value) => {}
+            None if !CLIENT_KEYS.contains(&key) => {
+                let known = CLIENT_KEYS.iter().copied().chain(broker_keys().map(|row| row.name));
+                let hint = nearest(key, known).map(|near| format!("; the nearest supported key is {near}"));
+                view.invalid_secret(key, format!("this key isn't supported{}", hint.unwrap_or_default()));
+            }
+            Some(_) | None => idle.push(key),
+        }
+    }
+    if !idle.is_empty() {
+        view.reader.warnings.push(Warning::NotActedOn {
+            keys: idle.join(", "),
+            instead: "not used by a client with this security.protocol and sasl.mechanism",
+        });
+    }
+}

@@ -1,0 +1,149 @@
+//! Reads the security settings of a node. Keys that no listener uses aren't checked, and only cause a warning.
+
+use super::read_sasl::enabled_mechanisms;
+use super::view::View;
+use super::{
+    AuthorizerConfig, ClientSecurity, ClusterSecret, ListenerSecurity, SecurityConfig, TlsConfig, TokenConfig, review,
+};
+use crate::listeners::{Listener, SecurityProtocol};
+use crate::reader::Reader;
+use crate::server::ServerConfig;
+use crate::sources::providers::ProviderSources;
+use crate::value;
+
+const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+
+impl SecurityConfig {
+    pub(crate) fn read(reader: &mut Reader<'_>, sources: &dyn ProviderSources, node: &ServerConfig) -> Self {
+        let (view, listeners) = (&mut View::new(reader, sources), &node.listeners);
+        let mut config = Self {
+            authorizer: authorizer(view),
+            tokens: tokens(view),
+            cluster_secret: cluster_secret(view),
+            ..Self::default()
+        };
+        for listener in listeners.broker.iter().chain(&listeners.controller) {
+            let view = &mut view.of_listener(&listener.name);
+            let is_secured = listener.protocol != SecurityProtocol::Plaintext;
+            if is_secured || config.authorizer.is_some() {
+                view.class(
+                    "principal.builder.class",
+                    &["authenticator.DefaultKafkaPrincipalBuilder"],
+                );
+            }
+            if is_secured {
+                config
+                    .listeners
+                    .insert(listener.name.clone(), listener_security(view, listener));
+            }
+        }
+        if let Some(listener) = listeners.broker.iter().find(|own| own.name == listeners.inter_broker) {
+            let key = "sasl.mechanism.inter.broker.protocol";
+            config.to_brokers = config.to_nodes(view, &listener.name, listener.protocol, key);
+        }
+        if let Some(name) = listeners.controller_names.first() {
+            let key = "sasl.mechanism.controller.protocol";
+            config.to_controllers = config.to_nodes(view, name, listeners.controller_protocol, key);
+        }
+        config.read_first_users(view);
+        review::warn(reader, &config, node);
+        config
+    }
+
+    /// How this node connects to a listener of other nodes.
+    fn to_nodes(
+        &self,
+        view: &mut View<'_, '_>,
+        listener: &str,
+        protocol: SecurityProtocol,
+        mechanism_key: &str,
+    ) -> ClientSecurity {
+        let client = ClientSecurity::read(&mut view.of_listener(listener), protocol, mechanism_key);
+        // After an error, a mechanism may be enabled and yet missing here.
+        if let (Some(login), Some(own)) = (&client.sasl, self.listeners.get(listener))
+            && view.reader.errors.is_empty()
+            && own
+                .mechanisms
+                .iter()
+                .all(|enabled| enabled.verifier.mechanism() != login.mechanism())
+        {
+            let expected = format!("must be in sasl.enabled.mechanisms of the listener {listener}");
+            view.reader.invalid(mechanism_key, login.mechanism().name(), expected);
+        }
+        client
+    }
+}
+
+fn listener_security(view: &mut View<'_, '_>, listener: &Listener) -> ListenerSecurity {
+    let size_key = "sasl.server.max.receive.size";
+    let login_max_bytes = usize::try_from(view.get(size_key, Reader::int)).unwrap_or_default();
+    if let Some(given) = view.given(size_key).filter(|_| login_max_bytes == 0) {
+        view.invalid(&given, "must be at least 1");
+    }
+    ListenerSecurity {
+        tls: listener
+            .protocol
+            .has_tls()
+            .then(|| TlsConfig::read_server(view, listener)),
+        mechanisms: if listener.protocol.has_sasl() {
+            enabled_mechanisms(view)
+        } else {
+            Vec::new()
+        },
+        login_max_bytes,
+        failure_delay: view.get("connection.failed.authentication.delay.ms", Reader::milliseconds),
+    }
+}
+
+fn authorizer(view: &mut View<'_, '_>) -> Option<AuthorizerConfig> {
+    let class = view.given("authorizer.class.name")?;
+    if class.value != STANDARD_AUTHORIZER {
+        view.invalid(
+            &class,
+            format!("Java classes can't be loaded: use {STANDARD_AUTHORIZER}"),
+        );
+    }
+    let mut config = AuthorizerConfig::default();
+    if let Some(given) = view.given("allow.everyone.if.no.acl.found") {
+        match value::boolean(given.value) {
+            Ok(allows) => config.allows_without_acl = allows,
+            Err(expected) => view.reader.doubtful(&given.key, format!("{expected}; false is used")),
+        }
+    }
+    let users = view.given("super.users").unwrap_or_default();
+    for entry in users.value.split(';').map(str::trim).filter(|entry| !entry.is_empty()) {
+        match entry.split_once(':') {
+            Some(("User", name)) if !name.contains("User:") => config.super_users.push(name.to_owned()),
+            Some(_) => view.reader.doubtful(
+                &users.key,
+                format!("{entry} matches no user: write User:NAME;User:NAME"),
+            ),
+            None => view.reader.invalid(&users.key, entry, "expected User:NAME;User:NAME"),
+        }
+    }
+    Some(config)
+}
+
+fn tokens(view: &mut View<'_, '_>) -> Option<TokenConfig> {
+    Some(TokenConfig {
+        secret_key: view.secret("delegation.token.secret.key")?,
+        max_lifetime: view.get("delegation.token.max.lifetime.ms", Reader::milliseconds),
+        expiry_time: view.get("delegation.token.expiry.time.ms", Reader::milliseconds),
+        expiry_check_interval: view.get("delegation.token.expiry.check.interval.ms", Reader::milliseconds),
+    })
+}
+
+fn cluster_secret(view: &mut View<'_, '_>) -> Option<ClusterSecret> {
+    let key = "klamm.cluster.secret";
+    let (secret, is_required) = (
+        view.secret(key),
+        view.get("klamm.cluster.secret.required", Reader::boolean),
+    );
+    if is_required && secret.is_none() {
+        view.reader.missing(
+            key,
+            "klamm.cluster.secret.required needs a secret, the same on all nodes",
+        );
+    }
+    secret.map(|secret| ClusterSecret { secret, is_required })
+}

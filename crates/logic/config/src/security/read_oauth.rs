@@ -1,0 +1,207 @@
+//! Reads the `sasl.oauthbearer.*` keys, and the options of the `OAuthBearerLoginModule`.
+
+use std::time::Duration;
+
+use sasl::Mechanism::OAuthBearer;
+use sasl::Secret;
+
+use super::jaas::Jaas;
+use super::java::system_property;
+use super::view::View;
+use super::{JwksConfig, OAuthLogin, OAuthValidation, Setting, TlsConfig, TokenSource};
+use crate::reader::Reader;
+use crate::sources::properties::Properties;
+use crate::value;
+
+const JWKS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
+const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
+const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
+const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
+const ALLOWED_URLS: &str = "org.apache.kafka.sasl.oauthbearer.allowed.urls";
+
+const VALIDATORS: &[&str] = &["oauthbearer.DefaultJwtValidator", "oauthbearer.BrokerJwtValidator"];
+const RETRIEVERS: &[&str] = &[
+    "oauthbearer.DefaultJwtRetriever",
+    "oauthbearer.ClientCredentialsJwtRetriever",
+    "oauthbearer.FileJwtRetriever",
+];
+
+impl OAuthValidation {
+    /// `handler` is the class of the server's callbacks. `None` after an error.
+    pub(super) fn read(view: &mut View<'_, '_>, jaas: &Jaas, handler: Option<&str>) -> Option<Self> {
+        let validator = view.class("sasl.oauthbearer.jwt.validator.class", VALIDATORS);
+        if let Some(url) = url(view, JWKS_URL) {
+            return Some(Self::Jwks(Box::new(jwks(view, jaas, url))));
+        }
+        // Set-ups with signed tokens often have an unsecured claim, too, because Kafka needs a login on each listener.
+        let wants_signatures = handler.is_some_and(|class| !class.contains("Unsecured"))
+            || validator.is_some()
+            || view.given(AUDIENCE).or(view.given(ISSUER)).is_some();
+        if wants_signatures || !has_unsecured_claims(jaas) {
+            let expected =
+                format!("OAUTHBEARER needs the URL of the identity provider's keys, {AUDIENCE} and {ISSUER}");
+            view.reader.missing(JWKS_URL, expected);
+            return None;
+        }
+        let message = format!("unsigned tokens are accepted, so a client can log in as any user: set {JWKS_URL}");
+        view.reader.doubtful(&jaas.origin, message);
+        Some(Self::Unsecured(jaas.options(OAuthBearer, "unsecuredValidator")))
+    }
+}
+
+fn has_unsecured_claims(jaas: &Jaas) -> bool {
+    !jaas.options(OAuthBearer, "unsecuredLoginStringClaim_").is_empty()
+}
+
+fn jwks(view: &mut View<'_, '_>, jaas: &Jaas, url: Setting<&str>) -> JwksConfig {
+    for (key, waiver) in [
+        (AUDIENCE, "sasl.oauthbearer.allow.unverified.audience"),
+        (ISSUER, "sasl.oauthbearer.allow.unverified.issuer"),
+    ] {
+        if !view.get(waiver, Reader::boolean) && view.given(key).is_none() {
+            let expected = format!("without it, tokens for other services are accepted: set it, or set {waiver}=true");
+            view.reader.missing(key, expected);
+        }
+    }
+    let skew = view.get("sasl.oauthbearer.clock.skew.seconds", Reader::size);
+    let mut text = |key| view.get(key, Reader::text).map(str::to_owned);
+    JwksConfig {
+        issuer: text(ISSUER),
+        subject_claim: text("sasl.oauthbearer.sub.claim.name").unwrap_or_default(),
+        scope_claim: text("sasl.oauthbearer.scope.claim.name").unwrap_or_default(),
+        url: url.map(str::to_owned),
+        tls: provider_tls(view, jaas),
+        refresh: view.get("sasl.oauthbearer.jwks.endpoint.refresh.ms", Reader::milliseconds),
+        audiences: view.list(AUDIENCE).value,
+        clock_skew: Duration::from_secs(skew.unwrap_or_default().into()),
+    }
+}
+
+impl OAuthLogin {
+    /// `None` after an error.
+    pub(super) fn read(view: &mut View<'_, '_>, jaas: &Jaas) -> Option<Self> {
+        view.class("sasl.oauthbearer.jwt.retriever.class", RETRIEVERS);
+        if let Some(key) = view.key_starting_with("sasl.oauthbearer.assertion.") {
+            view.invalid_secret(
+                key,
+                "assertions aren't supported: use a client secret, or a file: URL with a token",
+            );
+            return None;
+        }
+        let source = if let Some(url) = url(view, TOKEN_URL) {
+            let source = match url.value.strip_prefix("file:") {
+                Some(path) => TokenSource::File(path.strip_prefix("//").unwrap_or(path).into()),
+                None => endpoint(view, jaas, url.value)?,
+            };
+            url.map(|_| source)
+        } else if has_unsecured_claims(jaas) {
+            Setting {
+                key: jaas.origin.clone(),
+                value: TokenSource::Unsecured(jaas.options(OAuthBearer, "unsecuredLogin")),
+            }
+        } else {
+            let expected = "a login with OAUTHBEARER needs the identity provider's URL, or a file: URL with a token";
+            view.reader.missing(TOKEN_URL, expected);
+            return None;
+        };
+        Some(Self {
+            source,
+            extensions: extensions(view, jaas),
+        })
+    }
+}
+
+fn extensions(view: &mut View<'_, '_>, jaas: &Jaas) -> Vec<(String, String)> {
+    let mut extensions = Vec::new();
+    for start in ["extension_", "unsecuredLoginExtension_"] {
+        let options = jaas.options(OAuthBearer, start).into_iter();
+        extensions.extend(options.map(|(name, value)| (name.replacen(start, "", 1), value)));
+    }
+    let given = view.of_client("sasl.oauthbearer.extensions").unwrap_or_default();
+    for entry in value::list(given.value) {
+        match entry.split_once('=') {
+            Some((name, value)) => extensions.push((name.to_owned(), value.to_owned())),
+            None => view.invalid_secret(&given.key, "expected name=value pairs, separated by commas"),
+        }
+    }
+    extensions
+}
+
+fn endpoint(view: &mut View<'_, '_>, jaas: &Jaas, url: &str) -> Option<TokenSource> {
+    let mut options = jaas.options(OAuthBearer, "");
+    let encodes = view.of_client("sasl.oauthbearer.header.urlencode");
+    let encodes = encodes.is_some_and(|given| given.value.eq_ignore_ascii_case("true"));
+    let mut required = |key: &str, librdkafka_key: &str, option: &str| {
+        let given = view.given(key).or_else(|| view.of_client(librdkafka_key));
+        let value = given
+            .map(|given| given.value.to_owned())
+            .or_else(|| options.remove(option));
+        if value.is_none() {
+            view.reader.missing(
+                key,
+                format!("{TOKEN_URL} needs this key, or the option {option} in JAAS"),
+            );
+        }
+        value.map(|value| if encodes { form_encoded(&value) } else { value })
+    };
+    let id = required(
+        "sasl.oauthbearer.client.credentials.client.id",
+        "sasl.oauthbearer.client.id",
+        "clientId",
+    );
+    let secret = required(
+        "sasl.oauthbearer.client.credentials.client.secret",
+        "sasl.oauthbearer.client.secret",
+        "clientSecret",
+    );
+    let scope = view.given("sasl.oauthbearer.scope").map(|given| given.value.to_owned());
+    Some(TokenSource::Endpoint {
+        url: url.to_owned(),
+        tls: Box::new(provider_tls(view, jaas)),
+        client_id: id?,
+        client_secret: Secret::new(secret?),
+        scope: scope.or_else(|| options.remove("scope")),
+    })
+}
+
+/// As Java's `URLEncoder` writes a text.
+fn form_encoded(text: &str) -> String {
+    let encode = |byte: u8| match byte {
+        b' ' => "+".to_owned(),
+        _ if byte.is_ascii_alphanumeric() || b".-*_".contains(&byte) => char::from(byte).to_string(),
+        _ => format!("%{byte:02X}"),
+    };
+    text.bytes().map(encode).collect()
+}
+
+/// A node needs the URL in Java's list of allowed ones, as in Kafka. A client needs that only if there is such a list.
+fn url<'a>(view: &mut View<'_, 'a>, key: &str) -> Option<Setting<&'a str>> {
+    let url = view.given(key)?;
+    let allowed = system_property(view.sources, ALLOWED_URLS);
+    let is_allowed = allowed.map_or(view.listener.is_none(), |list| value::list(&list).contains(&url.value));
+    if !["https://", "http://", "file:"]
+        .iter()
+        .any(|scheme| url.value.starts_with(scheme))
+    {
+        view.invalid(&url, "expected a URL that begins with https://, http:// or file:");
+    } else if !is_allowed {
+        view.invalid(
+            &url,
+            format!("the URL isn't allowed: add it to KAFKA_OPTS=-D{ALLOWED_URLS}=URL,URL"),
+        );
+    }
+    Some(url)
+}
+
+/// The TLS settings for the identity provider. As in Kafka, they are options of the login module.
+fn provider_tls(view: &mut View<'_, '_>, jaas: &Jaas) -> TlsConfig {
+    let prefix = format!("{}, option ", jaas.origin);
+    let options = jaas.options(OAuthBearer, "ssl.").into_iter();
+    let options: Properties = options
+        .map(|(name, value)| (format!("{prefix}{name}"), value))
+        .collect();
+    let mut reader = Reader::unchecked(&options);
+    let tls = TlsConfig::read(&mut View::new(&mut reader, view.sources).with_prefix(prefix));
+    view.reader.errors.append(&mut reader.errors);
+    tls
+}

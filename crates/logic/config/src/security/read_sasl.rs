@@ -1,0 +1,163 @@
+//! Reads the mechanisms of a listener, and the login of a node or a client.
+
+use std::collections::BTreeMap;
+
+use sasl::{Mechanism, Secret};
+
+use super::jaas::{Jaas, login_module};
+use super::view::View;
+use super::{EnabledMechanism, OAuthLogin, OAuthValidation, SaslLogin, Verifier};
+use crate::reader::Reader;
+use crate::value;
+
+const SUPPORTED: &str = "SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER";
+
+/// Kafka's own classes in `sasl.server.callback.handler.class`.
+const SERVER_HANDLERS: &[&str] = &[
+    "authenticator.SaslServerCallbackHandler",
+    "plain.internals.PlainServerCallbackHandler",
+    "scram.internals.ScramServerCallbackHandler",
+    "oauthbearer.OAuthBearerValidatorCallbackHandler",
+    "oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
+    "oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler",
+];
+
+/// The keys with the classes of a login, and Kafka's own classes in them.
+const LOGIN_CLASSES: [(&str, &[&str]); 3] = [
+    (
+        "sasl.login.class",
+        &[
+            "authenticator.DefaultLogin",
+            "oauthbearer.internals.OAuthBearerRefreshingLogin",
+        ],
+    ),
+    (
+        "sasl.login.callback.handler.class",
+        &[
+            "authenticator.AbstractLogin$DefaultLoginCallbackHandler",
+            "oauthbearer.OAuthBearerLoginCallbackHandler",
+            "oauthbearer.secured.OAuthBearerLoginCallbackHandler",
+            "oauthbearer.internals.unsecured.OAuthBearerUnsecuredLoginCallbackHandler",
+        ],
+    ),
+    (
+        "sasl.client.callback.handler.class",
+        &[
+            "authenticator.SaslClientCallbackHandler",
+            "oauthbearer.internals.OAuthBearerSaslClientCallbackHandler",
+        ],
+    ),
+];
+
+/// The mechanisms of a SASL listener.
+pub(super) fn enabled_mechanisms(view: &mut View<'_, '_>) -> Vec<EnabledMechanism> {
+    let key = "sasl.enabled.mechanisms";
+    let Some(given) = view.given(key) else {
+        report_default(view, key);
+        return Vec::new();
+    };
+    let (names, mut enabled) = (value::list(given.value), Vec::new());
+    for name in &names {
+        match Mechanism::named(name) {
+            Some(mechanism) => enabled.extend(enable(&mut view.of_mechanism(mechanism), mechanism)),
+            None if *name == "GSSAPI" && names.len() > 1 => {
+                let message = "GSSAPI (Kerberos) isn't supported: clients must use one of the other mechanisms";
+                view.reader.doubtful(&given.key, message);
+            }
+            None => view.invalid(&given, format!("{name} isn't supported: use {SUPPORTED}")),
+        }
+    }
+    enabled
+}
+
+fn report_default(view: &mut View<'_, '_>, key: &str) {
+    let expected = format!("the default, GSSAPI (Kerberos), isn't supported: set {SUPPORTED}");
+    view.reader.missing(key, expected);
+}
+
+fn read_jaas(view: &mut View<'_, '_>, mechanism: Mechanism) -> Option<Jaas> {
+    view.class("security.providers", &[]);
+    for (key, built_in) in LOGIN_CLASSES {
+        view.class(key, built_in);
+    }
+    Jaas::read(view, mechanism)
+}
+
+fn enable(view: &mut View<'_, '_>, mechanism: Mechanism) -> Option<EnabledMechanism> {
+    let handler = view.class("sasl.server.callback.handler.class", SERVER_HANDLERS);
+    let max_session = view.get("connections.max.reauth.ms", Reader::milliseconds);
+    let jaas = read_jaas(view, mechanism)?;
+    let verifier = match mechanism {
+        Mechanism::Plain => Verifier::Plain(plain_users(view, &jaas)),
+        Mechanism::Scram(mechanism) => Verifier::Scram(mechanism),
+        Mechanism::OAuthBearer => Verifier::OAuthBearer(OAuthValidation::read(view, &jaas, handler)?),
+    };
+    Some(EnabledMechanism {
+        verifier,
+        max_session: Some(max_session).filter(|time| !time.is_zero()),
+    })
+}
+
+fn plain_users(view: &mut View<'_, '_>, jaas: &Jaas) -> BTreeMap<String, Secret> {
+    let options = jaas.options(Mechanism::Plain, "user_");
+    if jaas.modules.is_empty() {
+        jaas.report_missing(view, Mechanism::Plain, "user_NAME=\"PASSWORD\"");
+    } else if options.is_empty() {
+        let message = "no user can log in with PLAIN: add user_NAME=\"PASSWORD\" to the PlainLoginModule";
+        view.reader.doubtful(&jaas.origin, message);
+    }
+    let user =
+        |(name, password): (String, String)| Some((name.strip_prefix("user_")?.to_owned(), Secret::new(password)));
+    options.into_iter().filter_map(user).collect()
+}
+
+impl SaslLogin {
+    /// The login with the mechanism that `key` names. `None` after an error.
+    pub(super) fn read(view: &mut View<'_, '_>, key: &str) -> Option<Self> {
+        let Some(given) = view.given(key).or_else(|| view.of_client("sasl.mechanisms")) else {
+            report_default(view, key);
+            return None;
+        };
+        let Some(mechanism) = Mechanism::named(given.value) else {
+            view.invalid(&given, format!("it isn't supported: use {SUPPORTED}"));
+            return None;
+        };
+        let view = &mut view.of_mechanism(mechanism);
+        let jaas = read_jaas(view, mechanism)?;
+        if mechanism == Mechanism::OAuthBearer {
+            return OAuthLogin::read(view, &jaas).map(Self::OAuthBearer);
+        }
+        let (user, password) = credentials(view, &jaas, mechanism)?;
+        let token_option = jaas.options(mechanism, "").remove("tokenauth");
+        Some(match mechanism {
+            Mechanism::Scram(mechanism) => Self::Scram {
+                mechanism,
+                user,
+                password,
+                is_token: token_option.is_some_and(|text| text.eq_ignore_ascii_case("true")),
+            },
+            Mechanism::Plain | Mechanism::OAuthBearer => Self::Plain { user, password },
+        })
+    }
+}
+
+fn credentials(view: &mut View<'_, '_>, jaas: &Jaas, mechanism: Mechanism) -> Option<(String, Secret)> {
+    if let Some(user) = view.of_client("sasl.username") {
+        let password = view.secret("sasl.password");
+        if password.is_none() {
+            view.reader.missing("sasl.password", "the password of sasl.username");
+        }
+        return Some((user.value.to_owned(), password?));
+    }
+    // In Java, the modules of PLAIN and SCRAM can replace each other.
+    let class = login_module(mechanism);
+    let own = jaas.modules.iter().filter(|module| module.class == class);
+    let found = own.chain(&jaas.modules).find_map(|module| {
+        let option = |name| module.options.get(name).filter(|value| !value.is_empty());
+        Some((option("username")?.clone(), Secret::new(option("password")?)))
+    });
+    if found.is_none() {
+        jaas.report_missing(view, mechanism, "username=\"NAME\" password=\"PASSWORD\"");
+    }
+    found
+}

@@ -1,0 +1,164 @@
+//! Reads the `ssl.*` keys of a listener or a client.
+
+use std::path::Path;
+
+use sasl::Secret;
+
+use super::view::View;
+use super::{ClientAuth, Setting, Store, TlsConfig};
+use crate::listeners::{Listener, SecurityProtocol};
+use crate::reader::Reader;
+
+/// Keys that select an implementation in Java, with the values that mean what Klamm does.
+const IMPLEMENTATIONS: [(&str, &[&str]); 5] = [
+    ("ssl.keystore.type", &["JKS", "PKCS12", "PEM"]),
+    ("ssl.truststore.type", &["JKS", "PKCS12", "PEM"]),
+    ("ssl.keymanager.algorithm", &["SunX509", "NewSunX509", "PKIX"]),
+    ("ssl.trustmanager.algorithm", &["PKIX", "SunPKIX", "SunX509", "X509"]),
+    ("ssl.provider", &["SunJSSE"]),
+];
+
+impl TlsConfig {
+    /// The settings for outgoing connections.
+    pub(super) fn read(view: &mut View<'_, '_>) -> Self {
+        view.class("ssl.engine.factory.class", &["ssl.DefaultSslEngineFactory"]);
+        view.class("security.providers", &[]);
+        for (key, known) in IMPLEMENTATIONS {
+            if let Some(given) = view.given(key)
+                && !known.iter().any(|name| name.eq_ignore_ascii_case(given.value))
+            {
+                view.invalid(&given, format!("must be {}", known.join(" or ")));
+            }
+        }
+        Self {
+            keystore: keystore(view),
+            key_password: view.secret("ssl.key.password"),
+            truststore: truststore(view),
+            protocols: view.list("ssl.enabled.protocols"),
+            cipher_suites: view.list("ssl.cipher.suites"),
+            skips_host_check: skips_host_check(view),
+            ..Self::default()
+        }
+    }
+
+    /// The settings for a listener's incoming connections.
+    pub(super) fn read_server(view: &mut View<'_, '_>, listener: &Listener) -> Self {
+        let rules = view.given("ssl.principal.mapping.rules").unwrap_or_default();
+        let config = Self {
+            client_auth: client_auth(view, listener.protocol),
+            principal_mapping_rules: rules.map(str::to_owned),
+            allows_dn_changes: view.get("ssl.allow.dn.changes", Reader::boolean),
+            allows_san_changes: view.get("ssl.allow.san.changes", Reader::boolean),
+            ..Self::read(view)
+        };
+        if config.keystore.is_none() {
+            let expected = format!(
+                "the listener {} uses TLS, and needs a JKS, PKCS12 or PEM file with its key and certificate",
+                listener.name
+            );
+            view.reader.missing("ssl.keystore.location", expected);
+        }
+        config
+    }
+}
+
+/// As in Kafka, SASL_SSL asks for certificates only if the key has the listener's prefix (KIP-684).
+fn client_auth(view: &mut View<'_, '_>, protocol: SecurityProtocol) -> ClientAuth {
+    let key = "ssl.client.auth";
+    let given = if protocol.has_sasl() {
+        view.own(key)
+    } else {
+        view.given(key)
+    };
+    if given.is_none() && view.reader.use_key(key).is_some_and(|value| value != "none") {
+        let message = format!("it has no effect on SASL_SSL, as in Kafka: set {}", view.own_key(key));
+        view.reader.doubtful(key, message);
+    }
+    match given.map(|given| given.value) {
+        None | Some("none") => ClientAuth::None,
+        Some("requested") => ClientAuth::Requested,
+        Some(_) => ClientAuth::Required,
+    }
+}
+
+fn skips_host_check(view: &mut View<'_, '_>) -> bool {
+    let Some(written) = view.written("ssl.endpoint.identification.algorithm") else {
+        return false;
+    };
+    // librdkafka writes none for Java's empty value.
+    let skips = written.value.is_empty() || view.listener.is_none() && written.value.eq_ignore_ascii_case("none");
+    if !skips && !written.value.eq_ignore_ascii_case("https") {
+        view.invalid(&written, "must be https, or empty to skip the check of host names");
+    }
+    skips
+}
+
+fn keystore(view: &mut View<'_, '_>) -> Option<Setting<Store>> {
+    let (key_name, chain_name) = ("ssl.keystore.key", "ssl.keystore.certificate.chain");
+    let key = pem(view, key_name, "ssl.key.pem").or_else(|| pem_file(view, "ssl.key.location"));
+    let chain = pem(view, chain_name, "ssl.certificate.pem").or_else(|| pem_file(view, "ssl.certificate.location"));
+    let inline = match (key, chain) {
+        (Some(key), Some(chain)) => Some(key.map(|key| format!("{key}\n{}", chain.value))),
+        (Some(key), None) => {
+            view.reader
+                .missing(chain_name, format!("{} needs its certificate", key.key));
+            Some(key)
+        }
+        (None, Some(chain)) => {
+            view.reader
+                .missing(key_name, format!("{} needs its private key", chain.key));
+            Some(chain)
+        }
+        (None, None) => None,
+    };
+    let location = view.given("ssl.keystore.location");
+    store(view, inline, location, "ssl.keystore.password")
+}
+
+fn truststore(view: &mut View<'_, '_>) -> Option<Setting<Store>> {
+    let inline = pem(view, "ssl.truststore.certificates", "ssl.ca.pem");
+    let location = view.given("ssl.truststore.location");
+    // With probe, librdkafka looks for the system's authorities.
+    let location = location.or_else(|| view.of_client("ssl.ca.location").filter(|given| given.value != "probe"));
+    store(view, inline, location, "ssl.truststore.password")
+}
+
+fn store(
+    view: &mut View<'_, '_>,
+    inline: Option<Setting<String>>,
+    location: Option<Setting<&str>>,
+    password_key: &str,
+) -> Option<Setting<Store>> {
+    let Some(location) = location else {
+        return inline.map(|inline| inline.map(|text| Store::Pem(Secret::new(text))));
+    };
+    if let Some(inline) = inline {
+        view.invalid(
+            &location,
+            format!("{} is set, too: leave one of them out, or make it empty", inline.key),
+        );
+    }
+    let password = view.secret(password_key);
+    Some(location.map(|path| Store::File {
+        path: path.into(),
+        password,
+    }))
+}
+
+fn pem(view: &mut View<'_, '_>, key: &str, librdkafka_key: &str) -> Option<Setting<String>> {
+    let given = view.given(key).or_else(|| view.of_client(librdkafka_key))?;
+    if !given.value.contains("-----END ") {
+        let expected =
+            "expected PEM from BEGIN to END; in a properties file, end each line but the last with a backslash";
+        view.invalid_secret(&given.key, expected);
+    }
+    Some(given.map(str::to_owned))
+}
+
+/// librdkafka has the key and the certificate in two files.
+fn pem_file(view: &mut View<'_, '_>, key: &str) -> Option<Setting<String>> {
+    let given = view.of_client(key)?;
+    let text = view.sources.text(Path::new(given.value));
+    let text = text.map_err(|reason| view.invalid(&given, format!("can't read the file: {reason}")));
+    Some(given.map(|_| text.unwrap_or_default()))
+}

@@ -1,0 +1,119 @@
+//! The settings as one listener, one mechanism or a client sees them.
+//!
+//! `listener.name.NAME.MECHANISM.KEY` wins over `listener.name.NAME.KEY`, which wins over `KEY`. An empty value wins, too.
+
+use sasl::{Mechanism, Secret};
+
+use super::Setting;
+use crate::reader::Reader;
+use crate::sources::providers::ProviderSources;
+use crate::value;
+
+/// Looks keys up with their prefixes, and records in the reader which ones were used.
+pub(super) struct View<'r, 'a> {
+    pub(super) reader: &'r mut Reader<'a>,
+    pub(super) sources: &'r dyn ProviderSources,
+    /// The listener's name in lower case. `None` for a client, and for the keys of the whole node.
+    pub(super) listener: Option<String>,
+    /// The most specific one is last.
+    prefixes: Vec<String>,
+}
+
+impl<'r, 'a> View<'r, 'a> {
+    pub(super) fn new(reader: &'r mut Reader<'a>, sources: &'r dyn ProviderSources) -> Self {
+        Self {
+            reader,
+            sources,
+            listener: None,
+            prefixes: vec![String::new()],
+        }
+    }
+
+    pub(super) fn with_prefix(&mut self, prefix: String) -> View<'_, 'a> {
+        View {
+            reader: self.reader,
+            sources: self.sources,
+            listener: self.listener.clone(),
+            prefixes: self.prefixes.iter().cloned().chain([prefix]).collect(),
+        }
+    }
+
+    pub(super) fn of_listener(&mut self, name: &str) -> View<'_, 'a> {
+        let name = name.to_ascii_lowercase();
+        let mut view = self.with_prefix(format!("listener.name.{name}."));
+        view.listener = Some(name);
+        view
+    }
+
+    /// A client has only one mechanism, so its keys have no prefix.
+    pub(super) fn of_mechanism(&mut self, mechanism: Mechanism) -> View<'_, 'a> {
+        let prefix = match self.listener {
+            Some(_) => self.own_key(&format!("{}.", mechanism.name().to_ascii_lowercase())),
+            None => String::new(),
+        };
+        self.with_prefix(prefix)
+    }
+
+    /// The key with the most specific prefix.
+    pub(super) fn own_key(&self, key: &str) -> String {
+        format!("{}{key}", self.prefixes.last().map_or("", String::as_str))
+    }
+
+    /// The value with the most specific prefix, without a fallback.
+    pub(super) fn own(&mut self, key: &str) -> Option<Setting<&'a str>> {
+        let key = self.own_key(key);
+        let value = self.reader.use_key(&key).filter(|value| !value.is_empty())?;
+        Some(Setting { key, value })
+    }
+
+    /// The configured value, even if it is empty.
+    pub(super) fn written(&mut self, key: &str) -> Option<Setting<&'a str>> {
+        self.prefixes.iter().rev().find_map(|prefix| {
+            let key = format!("{prefix}{key}");
+            let value = self.reader.use_key(&key)?;
+            Some(Setting { key, value })
+        })
+    }
+
+    /// The configured value, unless it is empty.
+    pub(super) fn given(&mut self, key: &str) -> Option<Setting<&'a str>> {
+        self.written(key).filter(|setting| !setting.value.is_empty())
+    }
+
+    /// The value of a key that only librdkafka or Java's client has. A node doesn't read it.
+    pub(super) fn of_client(&mut self, key: &str) -> Option<Setting<&'a str>> {
+        self.listener.is_none().then(|| self.given(key))?
+    }
+
+    /// A key that begins with `start` after one of the prefixes.
+    pub(super) fn key_starting_with(&self, start: &str) -> Option<&'a str> {
+        let starts: Vec<String> = self.prefixes.iter().map(|prefix| format!("{prefix}{start}")).collect();
+        let mut keys = self.reader.keys().filter(|key| self.reader.given(key).is_some());
+        keys.find(|key| starts.iter().any(|start| key.starts_with(start)))
+    }
+
+    pub(super) fn secret(&mut self, key: &str) -> Option<Secret> {
+        self.given(key).map(|setting| Secret::new(setting.value))
+    }
+
+    /// The configured entries, without the default.
+    pub(super) fn list(&mut self, key: &str) -> Setting<Vec<String>> {
+        let given = self.given(key).unwrap_or_default();
+        given.map(|text| value::list(text).into_iter().map(str::to_owned).collect())
+    }
+
+    /// Applies one of the reader's typed getters to the key that wins.
+    pub(super) fn get<T>(&mut self, key: &str, getter: fn(&Reader<'a>, &str) -> T) -> T {
+        let written = self.written(key);
+        getter(self.reader, written.as_ref().map_or(key, |setting| &setting.key))
+    }
+
+    pub(super) fn invalid(&mut self, setting: &Setting<&str>, expected: impl Into<String>) {
+        self.reader.invalid(&setting.key, setting.value, expected);
+    }
+
+    /// Reports an error without the key's value.
+    pub(super) fn invalid_secret(&mut self, key: &str, expected: impl Into<String>) {
+        self.reader.invalid(key, value::HIDDEN, expected);
+    }
+}
