@@ -12,6 +12,12 @@ fn main() -> Result<(), Box<dyn Error>> {
         println!("cargo:rerun-if-changed={}", protos.join(file).display());
     }
     let descriptors = protox::compile(files, [&protos])?;
-    prost_build::Config::new().bytes(["."]).compile_fds(descriptors)?;
+    // `record/secrets.rs` has their `Debug`.
+    let with_secrets =
+        ["UserScramCredential", "Config", "ConfigAlteration"].map(|name| format!(".klamm.metadata.{name}"));
+    prost_build::Config::new()
+        .bytes(["."])
+        .skip_debug(with_secrets)
+        .compile_fds(descriptors)?;
     Ok(())
 }

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize};
 
-use access::AllowAll;
+use access::StandardAuthorizer;
 use arc_swap::ArcSwap;
 use config::ServerConfig;
 use metadata::MetadataImage;
@@ -223,7 +223,11 @@ impl Broker {
         let context = Arc::new(BrokerContext {
             config: Arc::clone(config),
             host,
-            authorizer: Arc::new(AllowAll),
+            authorizer: config
+                .security
+                .authorizer
+                .as_ref()
+                .map(|settings| StandardAuthorizer::new(settings.super_users.clone(), settings.allows_without_acl)),
             replicas,
             controllers,
             publisher,

@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use access::{Authorizer, Principal, Requester};
+use access::{Principal, Requester, StandardAuthorizer};
 use bytes::Bytes;
 use config::ServerConfig;
 use parking_lot::Mutex;
@@ -28,8 +28,8 @@ pub struct BrokerContext {
     pub config: Arc<ServerConfig>,
     /// The broker's identity, clock, metadata image and metrics.
     pub host: Arc<BrokerShared>,
-    /// Decides what clients may do.
-    pub authorizer: Arc<dyn Authorizer>,
+    /// Decides what clients may do. `None`: every client may do everything.
+    pub authorizer: Option<StandardAuthorizer>,
     /// The replicas on this broker.
     pub replicas: Arc<ReplicaManager>,
     /// Sends requests to the active controller.
@@ -59,7 +59,6 @@ pub trait NewUuid: std::fmt::Debug + Send + Sync + 'static {
 }
 
 /// One request.
-#[derive(Debug)]
 pub struct ApiRequest {
     /// The request header.
     pub header: RequestHeader,
@@ -69,7 +68,17 @@ pub struct ApiRequest {
     pub client: Arc<ClientConnection>,
 }
 
-/// A client's connection. Its principal is `ANONYMOUS`, because no listener authenticates clients.
+impl std::fmt::Debug for ApiRequest {
+    /// Leaves out the body, which may have a password.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("ApiRequest")
+            .field("header", &self.header)
+            .field("client", &self.client)
+            .finish_non_exhaustive()
+    }
+}
+
+/// A client's connection.
 #[derive(Debug)]
 pub struct ClientConnection {
     /// The listener's name. Metadata returns addresses of the same listener.
@@ -80,6 +89,8 @@ pub struct ClientConnection {
     pub port: u16,
     /// The client's identity.
     pub principal: Principal,
+    /// Whether the client may manage delegation tokens: it has proved its identity, and not with a token.
+    pub may_use_tokens: bool,
     /// The connection's id, unique in this process.
     pub id: u64,
     /// When it was accepted.
@@ -110,6 +121,7 @@ impl ClientConnection {
             address: peer.ip(),
             port: peer.port(),
             principal: Principal::anonymous(),
+            may_use_tokens: false,
             id,
             opened: Instant::now(),
             software: OnceLock::new(),

@@ -12,6 +12,7 @@ use metadata::proto::{BootstrapRequest, ControlRequest, RebalanceLeadersRequest}
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use types::{BrokerId, Clock};
 
+use crate::first_users::FirstUsers;
 use crate::service::Controller;
 
 /// Settings of a controller.
@@ -30,6 +31,10 @@ pub struct ControllerConfig {
     pub rebalance_interval: Option<Duration>,
     /// Windows of the `controller_mutation_rate` quota (`controller.quota.window.num` and `.size.seconds`).
     pub mutation_windows: QuotaConfig,
+    /// The SCRAM users of a new cluster.
+    pub first_users: FirstUsers,
+    /// `delegation.token.expiry.check.interval.ms`, if this node has the settings of tokens.
+    pub token_check_interval: Option<Duration>,
     /// The wall clock.
     pub clock: Arc<dyn Clock>,
     /// Seed for random decisions, such as topic ids and replica placement.
@@ -90,6 +95,11 @@ impl Controller {
             // refuses.
             self.spawn_watch(broker.id, broker.epoch, term);
         }
+        self.config().first_users.report_missing(&image);
+        tokio::join!(biased; self.rebalance_leaders(), self.remove_expired_tokens());
+    }
+
+    async fn rebalance_leaders(&self) {
         let Some(every) = self.config().rebalance_interval else {
             return;
         };
@@ -128,6 +138,7 @@ impl Controller {
                 let request = Request::Bootstrap(BootstrapRequest {
                     cluster_id: cluster_id.0,
                     level,
+                    first_users: self.config().first_users.to_records(),
                 });
                 match self.submit(request).await {
                     Ok(_) => return,

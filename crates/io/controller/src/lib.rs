@@ -5,7 +5,9 @@
 //! Every controller replays the records.
 
 mod active;
+mod expired_tokens;
 mod feed;
+mod first_users;
 mod log_ends;
 mod mutation_quotas;
 pub mod raft;
@@ -20,6 +22,7 @@ mod write_totals;
 mod writer;
 
 pub use active::ControllerConfig;
+pub use first_users::FirstUsers;
 pub use service::Controller;
 pub use transport::RpcRaftTransport;
 pub use write_totals::WriteTotals;

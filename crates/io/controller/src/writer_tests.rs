@@ -64,6 +64,8 @@ async fn quorum(disk: &MemoryFileSystem) -> MetadataQuorum {
 
 fn start_writer(quorum: &MetadataQuorum) -> WriterHandle {
     let config = ControllerConfig {
+        first_users: crate::FirstUsers::default(),
+        token_check_interval: None,
         session_timeout: Duration::from_secs(2),
         heartbeat_interval: Duration::from_millis(250),
         inter_broker_listener: "PLAINTEXT".to_owned(),
@@ -103,6 +105,7 @@ async fn crowd(quorum: &MetadataQuorum, writer: &WriterHandle) {
     let bootstrap = BootstrapRequest {
         cluster_id: "castle".to_owned(),
         level: 1,
+        first_users: Vec::new(),
     };
     ask(writer, Request::Bootstrap(bootstrap)).await.unwrap();
     for id in 1..=3_u8 {
@@ -195,4 +198,19 @@ async fn a_controller_that_dies_between_two_entries_says_so_and_its_successor_go
     assert_eq!(led(&second), 0);
     assert!(!image(&second).is_active(BrokerId(1)));
     second.shutdown().await;
+}
+
+#[tokio::test]
+async fn the_directory_of_the_metadata_is_closed_to_other_users() {
+    use std::os::unix::fs::PermissionsExt;
+
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::set_permissions(&folder, PermissionsExt::from_mode(0o755)).unwrap();
+    let mut config = QuorumConfig::new(BrokerId(1), "test", 9001, folder.path().to_owned());
+    assert!(config.image_cache.take().unwrap().starts_with(&folder));
+    (config.log_io, config.threads) = (LogIo::Inline, RaftThreads::Current);
+    let _quorum = MetadataQuorum::start(config, Arc::new(storage::RealFileSystem), Arc::new(Alone))
+        .await
+        .unwrap();
+    assert_eq!(folder.path().metadata().unwrap().permissions().mode() & 0o777, 0o700);
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use config::ServerConfig;
 use controller::raft::{MetadataQuorum, QuorumConfig};
-use controller::{Controller, ControllerConfig, RpcRaftTransport};
+use controller::{Controller, ControllerConfig, FirstUsers, RpcRaftTransport};
 use metadata::control::{ControlDefaults, KafkaConfigRules};
 use rpc::{PeerIdentity, Services};
 use storage::FileSystem;
@@ -76,6 +76,7 @@ pub(crate) async fn start<P: Ports>(
 
 fn controller_config(config: &ServerConfig, environment: &NodeEnvironment) -> ControllerConfig {
     let min_insync_replicas = config.defaults.get("min.insync.replicas");
+    let (security, ids) = (&config.security, environment.entropy.ids());
     ControllerConfig {
         session_timeout: config.sessions.session_timeout,
         heartbeat_interval: config.sessions.heartbeat_interval,
@@ -93,6 +94,8 @@ fn controller_config(config: &ServerConfig, environment: &NodeEnvironment) -> Co
             .auto_leader_rebalance_enable
             .then_some(config.replication.leader_imbalance_check_interval),
         mutation_windows: config.controller_quotas,
+        first_users: FirstUsers::new(&security.first_users, || ids.new_uuid()),
+        token_check_interval: security.tokens.as_ref().map(|tokens| tokens.expiry_check_interval),
         clock: Arc::clone(&environment.clock),
         seed: environment.entropy.controller_seed(),
     }

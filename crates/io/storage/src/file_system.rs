@@ -142,6 +142,14 @@ pub trait FileSystem: Debug + Send + Sync {
     /// The disk's error.
     fn create_dir_all(&self, path: &Path) -> io::Result<()>;
 
+    /// Closes a directory, and so all files in it, to the machine's other users. A simulated disk has no users.
+    ///
+    /// # Errors
+    /// The directory belongs to another user, or the disk's error.
+    fn make_private(&self, _path: &Path) -> io::Result<()> {
+        Ok(())
+    }
+
     /// The names in a directory, sorted, without those that aren't UTF-8.
     ///
     /// # Errors

@@ -201,6 +201,10 @@ impl FileSystem for GuardedFileSystem {
             .small_change("create", Some(path), || self.inner.create_dir_all(path))
     }
 
+    fn make_private(&self, path: &Path) -> io::Result<()> {
+        self.inner.make_private(path)
+    }
+
     fn read_dir(&self, path: &Path) -> io::Result<Vec<String>> {
         self.health.read("list", Some(path), || self.inner.read_dir(path))
     }

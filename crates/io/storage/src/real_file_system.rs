@@ -4,7 +4,7 @@ use std::fs;
 #[cfg(target_os = "linux")]
 use std::io::IoSliceMut;
 use std::io::{self, IoSlice};
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, PermissionsExt};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -184,6 +184,15 @@ impl FileSystem for RealFileSystem {
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
         fs::create_dir_all(path)
+    }
+
+    fn make_private(&self, path: &Path) -> io::Result<()> {
+        const GROUP_AND_OTHERS: u32 = 0o077;
+        let mode = fs::metadata(path)?.permissions().mode();
+        if mode & GROUP_AND_OTHERS == 0 {
+            return Ok(());
+        }
+        fs::set_permissions(path, fs::Permissions::from_mode(mode & !GROUP_AND_OTHERS))
     }
 
     fn read_dir(&self, path: &Path) -> io::Result<Vec<String>> {

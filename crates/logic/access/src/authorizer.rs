@@ -2,9 +2,8 @@
 
 // `core::net` has addresses, and unlike `std::net` no sockets.
 use core::net::IpAddr;
-use std::fmt::Debug;
 
-use crate::{Operation, Principal, Resource, ResourceType};
+use crate::{Acls, Operation, Permission, Principal, Resource, ResourceType, Verdict, WILDCARD};
 
 /// The client that an action is decided for.
 #[derive(Debug, Clone, Copy)]
@@ -16,7 +15,7 @@ pub struct Requester<'a> {
 }
 
 /// An operation on a resource.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Action<'a> {
     /// The operation.
     pub operation: Operation,
@@ -24,26 +23,86 @@ pub struct Action<'a> {
     pub resource: Resource<'a>,
 }
 
-/// Decides what clients may do. Called for every topic of a produce or fetch request, so it must be fast.
-pub trait Authorizer: Debug + Send + Sync + 'static {
-    /// Whether the client may perform the action.
-    fn authorize(&self, requester: Requester<'_>, action: Action<'_>) -> bool;
+/// The name with which Kafka's `authorizeByResourceType` asks about a resource without ACLs of its own.
+const UNUSED_NAME: &str = "hardcode";
 
-    /// Whether the client may perform the operation on at least one resource of the type, known or not. Kafka's
-    /// `authorizeByResourceType`.
-    fn authorize_any(&self, requester: Requester<'_>, operation: Operation, resource_type: ResourceType) -> bool;
+/// Decides as Kafka's `StandardAuthorizer` does.
+#[derive(Debug, Clone)]
+pub struct StandardAuthorizer {
+    super_users: Vec<String>,
+    allows_without_acl: bool,
 }
 
-/// Allows every action, as Kafka does without `authorizer.class.name`.
-#[derive(Debug, Clone, Copy)]
-pub struct AllowAll;
-
-impl Authorizer for AllowAll {
-    fn authorize(&self, _: Requester<'_>, _: Action<'_>) -> bool {
-        true
+impl StandardAuthorizer {
+    /// `super_users` are names without `User:`. `allows_without_acl` is `allow.everyone.if.no.acl.found`.
+    #[must_use]
+    pub fn new(super_users: Vec<String>, allows_without_acl: bool) -> Self {
+        Self {
+            super_users,
+            allows_without_acl,
+        }
     }
 
-    fn authorize_any(&self, _: Requester<'_>, _: Operation, _: ResourceType) -> bool {
-        true
+    /// Whether the principal may do everything, regardless of ACLs.
+    #[must_use]
+    pub fn is_super_user(&self, principal: &Principal) -> bool {
+        self.super_users.contains(&principal.name)
+    }
+
+    /// Decides by the ACLs of the resource's name, of its prefixes and of `*`. Any DENY wins, then any ALLOW.
+    ///
+    /// It runs for every topic of a produce or fetch request, so it doesn't allocate.
+    pub fn decide<'a>(&self, acls: &'a Acls, requester: Requester<'_>, action: Action<'_>) -> Verdict<'a> {
+        if self.is_super_user(requester.principal) {
+            return Verdict::SuperUser;
+        }
+        let Action { operation, resource } = action;
+        let mut verdict = Verdict::NoAcl {
+            is_allowed: self.allows_without_acl,
+        };
+        let tree = acls.tree(resource.resource_type);
+        if let Some(literal) = tree.walk(resource.name, |prefixed| {
+            prefixed.apply(requester, operation, &mut verdict)
+        }) {
+            literal.apply(requester, operation, &mut verdict);
+        }
+        verdict
+    }
+
+    /// Whether the client may perform the operation on at least one resource of the type, existing or not. As Kafka's
+    /// `authorizeByResourceType`, it may read all ACLs.
+    #[must_use]
+    pub fn authorize_any(
+        &self,
+        acls: &Acls,
+        requester: Requester<'_>,
+        operation: Operation,
+        resource_type: ResourceType,
+    ) -> bool {
+        let allows_name = |name| {
+            let resource = Resource { resource_type, name };
+            self.decide(acls, requester, Action { operation, resource })
+                .is_allowed()
+        };
+        // A DENY of one name leaves other names with the same prefix.
+        let allows_prefix = |prefix| {
+            let mut verdict = Verdict::NoMatch;
+            acls.tree(resource_type)
+                .walk(prefix, |prefixed| prefixed.apply(requester, operation, &mut verdict));
+            verdict.is_allowed()
+        };
+        let mut granted = acls.iter().filter(|acl| {
+            acl.resource_type == resource_type
+                && acl.permission == Permission::Allow
+                && [operation, Operation::All].contains(&acl.operation)
+                && acl
+                    .user()
+                    .is_some_and(|user| user == WILDCARD || user == requester.principal.name)
+        });
+        allows_name(UNUSED_NAME)
+            || granted.any(|acl| match acl.prefix() {
+                Some(prefix) => allows_prefix(prefix),
+                None => allows_name(&acl.resource_name),
+            })
     }
 }

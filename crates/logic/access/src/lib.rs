@@ -1,18 +1,30 @@
 //! Access control: which client may perform which operation on which resource.
 //!
-//! The broker's API table lists the [`Rule`]s of each request. An [`Authorizer`] decides on one [`Action`] of one
-//! [`Requester`]. Operations and resource types are Kafka's `AclOperation` and `ResourceType`.
+//! The broker's API table lists the [`Rule`]s of each request. The [`StandardAuthorizer`] decides on one [`Action`] of
+//! one [`Requester`], by the [`Acls`] in the cluster's metadata. All enums have the codes and names of Kafka's.
 
-mod authorized_operations;
+mod acl;
+mod acls;
 mod authorizer;
+mod codes;
+mod entries;
+mod filter;
+mod host;
 mod operation;
 mod principal;
 mod resource;
 mod rule;
+#[cfg(test)]
+mod tests;
+mod tree;
+mod verdict;
 
-pub use authorized_operations::authorized_operations;
-pub use authorizer::{Action, AllowAll, Authorizer, Requester};
+pub use acl::{Acl, InvalidAcl, NAME_BYTES_MAX, PatternType, Permission, WILDCARD};
+pub use acls::Acls;
+pub use authorizer::{Action, Requester, StandardAuthorizer};
+pub use filter::{AclFilter, PatternFilter};
 pub use operation::Operation;
 pub use principal::Principal;
 pub use resource::{Resource, ResourceType};
 pub use rule::Rule;
+pub use verdict::Verdict;

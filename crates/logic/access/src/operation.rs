@@ -1,26 +1,45 @@
 //! The operations that can be allowed.
 
-/// An operation, with the code of Kafka's `AclOperation`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Operation {
-    /// Read records or offsets, and take part in a group.
-    Read = 3,
-    /// Write records.
-    Write = 4,
-    /// Create a topic.
-    Create = 5,
-    /// Delete a resource, or records.
-    Delete = 6,
-    /// Change a resource.
-    Alter = 7,
-    /// See that a resource exists, and its state.
-    Describe = 8,
-    /// Requests between brokers.
-    ClusterAction = 9,
-    /// See configurations.
-    DescribeConfigs = 10,
-    /// Change configurations.
-    AlterConfigs = 11,
-    /// Write with an idempotent producer.
-    IdempotentWrite = 12,
+use crate::codes::coded_enum;
+
+coded_enum! {
+    /// Kafka's `AclOperation`.
+    Operation {
+        /// Every operation. Only ACLs have it.
+        All = 2 "ALL",
+        /// Read records or offsets, and take part in a group.
+        Read = 3 "READ",
+        /// Write records.
+        Write = 4 "WRITE",
+        /// Create a topic.
+        Create = 5 "CREATE",
+        /// Delete a resource, or records.
+        Delete = 6 "DELETE",
+        /// Change a resource.
+        Alter = 7 "ALTER",
+        /// See that a resource exists, and its state.
+        Describe = 8 "DESCRIBE",
+        /// Requests between brokers.
+        ClusterAction = 9 "CLUSTER_ACTION",
+        /// See configurations.
+        DescribeConfigs = 10 "DESCRIBE_CONFIGS",
+        /// Change configurations.
+        AlterConfigs = 11 "ALTER_CONFIGS",
+        /// Write with an idempotent producer.
+        IdempotentWrite = 12 "IDEMPOTENT_WRITE",
+        /// Create delegation tokens for another user.
+        CreateTokens = 13 "CREATE_TOKENS",
+        /// See the delegation tokens of another user.
+        DescribeTokens = 14 "DESCRIBE_TOKENS",
+        /// Take part in a two-phase commit (KIP-939).
+        TwoPhaseCommit = 15 "TWO_PHASE_COMMIT",
+    }
+}
+
+impl Operation {
+    /// The operation's bit in the authorized operations of a response (KIP-430).
+    #[must_use]
+    pub const fn bit(self) -> i32 {
+        1 << self as i32
+    }
 }

@@ -3,25 +3,33 @@
 use std::fmt;
 
 use crate::Operation;
+use crate::codes::coded_enum;
 
-/// Kafka's `ResourceType`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ResourceType {
-    /// A topic.
-    Topic,
-    /// A consumer group.
-    Group,
-    /// The cluster, a single resource.
-    Cluster,
-    /// A transactional id.
-    TransactionalId,
+coded_enum! {
+    /// Kafka's `ResourceType`.
+    ResourceType {
+        /// A topic.
+        Topic = 2 "TOPIC",
+        /// A consumer group.
+        Group = 3 "GROUP",
+        /// The cluster, a single resource.
+        Cluster = 4 "CLUSTER",
+        /// A transactional id.
+        TransactionalId = 5 "TRANSACTIONAL_ID",
+        /// A delegation token, by its id.
+        DelegationToken = 6 "DELEGATION_TOKEN",
+        /// The owner of delegation tokens, as `User:name`.
+        User = 7 "USER",
+    }
 }
 
 impl ResourceType {
     /// The operations that exist for the type, as in Kafka's `AclEntry.supportedOperations`.
-    pub(crate) fn operations(self) -> &'static [Operation] {
+    #[must_use]
+    pub fn operations(self) -> &'static [Operation] {
         use Operation::{
-            Alter, AlterConfigs, ClusterAction, Create, Delete, Describe, DescribeConfigs, IdempotentWrite, Read, Write,
+            Alter, AlterConfigs, ClusterAction, Create, CreateTokens, Delete, Describe, DescribeConfigs,
+            DescribeTokens, IdempotentWrite, Read, TwoPhaseCommit, Write,
         };
         match self {
             Self::Topic => &[
@@ -44,7 +52,9 @@ impl ResourceType {
                 AlterConfigs,
                 IdempotentWrite,
             ],
-            Self::TransactionalId => &[Write, Describe],
+            Self::TransactionalId => &[Write, Describe, TwoPhaseCommit],
+            Self::DelegationToken => &[Describe],
+            Self::User => &[CreateTokens, DescribeTokens],
         }
     }
 }
@@ -57,12 +67,14 @@ impl fmt::Display for ResourceType {
             Self::Group => "Group",
             Self::Cluster => "Cluster",
             Self::TransactionalId => "Transactional Id",
+            Self::DelegationToken => "Delegation Token",
+            Self::User => "User",
         })
     }
 }
 
 /// One resource.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Resource<'a> {
     /// Its type.
     pub resource_type: ResourceType,

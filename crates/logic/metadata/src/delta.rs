@@ -76,6 +76,13 @@ impl ImageDelta {
     fn note(&mut self, older: &MetadataImage, newer: &MetadataImage, record: &Record) {
         match record {
             Record::ClusterIdentity(_) | Record::ProducerIds(_) => {}
+            // Each request and each login reads these from the current image.
+            Record::AccessControlEntry(_)
+            | Record::RemoveAccessControlEntry(_)
+            | Record::UserScramCredential(_)
+            | Record::RemoveUserScramCredential(_)
+            | Record::DelegationToken(_)
+            | Record::RemoveDelegationToken(_) => {}
             Record::FeatureLevel(_) | Record::ClusterLevel(_) => self.features_changed = true,
             Record::ClientQuota(_) => self.quotas_changed = true,
             Record::RegisterBroker(record) => self.note_broker(record.broker_id),

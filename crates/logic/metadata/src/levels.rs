@@ -24,7 +24,7 @@ const LEVELS: &[(&str, &str)] = &[
     ("0.1", "topics, groups and quotas"),
     (
         "0.2",
-        "transactions, and failover from full disks and from unreachable addresses",
+        "transactions, ACLs, SCRAM users, delegation tokens, and failover from full disks and from unreachable addresses",
     ),
 ];
 
@@ -39,6 +39,8 @@ impl Level {
     pub const BROKER_MARKS: Self = Self(2);
     /// From this level on, logs may hold transactions. Release 0.1 would show aborted records as committed.
     pub const TRANSACTIONS: Self = Self(2);
+    /// From this level on, the metadata may hold ACLs, SCRAM credentials and delegation tokens.
+    pub const SECURITY: Self = Self(2);
     /// The highest level that this build supports.
     pub const NEWEST: Self = Self(LEVELS.len() as u32);
 

@@ -26,5 +26,6 @@ pub use image::{
     security_protocol_from_code,
 };
 pub use inter_broker::inter_broker_feature;
+pub use proto::DelegationToken;
 pub use record::ReplayError;
 pub use safe_to_stop::{PartitionRisk, QuorumRisk, StopPartition, StopRisks, StopVoter, risks_of_stopping};

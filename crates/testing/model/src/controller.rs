@@ -132,6 +132,7 @@ pub(crate) fn form(min_isr: usize) -> Result<Arc<View>, Violation> {
     let bootstrap = BootstrapRequest {
         cluster_id: "castle".to_owned(),
         level: 1,
+        first_users: Vec::new(),
     };
     let mut view = ask(Arc::new(View::new(MetadataImage::new())), Request::Bootstrap(bootstrap))?;
     for id in (1..=3).map(BrokerId) {

@@ -3,12 +3,14 @@
 //! ACCESS-1: a request on the cluster is checked before its handler runs. Every other handler asks [`RequestAccess`]
 //! for each topic, group or transactional id, and only then checks whether the resource exists. So a refusal doesn't
 //! reveal whether it exists.
-//! ACCESS-2: an operation that the row doesn't list is refused.
+//! ACCESS-2: with an authorizer, an operation that the row doesn't list is refused.
+//! ACCESS-3: each check reads the current metadata image. So a deleted ACL also stops a request that is waiting.
 
-use access::{Authorizer, Operation, Requester, Resource, ResourceType, Rule, authorized_operations};
+use access::{Action, Operation, Resource, ResourceType, Rule, StandardAuthorizer, Verdict};
 use metadata::proto::ConfigResourceType;
 use types::ErrorCode;
 
+use super::audit_log::{AuditEntry, Purpose};
 use super::controller_call::ApiError;
 use super::error_codes::KafkaError;
 use super::table::rules;
@@ -20,38 +22,54 @@ pub(crate) const OPERATIONS_NOT_REQUESTED: i32 = i32::MIN;
 /// The access of one request's client.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RequestAccess<'a> {
-    authorizer: &'a dyn Authorizer,
-    requester: Requester<'a>,
-    rules: &'static [Rule],
+    broker: &'a BrokerContext,
+    client: &'a ClientConnection,
+    api_key: i16,
 }
 
 impl<'a> RequestAccess<'a> {
     pub(crate) fn new(broker: &'a BrokerContext, client: &'a ClientConnection, api_key: i16) -> Self {
         Self {
-            authorizer: broker.authorizer.as_ref(),
-            requester: client.requester(),
-            rules: rules(api_key),
+            broker,
+            client,
+            api_key,
         }
     }
 
-    /// Checks an operation on one resource.
+    /// Checks an operation on a resource that the request names. The audit log shows a refusal.
     ///
     /// # Errors
     /// The client may not perform it. The code depends on the resource's type.
     pub(crate) fn check(&self, operation: Operation, resource: Resource<'_>) -> Result<(), ErrorCode> {
-        let rule = self.rule(operation, resource.resource_type);
-        let permitted = rule.is_some_and(|rule| rule.permits(self.authorizer, self.requester, resource.name));
-        if permitted {
+        if self.permits(Action { operation, resource }, Purpose::Named) {
             Ok(())
         } else {
             Err(resource.resource_type.code())
         }
     }
 
+    /// Whether the response may show something that the request didn't name. Leaving it out isn't a refusal.
+    pub(crate) fn may_see(&self, operation: Operation, resource: Resource<'_>) -> bool {
+        self.permits(Action { operation, resource }, Purpose::Filter)
+    }
+
     /// Whether the client may perform the operation on at least one resource of the type.
     pub(crate) fn permits_any(&self, operation: Operation, resource_type: ResourceType) -> bool {
-        let rule = self.rule(operation, resource_type);
-        rule.is_some_and(|rule| rule.permits_any(self.authorizer, self.requester))
+        let Some(authorizer) = &self.broker.authorizer else {
+            return true;
+        };
+        let Some(rule) = self.rule(operation, resource_type) else {
+            return false;
+        };
+        let (image, requester) = (self.broker.host.image.load(), self.client.requester());
+        authorizer.authorize_any(image.acls(), requester, operation, resource_type)
+            || on_cluster(rule).is_some_and(|action| {
+                self.record(
+                    action,
+                    authorizer.decide(image.acls(), requester, action),
+                    Purpose::Named,
+                )
+            })
     }
 
     /// Checks an operation on a resource with configurations. Those of brokers and client metrics belong to the cluster.
@@ -70,20 +88,68 @@ impl<'a> RequestAccess<'a> {
 
     /// The operations that the client may perform on a resource, as a bit field (KIP-430).
     pub(crate) fn authorized_operations(&self, resource: Resource<'_>) -> i32 {
-        authorized_operations(self.authorizer, self.requester, resource)
+        let operations = resource.resource_type.operations().iter().copied();
+        let Some(authorizer) = &self.broker.authorizer else {
+            return operations.map(Operation::bit).sum();
+        };
+        let (image, requester) = (self.broker.host.image.load(), self.client.requester());
+        operations
+            .filter(|&operation| {
+                authorizer
+                    .decide(image.acls(), requester, Action { operation, resource })
+                    .is_allowed()
+            })
+            .map(Operation::bit)
+            .sum()
     }
 
     /// The same for the cluster. Empty for a client that may not describe the cluster, as in Kafka.
     pub(crate) fn authorized_cluster_operations(&self) -> i32 {
         let operations = self.authorized_operations(Resource::CLUSTER);
-        let may_describe = operations & (1 << Operation::Describe as i32) != 0;
+        let may_describe = operations & Operation::Describe.bit() != 0;
         if may_describe { operations } else { 0 }
     }
 
+    #[inline]
+    fn permits(&self, action: Action<'_>, purpose: Purpose) -> bool {
+        let authorizer = self.broker.authorizer.as_ref();
+        authorizer.is_none_or(|authorizer| self.decide(authorizer, action, purpose))
+    }
+
+    fn decide(&self, authorizer: &StandardAuthorizer, action: Action<'_>, purpose: Purpose) -> bool {
+        let Some(rule) = self.rule(action.operation, action.resource.resource_type) else {
+            return false;
+        };
+        let image = self.broker.host.image.load();
+        let decide = |action| (action, authorizer.decide(image.acls(), self.client.requester(), action));
+        let by_cluster = on_cluster(rule).map(decide).filter(|(_, verdict)| verdict.is_allowed());
+        let (action, verdict) = by_cluster.unwrap_or_else(|| decide(action));
+        self.record(action, verdict, purpose)
+    }
+
+    /// Returns whether the verdict allows the action.
+    fn record(&self, action: Action<'_>, verdict: Verdict<'_>, purpose: Purpose) -> bool {
+        let entry = AuditEntry {
+            requester: self.client.requester(),
+            api_key: self.api_key,
+            action,
+            verdict,
+        };
+        self.broker.apis.audit_log.record(&self.broker.host, &entry, purpose);
+        verdict.is_allowed()
+    }
+
     fn rule(&self, operation: Operation, resource_type: ResourceType) -> Option<&'static Rule> {
-        let mut rules = self.rules.iter();
+        let mut rules = rules(self.api_key).iter();
         rules.find(|rule| rule.operation == operation && rule.resource_type == resource_type)
     }
+}
+
+fn on_cluster<'a>(rule: &Rule) -> Option<Action<'a>> {
+    Some(Action {
+        operation: rule.or_on_cluster?,
+        resource: Resource::CLUSTER,
+    })
 }
 
 /// The error for a client that may not perform an operation on a resource of this type, in Kafka's words.

@@ -1,9 +1,7 @@
 //! Requests of clients with few permissions or none.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
-use access::{Action, Authorizer, Requester};
 use types::ErrorCode;
 use wire::messages::*;
 use wire::protocol::{Decodable, Encodable, Message, Request, StrBytes};
@@ -12,23 +10,10 @@ use super::*;
 use crate::apis::exchange::text;
 use crate::apis::fixture::LoneBroker;
 
-/// Allows every operation on the topics with this name, and nothing else.
-#[derive(Debug)]
-struct OnlyTopic(&'static str);
-
-impl Authorizer for OnlyTopic {
-    fn authorize(&self, _: Requester<'_>, action: Action<'_>) -> bool {
-        action.resource == Resource::topic(self.0)
-    }
-
-    fn authorize_any(&self, _: Requester<'_>, _: Operation, _: ResourceType) -> bool {
-        false
-    }
-}
-
+/// A broker whose client may do everything with one topic, and nothing else.
 async fn restricted_to(topic: &'static str) -> LoneBroker {
-    let mut lone = LoneBroker::with_topics(&["a", "b"]).await;
-    lone.broker.context_mut().unwrap().authorizer = Arc::new(OnlyTopic(topic));
+    let lone = LoneBroker::secured(&["a", "b"]).await;
+    lone.allow(Operation::All, Resource::topic(topic)).await;
     lone
 }
 
@@ -55,6 +40,14 @@ impl Refusals {
         let response = self.lone.ask(version, &request).await;
         assert_eq!(ErrorCode::from_code(code(&response)), error, "{}", api_name(T::KEY));
         self.keys.insert(T::KEY);
+        // A refusal that its version can't express would close the connection.
+        let api = served_api(T::KEY).unwrap();
+        for version in api.min..=api.max.min(T::VERSIONS.max) {
+            if request.encode(&mut Vec::new(), version).is_ok() {
+                let fault = self.lone.send(version, &request).await.err();
+                assert!(!matches!(fault, Some(ApiFault::Encode(_))), "{fault:?}");
+            }
+        }
     }
 
     async fn on_cluster(&mut self) {
@@ -88,6 +81,9 @@ impl Refusals {
         expect!(1, AlterClientQuotasRequest::default().with_entries(vec![entry]), |r| r
             .entries[0]
             .error_code);
+        expect!(0, DescribeUserScramCredentialsRequest::default(), |r| r.error_code);
+        let request = AlterUserScramCredentialsRequest::default().with_deletions(vec![Default::default()]);
+        expect!(0, request, |r| r.results[0].error_code);
         expect!(2, DescribeQuorumRequest::default(), |r| r.error_code);
         expect!(1, UpdateFeaturesRequest::default(), |r| r.error_code);
         expect!(0, UnregisterBrokerRequest::default(), |r| r.error_code);
@@ -293,20 +289,33 @@ impl Refusals {
 #[tokio::test]
 async fn every_request_with_a_rule_is_refused_to_a_client_without_permissions() {
     let mut refusals = Refusals {
-        lone: restricted_to("nothing").await,
+        lone: LoneBroker::secured(&["a", "b"]).await,
         keys: BTreeSet::new(),
     };
     refusals.on_cluster().await;
     refusals.on_groups().await;
     refusals.on_topics().await;
     refusals.on_transactions().await;
-    // A list has no entry for a group or a transactional id that the client may not describe, and no error.
+    let request = CreateDelegationTokenRequest::default()
+        .with_owner_principal_type(Some(text("User")))
+        .with_owner_principal_name(Some(text("bob")));
+    refusals
+        .expect(ErrorCode::DelegationTokenAuthorizationFailed, 3, request, |r| {
+            r.error_code
+        })
+        .await;
+    // A list has no entry for a resource that the client may not describe, and no error.
     refusals.keys.insert(ApiKey::ListGroups as i16);
+    refusals.keys.insert(ApiKey::DescribeDelegationToken as i16);
     refusals.keys.insert(ApiKey::ListTransactions as i16);
     let open = TABLE.iter().filter(|row| !refusals.keys.contains(&(row.key as i16)));
     let open: Vec<&str> = open.map(|row| row.name).collect();
     let everyones = [
+        "SaslHandshake",
         "ApiVersions",
+        "SaslAuthenticate",
+        "RenewDelegationToken",
+        "ExpireDelegationToken",
         "DescribeCluster",
         "GetTelemetrySubscriptions",
         "PushTelemetry",

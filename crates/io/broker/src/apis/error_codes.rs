@@ -156,6 +156,7 @@ impl KafkaError for ResourceType {
             Self::Group => ErrorCode::GroupAuthorizationFailed,
             Self::Cluster => ErrorCode::ClusterAuthorizationFailed,
             Self::TransactionalId => ErrorCode::TransactionalIdAuthorizationFailed,
+            Self::DelegationToken | Self::User => ErrorCode::DelegationTokenAuthorizationFailed,
         }
     }
 }

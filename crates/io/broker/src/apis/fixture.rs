@@ -25,6 +25,7 @@ use wire::{RequestHeader, response_header_version};
 
 use super::exchange::respond;
 use super::{Handled, Handling, dispatch};
+use crate::metadata::MetadataPublisher;
 use crate::{
     ApiRequest, BlockingPool, Broker, BrokerContext, BrokerEnvironment, ClientConnection, NewUuid, SystemClock,
 };
@@ -37,7 +38,7 @@ pub(crate) fn topic_id_of(name: &str) -> TopicId {
 /// A single broker with node id 1.
 pub(crate) struct LoneBroker {
     pub(super) broker: Broker,
-    client: Arc<ClientConnection>,
+    pub(super) client: Arc<ClientConnection>,
     _directory: Option<TempDir>,
 }
 
@@ -77,7 +78,7 @@ impl LoneBroker {
         let environment = BrokerEnvironment {
             config: Arc::new(config),
             file_system,
-            network: Arc::new(NoNetwork),
+            network: Arc::new(NoNetwork(None)),
             identity: PeerIdentity::new(BrokerId(1), None),
             clock: Arc::new(SystemClock),
             boot_id: BootId("boot".to_owned()),
@@ -242,8 +243,9 @@ impl NewUuid for Counter {
     }
 }
 
+/// Reaches no node. With a publisher, the controller's decisions are made on this broker's image.
 #[derive(Debug)]
-struct NoNetwork;
+pub(super) struct NoNetwork(pub(super) Option<Arc<MetadataPublisher>>);
 
 fn nobody<T>(to: &PeerAddress) -> Result<T, NetworkError> {
     Err(NetworkError::Unreachable {
@@ -257,8 +259,11 @@ impl Network for NoNetwork {
     async fn raft(&self, to: &PeerAddress, _: RaftCall, _: Duration) -> Result<RaftReply, NetworkError> {
         nobody(to)
     }
-    async fn control(&self, to: &PeerAddress, _: ControlCall, _: Duration) -> Result<ControlReply, NetworkError> {
-        nobody(to)
+    async fn control(&self, to: &PeerAddress, call: ControlCall, _: Duration) -> Result<ControlReply, NetworkError> {
+        match &self.0 {
+            Some(publisher) => Ok(super::secured_fixture::decide(publisher, call).await),
+            None => nobody(to),
+        }
     }
     async fn quorum_status(
         &self,

@@ -10,10 +10,12 @@ mod configs;
 mod groups;
 mod node;
 mod records;
+mod security;
 mod topics;
 mod transactions;
 
 mod access;
+mod audit_log;
 mod controller_call;
 mod error_codes;
 mod exchange;
@@ -25,6 +27,8 @@ mod table;
 mod allocations;
 #[cfg(test)]
 pub(crate) mod fixture;
+#[cfg(test)]
+mod secured_fixture;
 
 pub(crate) use error_codes::KafkaError;
 pub(crate) use exchange::{ApiFault, Handled, Handling};

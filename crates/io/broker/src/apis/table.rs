@@ -4,15 +4,15 @@
 
 use std::sync::Arc;
 
-use access::{Action, Operation, Resource, ResourceType, Rule};
+use access::{Operation, Resource, ResourceType, Rule};
 use futures::future::ready;
 use wire::messages::ApiKey;
 use wire::{DecodeError, ServedApi, api_versions_fallback, served_api};
 
-use super::access::denied;
+use super::access::{RequestAccess, denied};
 use super::controller_call::ApiError;
 use super::exchange::{ApiFault, Handled, Handling};
-use super::{configs, groups, node, records, topics, transactions};
+use super::{configs, groups, node, records, security, topics, transactions};
 use crate::context::{ApiRequest, BrokerContext};
 
 type Handler = fn(Arc<BrokerContext>, ApiRequest) -> Handling;
@@ -37,7 +37,7 @@ enum Access {
     /// Every client may send the request.
     Everyone,
     /// The operation on the cluster. [`dispatch`] checks it.
-    Cluster { operation: Operation, refuse: Refuse },
+    Cluster { rule: Rule, refuse: Refuse },
     /// One rule for each type of resource that the request names. The handler checks them with `RequestAccess`.
     Named(&'static [Rule]),
 }
@@ -48,7 +48,11 @@ macro_rules! access {
     };
     ($family:ident::$module:ident cluster $operation:ident) => {
         Access::Cluster {
-            operation: Operation::$operation,
+            rule: Rule {
+                operation: Operation::$operation,
+                resource_type: ResourceType::Cluster,
+                or_on_cluster: None,
+            },
             refuse: $family::$module::refuse,
         }
     };
@@ -92,6 +96,7 @@ static TABLE: &[ApiRow] = rows! {
     SyncGroup => groups::sync_group (Read on Group),
     DescribeGroups => groups::describe_groups (Describe on Group),
     ListGroups => groups::list_groups (Describe on Group or Describe on Cluster),
+    SaslHandshake => security::sasl_handshake (everyone),
     ApiVersions => node::api_versions (everyone),
     CreateTopics => topics::create_topics (Create on Topic or Create on Cluster, DescribeConfigs on Topic),
     DeleteTopics => topics::delete_topics
@@ -106,16 +111,22 @@ static TABLE: &[ApiRow] = rows! {
     EndTxn => transactions::end_txn (Write on TransactionalId),
     WriteTxnMarkers => transactions::write_txn_markers (Alter on Cluster or ClusterAction on Cluster),
     TxnOffsetCommit => groups::txn_offset_commit (Write on TransactionalId, Read on Group, Read on Topic),
-    DescribeAcls => node::describe_acls (cluster Describe),
-    CreateAcls => node::create_acls (cluster Alter),
-    DeleteAcls => node::delete_acls (cluster Alter),
+    DescribeAcls => security::describe_acls (cluster Describe),
+    CreateAcls => security::create_acls (cluster Alter),
+    DeleteAcls => security::delete_acls (cluster Alter),
     DescribeConfigs => configs::describe_configs
         (DescribeConfigs on Topic, DescribeConfigs on Group, DescribeConfigs on Cluster),
     AlterConfigs => configs::alter_configs
         (AlterConfigs on Topic, AlterConfigs on Group, AlterConfigs on Cluster),
     AlterReplicaLogDirs => node::alter_replica_log_dirs (cluster Alter),
     DescribeLogDirs => node::describe_log_dirs (cluster Describe),
+    SaslAuthenticate => security::sasl_authenticate (everyone),
     CreatePartitions => topics::create_partitions (Alter on Topic),
+    CreateDelegationToken => security::create_delegation_token (CreateTokens on User),
+    RenewDelegationToken => security::renew_delegation_token (everyone),
+    ExpireDelegationToken => security::expire_delegation_token (everyone),
+    DescribeDelegationToken => security::describe_delegation_token
+        (Describe on DelegationToken, DescribeTokens on User),
     DeleteGroups => groups::delete_groups (Delete on Group),
     ElectLeaders => topics::elect_leaders (cluster Alter),
     IncrementalAlterConfigs => configs::incremental_alter_configs
@@ -125,6 +136,8 @@ static TABLE: &[ApiRow] = rows! {
     OffsetDelete => groups::offset_delete (Delete on Group, Read on Topic),
     DescribeClientQuotas => configs::describe_client_quotas (cluster DescribeConfigs),
     AlterClientQuotas => configs::alter_client_quotas (cluster AlterConfigs),
+    DescribeUserScramCredentials => security::describe_user_scram_credentials (cluster Describe),
+    AlterUserScramCredentials => security::alter_user_scram_credentials (cluster Alter),
     DescribeQuorum => node::describe_quorum (cluster Describe),
     UpdateFeatures => node::update_features (cluster Alter),
     DescribeCluster => node::describe_cluster (everyone),
@@ -145,16 +158,11 @@ static TABLE: &[ApiRow] = rows! {
 impl ApiRow {
     /// The response for a client that lacks the permission for a request on the cluster.
     fn refusal(&self, broker: &BrokerContext, request: &ApiRequest) -> Option<Handled> {
-        let Access::Cluster { operation, refuse } = self.access else {
+        let Access::Cluster { rule, refuse } = self.access else {
             return None;
         };
-        let action = Action {
-            operation,
-            resource: Resource::CLUSTER,
-        };
-        if broker.authorizer.authorize(request.client.requester(), action) {
-            return None;
-        }
+        let access = RequestAccess::new(broker, &request.client, request.header.api_key);
+        access.check(rule.operation, Resource::CLUSTER).err()?;
         Some(refuse(request, &denied(ResourceType::Cluster)))
     }
 }
@@ -169,11 +177,12 @@ pub(super) fn served() -> impl Iterator<Item = ServedApi> {
     TABLE.iter().filter_map(|row| served_api(row.key as i16))
 }
 
-/// The rules for the resources that a request names. Empty for all other requests.
+/// The rules of a request.
 pub(super) fn rules(api_key: i16) -> &'static [Rule] {
-    match row(api_key).map(|row| row.access) {
+    match row(api_key).map(|row| &row.access) {
         Some(Access::Named(rules)) => rules,
-        Some(Access::Everyone | Access::Cluster { .. }) | None => &[],
+        Some(Access::Cluster { rule, .. }) => std::slice::from_ref(rule),
+        Some(Access::Everyone) | None => &[],
     }
 }
 

@@ -45,6 +45,8 @@ pub struct BrokerMetrics {
     pub isr_shrinks: Counter,
     /// ISR expansions that this broker proposed.
     pub isr_expands: Counter,
+    /// Checks of a permission that failed, except for those that filter a list.
+    pub authorization_refusals: Counter,
     /// Partitions led here.
     pub leader_count: Gauge,
     /// Replicas hosted here.
@@ -116,6 +118,7 @@ impl BrokerMetrics {
             group_loaded_records: Counter::default(),
             isr_shrinks: Counter::default(),
             isr_expands: Counter::default(),
+            authorization_refusals: Counter::default(),
             leader_count: Gauge::default(),
             partition_count: Gauge::default(),
             under_replicated_partitions: Gauge::default(),
@@ -291,6 +294,11 @@ impl BrokerMetrics {
             "klamm_server_isr_expands",
             "ISR expansions proposed here",
             &self.isr_expands,
+        );
+        counter(
+            "klamm_server_authorization_refusals",
+            "Operations that the authorizer refused to clients",
+            &self.authorization_refusals,
         );
         registry.register(
             "klamm_group_coordinator_load_seconds",

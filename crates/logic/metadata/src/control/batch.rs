@@ -8,8 +8,8 @@
 //! still valid (see [`Decision`]). The next controller finds the broker unfenced and without a session, and decides
 //! again.
 //!
-//! BATCH-2: a topic and its partitions must appear together. They are in one entry, or the request is refused, as in
-//! Kafka.
+//! BATCH-2: a topic and its partitions must appear together, and so must the ACLs or credentials of one request. They
+//! are in one entry, or the request is refused, as in Kafka.
 
 use types::ErrorCode;
 
@@ -51,7 +51,13 @@ impl BatchDecision {
 fn is_whole_or_nothing(request: &ControlRequest) -> bool {
     matches!(
         request.request,
-        Some(Request::CreateTopics(_) | Request::CreatePartitions(_))
+        Some(
+            Request::CreateTopics(_)
+                | Request::CreatePartitions(_)
+                | Request::CreateAcls(_)
+                | Request::DeleteAcls(_)
+                | Request::AlterScramCredentials(_)
+        )
     )
 }
 

@@ -1,4 +1,4 @@
-//! The first records of a new cluster: its id and its level.
+//! The first records of a new cluster: its id, its level and its first users.
 
 use types::ErrorCode;
 
@@ -48,6 +48,9 @@ pub fn bootstrap(
     ];
     if Level(request.level) > Level::FIRST {
         records.push(ClusterLevel { level: request.level }.into());
+    }
+    if Level(request.level) >= Level::SECURITY {
+        records.extend(request.first_users.iter().cloned().map(Into::into));
     }
     Ok(Decision {
         records,

@@ -15,6 +15,7 @@ mod error_codes;
 mod partitions;
 mod raise_level;
 mod requests;
+mod security;
 #[cfg(test)]
 mod tests;
 mod topics;
@@ -43,6 +44,7 @@ pub use partitions::elect_last_known::{elect_last_known, is_waiting_for_reports}
 pub use partitions::elect_leaders::{ElectLeadersError, elect_leaders};
 pub use partitions::rebalance_leaders::rebalance_leaders;
 pub use requests::{Sender, decide_one, sender};
+pub use security::check_security_level;
 pub use topics::create_partitions::{CreatePartitionsError, create_partitions};
 pub use topics::create_topics::{CreateTopicError, create_topics};
 pub use topics::delete_topics::{DeleteTopicError, delete_topics};

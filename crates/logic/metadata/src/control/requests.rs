@@ -2,6 +2,9 @@
 
 use types::ErrorCode;
 
+use super::security::{
+    alter_scram_credentials, create_acls, create_token, delete_acls, expire_token, remove_expired_tokens, renew_token,
+};
 use super::{
     ApiError, ControlContext, Decision, allocate_producer_ids, alter_client_quotas, alter_configs, alter_partition,
     alter_partition_reassignments, bootstrap, broker_reachability, controlled_shutdown, create_partitions,
@@ -57,6 +60,12 @@ requests! {
     UnregisterBroker from Client: unregister_broker(image, request, context)?,
     AlterClientQuotas from Client: alter_client_quotas(image, request),
     UpdateFeatures from Client: update_features(image, request)?,
+    CreateAcls from Client: create_acls(image, request)?,
+    DeleteAcls from Client: delete_acls(image, request)?,
+    AlterScramCredentials from Client: alter_scram_credentials(image, request)?,
+    CreateToken from Client: create_token(image, request, context.now)?,
+    RenewToken from Client: renew_token(image, request, context.now)?,
+    ExpireToken from Client: expire_token(image, request, context.now)?,
     AlterPartition from Broker: alter_partition(image, request, context)?,
     AllocateProducerIds from Broker: allocate_producer_ids(image, request)?,
     Bootstrap from Controller: bootstrap(image, request, context)?,
@@ -69,6 +78,7 @@ requests! {
     BrokerReachability from Controller: broker_reachability(image, request, context)?,
     ElectLastKnown from Controller: elect_last_known(image, request, context),
     RebalanceLeaders from Controller: rebalance_leaders(image, request, context),
+    RemoveExpiredTokens from Controller: remove_expired_tokens(image, request, context.now),
 }
 
 /// Decides one request of any kind.

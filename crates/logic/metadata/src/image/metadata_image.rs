@@ -1,18 +1,20 @@
 //! `MetadataImage`, and the ways to look something up in it.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
 use types::{BrokerEpoch, BrokerId, ClusterId, MetadataOffset, ProducerId, TopicId, TopicIdPartition, TopicName};
 
+use super::security::SecurityImage;
 use super::{BrokerRegistration, ConfigMap, ConfigResource, PartitionRegistration, QuotaEntity, QuotaMap, TopicImage};
 use crate::levels::Level;
 
 static NO_CONFIGS: ConfigMap = BTreeMap::new();
 
 /// The cluster's metadata at one offset.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub struct MetadataImage {
     pub(super) offset: MetadataOffset,
     pub(super) cluster_id: Option<ClusterId>,
@@ -29,6 +31,17 @@ pub struct MetadataImage {
     pub(super) next_producer_id: ProducerId,
     pub(super) features: OrdMap<String, u16>,
     pub(super) quotas: OrdMap<QuotaEntity, Arc<QuotaMap>>,
+    pub(super) security: SecurityImage,
+}
+
+impl fmt::Debug for MetadataImage {
+    /// Shows records, because they hide their secrets.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("MetadataImage")
+            .field("offset", &self.offset)
+            .field("records", &Vec::from_iter(self.to_records()))
+            .finish()
+    }
 }
 
 impl MetadataImage {

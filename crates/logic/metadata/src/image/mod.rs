@@ -13,6 +13,7 @@ mod metadata_image;
 mod partition;
 mod quotas;
 mod replay;
+mod security;
 mod snapshot;
 #[cfg(test)]
 mod tests;

@@ -49,6 +49,12 @@ impl MetadataImage {
             Record::FeatureLevel(record) => self.apply_feature_level(record),
             Record::ClientQuota(record) => self.apply_client_quota(record),
             Record::ClusterLevel(record) => self.apply_cluster_level(Level(record.level)),
+            Record::AccessControlEntry(record) => self.security.add_acl(record),
+            Record::RemoveAccessControlEntry(record) => self.security.remove_acl(record),
+            Record::UserScramCredential(record) => self.security.set_credential(record),
+            Record::RemoveUserScramCredential(record) => self.security.remove_credential(record),
+            Record::DelegationToken(record) => self.security.set_token(record),
+            Record::RemoveDelegationToken(record) => self.security.remove_token(record),
         }
     }
 

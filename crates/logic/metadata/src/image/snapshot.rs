@@ -70,6 +70,7 @@ impl MetadataImage {
             .chain(configs)
             .chain(quotas)
             .chain(producer_ids)
+            .chain(self.security.to_records())
     }
 
     /// Builds the image at `offset` from the records of a snapshot.

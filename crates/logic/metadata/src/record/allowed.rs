@@ -19,6 +19,12 @@ impl MetadataRecord {
 fn since(record: &Record) -> Level {
     match record {
         Record::ClusterLevel(_) => Level(2),
+        Record::AccessControlEntry(_)
+        | Record::RemoveAccessControlEntry(_)
+        | Record::UserScramCredential(_)
+        | Record::RemoveUserScramCredential(_)
+        | Record::DelegationToken(_)
+        | Record::RemoveDelegationToken(_) => Level::SECURITY,
         Record::RegisterBroker(broker) if broker.unreachable || !broker.full_replicas.is_empty() => Level::BROKER_MARKS,
         Record::BrokerChange(change)
             if change.unreachable.is_some()

@@ -1,11 +1,13 @@
 //! Metadata records: the conversion of ids, and the encoding of batches.
 
+mod acls;
 mod allowed;
 mod codec;
 mod ids;
 mod replay_error;
 #[cfg(test)]
 mod schema_tests;
+mod secrets;
 mod wrap;
 
 pub use codec::{

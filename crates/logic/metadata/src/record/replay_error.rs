@@ -84,6 +84,12 @@ pub enum ReplayError {
     /// A quota entity without a type, with a duplicate one, or with an unknown one.
     #[error("invalid quota entity")]
     InvalidQuotaEntity,
+    /// An ACL with an unknown code.
+    #[error(transparent)]
+    InvalidAcl(#[from] access::InvalidAcl),
+    /// A SCRAM credential with an unknown mechanism.
+    #[error("unknown SCRAM mechanism {0}")]
+    UnknownScramMechanism(i32),
     /// A feature level out of Kafka's range.
     #[error("feature level {0} is out of range")]
     InvalidFeatureLevel(i32),

@@ -27,4 +27,10 @@ record_of!(
     FeatureLevel,
     ClientQuota,
     ClusterLevel,
+    AccessControlEntry,
+    RemoveAccessControlEntry,
+    UserScramCredential,
+    RemoveUserScramCredential,
+    DelegationToken,
+    RemoveDelegationToken,
 );

@@ -1,12 +1,9 @@
-//! APIs of a node or the whole cluster: versions, features, voters, log directories, telemetry, ACLs.
+//! APIs of a node or the whole cluster: versions, features, voters, log directories, telemetry.
 
 pub(super) mod add_raft_voter;
 pub(super) mod alter_replica_log_dirs;
 pub(super) mod api_versions;
 mod change_voters;
-pub(super) mod create_acls;
-pub(super) mod delete_acls;
-pub(super) mod describe_acls;
 pub(super) mod describe_cluster;
 pub(super) mod describe_log_dirs;
 pub(super) mod describe_quorum;

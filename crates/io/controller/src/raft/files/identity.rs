@@ -57,6 +57,11 @@ impl Identity {
             ErrorKind::WouldBlock => QuorumError::InUse(config.directory.display().to_string()),
             _ => QuorumError::Io(about(&lock_path)(error)),
         })?;
+        // The metadata has SCRAM keys and passwords of keystores. Some volumes don't allow a change of modes.
+        if let Err(error) = files.make_private(&config.directory) {
+            let directory = config.directory.display();
+            tracing::warn!(%directory, %error, "other users of this machine may read the metadata; set the mode 0700");
+        }
         let (file, bytes) = SlotFile::open(files.as_ref(), &config.directory.join("identity"), true)?;
         let found = bytes.map(|bytes| check_stored(config, bytes)).transpose()?;
         let blank = found.is_none();

@@ -20,6 +20,8 @@ impl Clock for NoClock {
 
 fn start_writer(quorum: &MetadataQuorum) -> WriterHandle {
     let config = ControllerConfig {
+        first_users: crate::FirstUsers::default(),
+        token_check_interval: None,
         session_timeout: Duration::from_secs(2),
         heartbeat_interval: Duration::from_millis(250),
         inter_broker_listener: "PLAINTEXT".to_owned(),
@@ -52,6 +54,7 @@ async fn a_change_in_flight_at_a_controller_that_stalls_is_answered_truly() {
         let change = Request::Bootstrap(BootstrapRequest {
             cluster_id: "castle".to_owned(),
             level: 1,
+            first_users: Vec::new(),
         });
         let (answer, ()) = tokio::join!(writer.submit(ControlRequest::from(change)), async {
             tokio::time::sleep(Duration::from_micros(delay_us)).await;

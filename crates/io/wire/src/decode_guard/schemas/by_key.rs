@@ -2,7 +2,7 @@
 
 use kafka_protocol::messages::ApiKey;
 
-use super::{configs, groups, node, records, topics, transactions};
+use super::{configs, groups, node, records, security, topics, transactions};
 use crate::decode_guard::schema::Schema;
 
 /// The schema of an API's requests.
@@ -21,6 +21,7 @@ pub(in crate::decode_guard) fn of(api_key: i16) -> Option<&'static Schema> {
         ApiKey::SyncGroup => &groups::SYNC_GROUP,
         ApiKey::DescribeGroups => &groups::DESCRIBE_GROUPS,
         ApiKey::ListGroups => &groups::LIST_GROUPS,
+        ApiKey::SaslHandshake => &security::SASL_HANDSHAKE,
         ApiKey::ApiVersions => &node::API_VERSIONS,
         ApiKey::CreateTopics => &topics::CREATE_TOPICS,
         ApiKey::DeleteTopics => &topics::DELETE_TOPICS,
@@ -32,14 +33,19 @@ pub(in crate::decode_guard) fn of(api_key: i16) -> Option<&'static Schema> {
         ApiKey::EndTxn => &transactions::END_TXN,
         ApiKey::WriteTxnMarkers => &transactions::WRITE_TXN_MARKERS,
         ApiKey::TxnOffsetCommit => &transactions::TXN_OFFSET_COMMIT,
-        ApiKey::DescribeAcls => &node::DESCRIBE_ACLS,
-        ApiKey::CreateAcls => &node::CREATE_ACLS,
-        ApiKey::DeleteAcls => &node::DELETE_ACLS,
+        ApiKey::DescribeAcls => &security::DESCRIBE_ACLS,
+        ApiKey::CreateAcls => &security::CREATE_ACLS,
+        ApiKey::DeleteAcls => &security::DELETE_ACLS,
         ApiKey::DescribeConfigs => &configs::DESCRIBE_CONFIGS,
         ApiKey::AlterConfigs => &configs::ALTER_CONFIGS,
         ApiKey::AlterReplicaLogDirs => &node::ALTER_REPLICA_LOG_DIRS,
         ApiKey::DescribeLogDirs => &node::DESCRIBE_LOG_DIRS,
+        ApiKey::SaslAuthenticate => &security::SASL_AUTHENTICATE,
         ApiKey::CreatePartitions => &topics::CREATE_PARTITIONS,
+        ApiKey::CreateDelegationToken => &security::CREATE_DELEGATION_TOKEN,
+        ApiKey::RenewDelegationToken => &security::RENEW_DELEGATION_TOKEN,
+        ApiKey::ExpireDelegationToken => &security::EXPIRE_DELEGATION_TOKEN,
+        ApiKey::DescribeDelegationToken => &security::DESCRIBE_DELEGATION_TOKEN,
         ApiKey::DeleteGroups => &groups::DELETE_GROUPS,
         ApiKey::ElectLeaders => &topics::ELECT_LEADERS,
         ApiKey::IncrementalAlterConfigs => &configs::INCREMENTAL_ALTER_CONFIGS,
@@ -48,6 +54,8 @@ pub(in crate::decode_guard) fn of(api_key: i16) -> Option<&'static Schema> {
         ApiKey::OffsetDelete => &groups::OFFSET_DELETE,
         ApiKey::DescribeClientQuotas => &configs::DESCRIBE_CLIENT_QUOTAS,
         ApiKey::AlterClientQuotas => &configs::ALTER_CLIENT_QUOTAS,
+        ApiKey::DescribeUserScramCredentials => &security::DESCRIBE_USER_SCRAM_CREDENTIALS,
+        ApiKey::AlterUserScramCredentials => &security::ALTER_USER_SCRAM_CREDENTIALS,
         ApiKey::DescribeQuorum => &node::DESCRIBE_QUORUM,
         ApiKey::UpdateFeatures => &node::UPDATE_FEATURES,
         ApiKey::DescribeCluster => &node::DESCRIBE_CLUSTER,

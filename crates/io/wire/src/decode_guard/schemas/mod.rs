@@ -7,6 +7,7 @@ mod configs;
 mod groups;
 mod node;
 mod records;
+mod security;
 mod topics;
 mod transactions;
 

@@ -1,4 +1,4 @@
-//! Schemas of requests about nodes, the cluster and ACLs.
+//! Schemas of requests about nodes and the cluster.
 //!
 //! They follow Kafka's `ApiVersionsRequest.json`, `DescribeClusterRequest.json` and so on, in the supported versions.
 //! `ApiVersions` requests of newer versions aren't checked, because they always get the fallback response.
@@ -15,46 +15,6 @@ pub(super) static API_VERSIONS: Schema = Schema::new(
         int32("node_id").since(5),
     ],
 );
-
-/// `DescribeAcls`.
-pub(super) static DESCRIBE_ACLS: Schema = Schema::new(
-    2,
-    &[
-        int8("resource_type_filter"),
-        string("resource_name_filter").nullable(),
-        int8("pattern_type_filter"),
-        string("principal_filter").nullable(),
-        string("host_filter").nullable(),
-        int8("operation"),
-        int8("permission_type"),
-    ],
-);
-
-const ACL_CREATION: &[Field] = &[
-    int8("resource_type"),
-    string("resource_name"),
-    int8("resource_pattern_type"),
-    string("principal"),
-    string("host"),
-    int8("operation"),
-    int8("permission_type"),
-];
-
-/// `CreateAcls`.
-pub(super) static CREATE_ACLS: Schema = Schema::new(2, &[structs("creations", ACL_CREATION)]);
-
-const DELETE_ACLS_FILTER: &[Field] = &[
-    int8("resource_type_filter"),
-    string("resource_name_filter").nullable(),
-    int8("pattern_type_filter"),
-    string("principal_filter").nullable(),
-    string("host_filter").nullable(),
-    int8("operation"),
-    int8("permission_type"),
-];
-
-/// `DeleteAcls`.
-pub(super) static DELETE_ACLS: Schema = Schema::new(2, &[structs("filters", DELETE_ACLS_FILTER)]);
 
 const ALTER_REPLICA_LOG_DIR_TOPIC: &[Field] = &[string("name"), int32s("partitions")];
 

@@ -18,6 +18,7 @@ pub(crate) struct Cluster {
     pub(crate) defaults: ControlDefaults,
     pub(crate) records: Vec<MetadataRecord>,
     pub(crate) config_rules: Box<dyn ConfigRules>,
+    pub(crate) now: TimestampMs,
     seed: u64,
     incarnations: u8,
 }
@@ -38,12 +39,14 @@ impl Cluster {
             defaults,
             records: Vec::new(),
             config_rules: Box::new(AnyConfig),
+            now: TimestampMs(0),
             seed: 7,
             incarnations: 0,
         };
         let answer = cluster.request(Request::Bootstrap(proto::BootstrapRequest {
             cluster_id: "castle".to_owned(),
             level: level.0,
+            first_users: Vec::new(),
         }));
         assert_eq!(answer.error_code, 0, "{}", answer.error_message);
         cluster
@@ -70,7 +73,7 @@ impl Cluster {
             mixed ^ (mixed >> 27)
         };
         let mut context = ControlContext {
-            now: TimestampMs(0),
+            now: self.now,
             defaults: &self.defaults,
             random: &mut random,
             config_rules: &*self.config_rules,

@@ -15,4 +15,5 @@ mod quotas;
 mod random_decisions;
 mod reachability;
 mod reassignments;
+mod security;
 mod topics;

@@ -1,0 +1,140 @@
+//! Logs the authorizer's verdicts, with the target and in the form of Kafka's audit log.
+//!
+//! Refusals are INFO, permissions DEBUG, and the checks that filter a list TRACE. Clients choose the names in a line
+//! and the number of refusals. So names are cut and escaped, and the lines of a second are limited.
+
+use std::collections::HashSet;
+use std::fmt::{self, Write};
+use std::hash::BuildHasher;
+
+use access::{Action, NAME_BYTES_MAX, Requester, Verdict};
+use parking_lot::Mutex;
+
+use super::table::api_name;
+use crate::broker_shared::BrokerShared;
+
+const TARGET: &str = "kafka.authorizer.logger";
+/// The most refusals that are logged in a second. The metric counts all.
+const LINES_MAX: usize = 1_000;
+
+/// Why a permission is checked.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Purpose {
+    /// The request names the resource.
+    Named,
+    /// The response leaves out what the client may not see.
+    Filter,
+}
+
+/// One line of the log.
+pub(super) struct AuditEntry<'a> {
+    pub(super) requester: Requester<'a>,
+    pub(super) api_key: i16,
+    pub(super) action: Action<'a>,
+    pub(super) verdict: Verdict<'a>,
+}
+
+/// The current second, and the hashes of its refusals.
+#[derive(Debug, Default)]
+pub(super) struct AuditLog(Mutex<(i64, HashSet<u64>)>);
+
+impl AuditLog {
+    pub(super) fn record(&self, host: &BrokerShared, entry: &AuditEntry<'_>, purpose: Purpose) {
+        match purpose {
+            Purpose::Filter => tracing::trace!(target: TARGET, "{entry}"),
+            Purpose::Named if entry.verdict.is_allowed() => tracing::debug!(target: TARGET, "{entry}"),
+            Purpose::Named => {
+                host.metrics.authorization_refusals.inc();
+                let Some(lines) = self.admit(entry, host.clock.now().0 / 1_000) else {
+                    return;
+                };
+                tracing::info!(target: TARGET, "{entry}");
+                if lines == LINES_MAX {
+                    tracing::warn!(target: TARGET, lines, "further refusals of this second aren't logged");
+                }
+            }
+        }
+    }
+
+    /// The refusal's number in its second. `None` if it repeats one of them, or exceeds the limit.
+    fn admit(&self, entry: &AuditEntry<'_>, second: i64) -> Option<usize> {
+        let (current, seen) = &mut *self.0.lock();
+        if std::mem::replace(current, second) != second {
+            seen.clear();
+        }
+        let Requester { principal, host } = entry.requester;
+        let hash = seen
+            .hasher()
+            .hash_one((&principal.name, host, entry.api_key, entry.action));
+        (seen.len() < LINES_MAX && seen.insert(hash)).then_some(seen.len())
+    }
+}
+
+impl fmt::Display for AuditEntry<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Action { operation, resource } = self.action;
+        let line = format!(
+            "Principal = User:{:.NAME_BYTES_MAX$} is {} operation = {} from host = {} \
+             on resource = {:?}:LITERAL:{:.NAME_BYTES_MAX$} for request = {} with resourceRefCount = 1 based on rule {}",
+            self.requester.principal.name,
+            if self.verdict.is_allowed() { "Allowed" } else { "Denied" },
+            operation.name(),
+            self.requester.host.to_canonical(),
+            resource.resource_type,
+            resource.name,
+            api_name(self.api_key),
+            self.verdict,
+        );
+        line.chars().try_for_each(|letter| {
+            if letter.is_control() {
+                write!(f, "{}", letter.escape_default())
+            } else {
+                f.write_char(letter)
+            }
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use access::{Operation, Principal, Resource};
+
+    use super::*;
+
+    fn refusal<'a>(principal: &'a Principal, topic: &'a str) -> AuditEntry<'a> {
+        AuditEntry {
+            requester: Requester {
+                principal,
+                host: [127, 0, 0, 1].into(),
+            },
+            api_key: 1,
+            action: Action {
+                operation: Operation::Read,
+                resource: Resource::topic(topic),
+            },
+            verdict: Verdict::NoMatch,
+        }
+    }
+
+    #[test]
+    fn an_entry_is_one_line_in_the_form_of_kafka() {
+        let user = Principal::anonymous();
+        assert_eq!(
+            refusal(&user, "a\nb").to_string(),
+            "Principal = User:ANONYMOUS is Denied operation = READ from host = 127.0.0.1 on resource = \
+             Topic:LITERAL:a\\nb for request = Fetch with resourceRefCount = 1 based on rule DefaultDeny"
+        );
+        assert!(refusal(&user, &"a".repeat(30_000)).to_string().len() < 3_000);
+    }
+
+    #[test]
+    fn a_second_has_a_limited_number_of_different_refusals() {
+        let (log, user) = (AuditLog::default(), Principal::anonymous());
+        let admit = |topic: usize, second| log.admit(&refusal(&user, &topic.to_string()), second);
+        assert_eq!([admit(0, 1), admit(1, 1), admit(0, 1)], [Some(1), Some(2), None]);
+        assert_eq!(
+            (0..2 * LINES_MAX).filter_map(|topic| admit(topic, 2)).count(),
+            LINES_MAX
+        );
+    }
+}

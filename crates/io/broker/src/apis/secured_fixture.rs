@@ -1,0 +1,92 @@
+//! A [`LoneBroker`] with an authorizer, delegation tokens and the controller's decisions, for tests.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use access::{Acl, Operation, PatternType, Permission, Resource, StandardAuthorizer};
+use config::security::{Secret, TokenConfig};
+use metadata::control::{AnyConfig, ControlContext, Unmetered, decide_batch};
+use metadata::proto::{AccessControlEntry, ClusterLevel, MetadataRecord};
+use rpc::proto::control_reply::Outcome;
+use rpc::proto::{ControlCall, ControlReply};
+use rpc::{PeerAddress, PeerIdentity};
+use types::TimestampMs;
+
+use super::fixture::{LoneBroker, NoNetwork};
+use crate::ClientConnection;
+use crate::metadata::{ControllerClient, MetadataPublisher};
+
+impl LoneBroker {
+    /// The client is `ann`, without permissions. `root` is a super user.
+    pub(super) async fn secured(topics: &[&str]) -> Self {
+        let mut lone = Self::with_topics(topics).await;
+        let context = lone.broker.context_mut().unwrap();
+        context.controllers = Arc::new(ControllerClient::new(
+            Arc::new(NoNetwork(Some(Arc::clone(&context.publisher)))),
+            PeerIdentity::new(context.host.local, None),
+            Arc::clone(&context.host),
+            vec![PeerAddress::new("controller", 1)],
+            "CONTROLLER".to_owned(),
+        ));
+        Arc::make_mut(&mut context.config).security.tokens = Some(TokenConfig {
+            secret_key: Secret::new("key"),
+            max_lifetime: Duration::from_secs(7),
+            expiry_time: Duration::from_secs(1),
+            expiry_check_interval: Duration::from_secs(1),
+        });
+        context.authorizer = Some(StandardAuthorizer::new(vec!["root".to_owned()], false));
+        lone.replay(ClusterLevel { level: 2 }.into()).await;
+        lone.log_in("ann");
+        lone
+    }
+
+    pub(super) fn log_in(&mut self, user: &str) {
+        let mut client = ClientConnection::new("PLAINTEXT", ([127, 0, 0, 1], 40_000).into(), 0);
+        (client.principal.name, client.may_use_tokens) = (user.to_owned(), true);
+        self.client = Arc::new(client);
+    }
+
+    pub(super) async fn allow(&self, operation: Operation, resource: Resource<'_>) {
+        self.add_acl(Permission::Allow, operation, resource).await;
+    }
+
+    /// Adds an ACL for the current user.
+    pub(super) async fn add_acl(&self, permission: Permission, operation: Operation, resource: Resource<'_>) {
+        let acl = Acl {
+            resource_name: resource.name.to_owned(),
+            resource_type: resource.resource_type,
+            pattern_type: PatternType::Literal,
+            principal: format!("User:{}", self.client.principal.name),
+            host: "*".to_owned(),
+            operation,
+            permission,
+        };
+        self.replay(AccessControlEntry::from(&acl).into()).await;
+    }
+
+    pub(super) async fn replay(&self, record: MetadataRecord) {
+        let publisher = &self.context().publisher;
+        publisher.publish(publisher.applied(), &[record]).await.unwrap();
+    }
+}
+
+/// Decides as a controller whose clock stands at 0.
+pub(super) async fn decide(publisher: &MetadataPublisher, call: ControlCall) -> ControlReply {
+    let image = publisher.host().image.load_full();
+    let mut batch = decide_batch(
+        &image,
+        call.request.as_slice(),
+        &mut ControlContext {
+            now: TimestampMs(0),
+            defaults: &Default::default(),
+            random: &mut || image.offset().0.unsigned_abs(),
+            config_rules: &AnyConfig,
+            mutations: &mut Unmetered,
+            account: Default::default(),
+        },
+    );
+    publisher.publish(image.offset(), &batch.records).await.unwrap();
+    ControlReply {
+        outcome: batch.responses.pop().map(Outcome::Response),
+    }
+}

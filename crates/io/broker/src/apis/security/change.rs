@@ -1,0 +1,23 @@
+//! Sends a change of ACLs, users or tokens to the active controller.
+
+use metadata::control::check_security_level;
+use metadata::proto::control_request::Request;
+use metadata::proto::control_response::Response;
+use types::ErrorCode;
+
+use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS, ask_controller};
+use crate::context::BrokerContext;
+
+/// A controller treats a message that is too large as a broken connection, and the broker would repeat it.
+const REQUEST_BYTES_MAX: usize = 16 << 20;
+
+pub(super) async fn change(broker: &BrokerContext, request: Request) -> Result<Response, ApiError> {
+    check_security_level(&broker.host.image.load()).map_err(|error| ApiError::new(error.code, error.message))?;
+    if request.encoded_len() > REQUEST_BYTES_MAX {
+        return Err(ApiError::new(
+            ErrorCode::PolicyViolation,
+            format!("the limit is {REQUEST_BYTES_MAX} bytes in one request"),
+        ));
+    }
+    ask_controller(broker, request, DEFAULT_TIMEOUT_MS).await
+}

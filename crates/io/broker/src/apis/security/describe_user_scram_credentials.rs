@@ -1,0 +1,75 @@
+//! DescribeUserScramCredentials (50, KIP-554): the mechanisms and iterations of users, never their salts or keys.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use metadata::MetadataImage;
+use sasl::scram::ScramMechanism;
+use types::ErrorCode;
+use wire::messages::describe_user_scram_credentials_response::{CredentialInfo, DescribeUserScramCredentialsResult};
+use wire::messages::{DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse};
+
+use crate::apis::controller_call::ApiError;
+use crate::apis::exchange::{Handled, decode, respond, text};
+use crate::context::{ApiRequest, BrokerContext};
+
+pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
+    let body: DescribeUserScramCredentialsRequest = decode(&request.header, request.body.clone())?;
+    let image = broker.host.image.load();
+    let mut times_named = BTreeMap::new();
+    for user in body.users.iter().flatten() {
+        *times_named.entry(user.name.as_str()).or_default() += 1;
+    }
+    if times_named.is_empty() {
+        times_named.extend(image.scram_users().map(|user| (user, 1)));
+    }
+    let results = times_named
+        .into_iter()
+        .map(|(user, times)| describe(&image, user, times));
+    respond(
+        &request.header,
+        &DescribeUserScramCredentialsResponse::default().with_results(results.collect()),
+    )
+}
+
+fn describe(image: &MetadataImage, user: &str, times_named: usize) -> DescribeUserScramCredentialsResult {
+    let credentials = ScramMechanism::ALL.into_iter().filter_map(|mechanism| {
+        let iterations = image.scram_credential(user, mechanism)?.iterations.cast_signed();
+        Some(
+            CredentialInfo::default()
+                .with_mechanism(mechanism as i8)
+                .with_iterations(iterations),
+        )
+    });
+    let credentials: Vec<_> = credentials.collect();
+    let result = DescribeUserScramCredentialsResult::default().with_user(text(user));
+    let (code, message) = if times_named > 1 {
+        (
+            ErrorCode::DuplicateResource,
+            "Cannot describe SCRAM credentials for the same user twice in a single request",
+        )
+    } else if credentials.is_empty() {
+        (
+            ErrorCode::ResourceNotFound,
+            "Attempt to describe a user credential that does not exist",
+        )
+    } else {
+        return result.with_credential_infos(credentials);
+    };
+    result
+        .with_error_code(code.code())
+        .with_error_message(Some(text(&format!("{message}: {user}"))))
+}
+
+pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {
+    let body: DescribeUserScramCredentialsRequest = decode(&request.header, request.body.clone())?;
+    // As in Kafka, each named user gets a result without its name.
+    let result = DescribeUserScramCredentialsResult::default()
+        .with_error_code(refused.code.code())
+        .with_error_message(refused.text());
+    let response = DescribeUserScramCredentialsResponse::default()
+        .with_error_code(refused.code.code())
+        .with_error_message(refused.text())
+        .with_results(vec![result; body.users.map_or(0, |users| users.len())]);
+    respond(&request.header, &response)
+}

@@ -1,0 +1,19 @@
+//! SaslAuthenticate (36) on a connection where no login is due. The connection handles logins itself.
+
+use std::sync::Arc;
+
+use types::ErrorCode;
+use wire::messages::{SaslAuthenticateRequest, SaslAuthenticateResponse};
+
+use crate::apis::exchange::{Handled, decode, respond, text};
+use crate::context::{ApiRequest, BrokerContext};
+
+pub(crate) async fn handle(_broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
+    let _: SaslAuthenticateRequest = decode(&request.header, request.body.clone())?;
+    let response = SaslAuthenticateResponse::default()
+        .with_error_code(ErrorCode::IllegalSaslState.code())
+        .with_error_message(Some(text(
+            "SaslAuthenticate request received after successful authentication",
+        )));
+    respond(&request.header, &response)
+}

@@ -1,0 +1,17 @@
+//! SaslHandshake (17) on a connection where no login is due. The connection handles logins itself.
+
+use std::sync::Arc;
+
+use types::ErrorCode;
+use wire::messages::{SaslHandshakeRequest, SaslHandshakeResponse};
+
+use crate::apis::exchange::{Handled, decode, respond};
+use crate::context::{ApiRequest, BrokerContext};
+
+pub(crate) async fn handle(_broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
+    let _: SaslHandshakeRequest = decode(&request.header, request.body.clone())?;
+    respond(
+        &request.header,
+        &SaslHandshakeResponse::default().with_error_code(ErrorCode::IllegalSaslState.code()),
+    )
+}

@@ -1,0 +1,89 @@
+//! What the APIs of delegation tokens share (KIP-48). A token's HMAC is derived from its id, and is never stored.
+
+use std::time::Duration;
+
+use config::security::TokenConfig;
+use metadata::DelegationToken;
+use metadata::proto::control_request::Request;
+use metadata::proto::control_response::Response;
+use sasl::scram::token_hmac;
+use subtle::ConstantTimeEq;
+use tokio::task::coop::consume_budget;
+use tokio::time::Instant;
+use types::ErrorCode;
+
+use super::change::change;
+use crate::context::{BrokerContext, ClientConnection};
+
+/// The only type of principal that can log in.
+pub(super) const USER: &str = "User";
+/// From this version on, responses name a token's requester (KIP-373).
+pub(super) const REQUESTER_SINCE: i16 = 3;
+
+/// The settings, if the client may manage tokens.
+pub(super) fn settings<'a>(broker: &'a BrokerContext, client: &ClientConnection) -> Result<&'a TokenConfig, ErrorCode> {
+    if !client.may_use_tokens {
+        return Err(ErrorCode::DelegationTokenRequestNotAllowed);
+    }
+    broker
+        .config
+        .security
+        .tokens
+        .as_ref()
+        .ok_or(ErrorCode::DelegationTokenAuthDisabled)
+}
+
+/// The time that a client asks for, up to the configured one. A time that isn't positive means the configured one.
+pub(super) fn limited_ms(asked_ms: i64, configured: Duration) -> i64 {
+    let configured_ms = i64::try_from(configured.as_millis()).unwrap_or(i64::MAX);
+    if asked_ms > 0 {
+        asked_ms.min(configured_ms)
+    } else {
+        configured_ms
+    }
+}
+
+/// The id of the token with this HMAC. The search begins with the user's own tokens, and lets other tasks run.
+pub(super) async fn find(
+    broker: &BrokerContext,
+    settings: &TokenConfig,
+    user: &str,
+    hmac: &[u8],
+) -> Result<String, ErrorCode> {
+    let image = broker.host.image.load_full();
+    let (own, others): (Vec<_>, Vec<_>) = image.delegation_tokens().partition(|token| token.names(user));
+    for token in own.into_iter().chain(others) {
+        if token_hmac(&settings.secret_key, &token.token_id).ct_eq(hmac).into() {
+            return Ok(token.token_id.clone());
+        }
+        consume_budget().await;
+    }
+    Err(ErrorCode::DelegationTokenNotFound)
+}
+
+/// Asks the controller, and returns the token after the change.
+pub(super) async fn change_token(broker: &BrokerContext, request: Request) -> Result<DelegationToken, ErrorCode> {
+    match change(broker, request).await {
+        Ok(Response::CreateToken(token) | Response::RenewToken(token) | Response::ExpireToken(token)) => Ok(token),
+        Ok(_) => Err(ErrorCode::UnknownServerError),
+        Err(refused) => {
+            // These codes don't explain themselves, and the responses have no field for a message.
+            if matches!(refused.code, ErrorCode::PolicyViolation | ErrorCode::UnsupportedVersion)
+                && broker.apis.creation_warnings.is_due(&refused.message, Instant::now())
+            {
+                tracing::warn!(reason = refused.message, "refused a delegation token");
+            }
+            Err(refused.code)
+        }
+    }
+}
+
+/// The timestamps beside an error. Kafka's brokers send -1, and its controllers 0.
+pub(super) fn error_timestamp(error: ErrorCode) -> i64 {
+    match error {
+        ErrorCode::DelegationTokenRequestNotAllowed
+        | ErrorCode::DelegationTokenAuthorizationFailed
+        | ErrorCode::InvalidPrincipalType => -1,
+        _ => 0,
+    }
+}

@@ -1,0 +1,26 @@
+//! Removes expired delegation tokens from the metadata. Logins check the expiry time themselves.
+
+use std::time::Duration;
+
+use metadata::proto::RemoveExpiredTokensRequest;
+use metadata::proto::control_request::Request;
+
+use crate::service::Controller;
+
+/// Kafka's default. Only brokers need the secret key, so a controller may lack the settings of tokens.
+const DEFAULT_INTERVAL: Duration = Duration::from_secs(3_600);
+
+impl Controller {
+    /// Runs while this controller is active. The next round repeats a failed write.
+    pub(crate) async fn remove_expired_tokens(&self) {
+        loop {
+            let now = self.config().clock.now();
+            if self.image().delegation_tokens().any(|token| token.is_expired(now)) {
+                let _ = self
+                    .submit(Request::RemoveExpiredTokens(RemoveExpiredTokensRequest {}))
+                    .await;
+            }
+            tokio::time::sleep(self.config().token_check_interval.unwrap_or(DEFAULT_INTERVAL)).await;
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! The SCRAM users in a node's configuration (KIP-900). Only a new cluster gets them, so a deleted user never returns.
+
+use std::sync::Once;
+
+use config::security::FirstUser;
+use metadata::MetadataImage;
+use metadata::proto::UserScramCredential;
+use types::Uuid;
+
+use crate::raft::run_blocking;
+
+/// The users of a new cluster.
+#[derive(Debug)]
+pub struct FirstUsers {
+    with_salts: Vec<(FirstUser, Uuid)>,
+    reported: Once,
+}
+
+impl Default for FirstUsers {
+    fn default() -> Self {
+        Self::new(&[], Uuid::nil)
+    }
+}
+
+impl FirstUsers {
+    /// Draws a salt for each user.
+    pub fn new(users: &[FirstUser], mut random_salt: impl FnMut() -> Uuid) -> Self {
+        Self {
+            with_salts: users.iter().map(|user| (user.clone(), random_salt())).collect(),
+            reported: Once::new(),
+        }
+    }
+
+    /// Derives the keys, which takes milliseconds for each user.
+    pub(crate) fn to_records(&self) -> Vec<UserScramCredential> {
+        let records = self.with_salts.iter().map(|(user, salt)| {
+            UserScramCredential::new(
+                &user.name,
+                user.mechanism,
+                run_blocking(|| user.credential(salt.as_bytes())),
+            )
+        });
+        records.collect()
+    }
+
+    /// Warns once if the cluster lacks some of the users.
+    pub(crate) fn report_missing(&self, image: &MetadataImage) {
+        let users: Vec<_> = self
+            .with_salts
+            .iter()
+            .filter(|(user, _)| image.scram_credential(&user.name, user.mechanism).is_none())
+            .map(|(user, _)| format!("{} ({})", user.name, user.mechanism.name()))
+            .collect();
+        if !users.is_empty() {
+            self.reported.call_once(|| {
+                tracing::warn!(
+                    users = users.join(", "),
+                    "ignoring configured SCRAM users, because the cluster isn't new; add them with `klamm user create`"
+                );
+            });
+        }
+    }
+}

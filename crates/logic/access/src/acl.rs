@@ -1,0 +1,137 @@
+//! One ACL.
+
+use std::fmt;
+
+use thiserror::Error;
+
+use crate::codes::coded_enum;
+use crate::host::HostPattern;
+use crate::{Operation, Resource, ResourceType};
+
+/// Stands for every resource of a type, every user, or every host.
+pub const WILDCARD: &str = "*";
+/// The longest resource name, principal or host. It bounds the depth of the index, and the size of a metadata record.
+pub const NAME_BYTES_MAX: usize = 2_048;
+
+coded_enum! {
+    /// How an ACL names its resources.
+    PatternType {
+        /// The whole name, or [`WILDCARD`].
+        Literal = 3 "LITERAL",
+        /// The beginning of the name.
+        Prefixed = 4 "PREFIXED",
+    }
+}
+
+coded_enum! {
+    /// Kafka's `AclPermissionType`.
+    Permission {
+        /// Refuses, even if another ACL allows.
+        Deny = 2 "DENY",
+        /// Allows.
+        Allow = 3 "ALLOW",
+    }
+}
+
+/// Allows or denies an operation. ACLs are ordered by resource name first.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Acl {
+    /// The name of the resource, or a prefix.
+    pub resource_name: String,
+    /// The type of the resource.
+    pub resource_type: ResourceType,
+    /// The meaning of `resource_name`.
+    pub pattern_type: PatternType,
+    /// `User:name` or `User:*`. A principal of another type matches no client.
+    pub principal: String,
+    /// An IP address, a CIDR range or `*`. A host name matches no client, as in Kafka.
+    pub host: String,
+    /// The operation.
+    pub operation: Operation,
+    /// Whether it is allowed or denied.
+    pub permission: Permission,
+}
+
+/// Why an ACL or a filter is refused. Kafka's code is INVALID_REQUEST.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+pub enum InvalidAcl {
+    /// The field with this name has a code that isn't allowed.
+    #[error("Invalid {0} {1}")]
+    Code(&'static str, i32),
+    /// The field with this name is empty.
+    #[error("Invalid empty {0}")]
+    Empty(&'static str),
+    /// The field with this name is too long.
+    #[error("The {0} is longer than {NAME_BYTES_MAX} bytes")]
+    TooLong(&'static str),
+    /// The cluster has another name.
+    #[error("The only valid name for the CLUSTER resource is kafka-cluster")]
+    ClusterName,
+    /// A principal without a type.
+    #[error("The principal `{0}` has no type: write `User:{0}`")]
+    Principal(String),
+    /// A host with `/` that is no range.
+    #[error("The host `{0}` is no CIDR range such as 10.0.0.0/8 or 2001:db8::/32")]
+    Range(String),
+}
+
+impl Acl {
+    /// Checks a new ACL.
+    ///
+    /// # Errors
+    /// The first field that is invalid.
+    pub fn validate(&self) -> Result<(), InvalidAcl> {
+        if self.resource_type == ResourceType::Cluster && self.resource_name != Resource::CLUSTER.name {
+            return Err(InvalidAcl::ClusterName);
+        }
+        for (field, text) in [
+            ("resource name", &self.resource_name),
+            ("principal", &self.principal),
+            ("host", &self.host),
+        ] {
+            match text.len() {
+                0 => return Err(InvalidAcl::Empty(field)),
+                1..=NAME_BYTES_MAX => {}
+                _ => return Err(InvalidAcl::TooLong(field)),
+            }
+        }
+        if !self.principal.contains(':') {
+            return Err(InvalidAcl::Principal(self.principal.clone()));
+        }
+        if self.host.contains('/') && HostPattern::parse(&self.host).is_none() {
+            return Err(InvalidAcl::Range(self.host.clone()));
+        }
+        Ok(())
+    }
+
+    /// The principal's name, if its type is `User`.
+    pub(crate) fn user(&self) -> Option<&str> {
+        self.principal.strip_prefix("User:")
+    }
+
+    /// The beginning of all names that the ACL applies to. `None` if it applies to one name.
+    pub(crate) fn prefix(&self) -> Option<&str> {
+        match self.pattern_type {
+            PatternType::Prefixed => Some(&self.resource_name),
+            PatternType::Literal => (self.resource_name == WILDCARD).then_some(""),
+        }
+    }
+}
+
+impl fmt::Display for Acl {
+    /// As in Kafka's audit log.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "StandardAcl[resourceType={}, resourceName={}, patternType={}, principal={}, host={}, operation={}, \
+             permissionType={}]",
+            self.resource_type.name(),
+            self.resource_name,
+            self.pattern_type.name(),
+            self.principal,
+            self.host,
+            self.operation.name(),
+            self.permission.name()
+        )
+    }
+}

@@ -1,0 +1,115 @@
+//! The ACLs of a cluster.
+
+use std::fmt;
+use std::sync::Arc;
+
+use imbl::OrdSet;
+
+use crate::tree::Node;
+use crate::{Acl, AclFilter, Operation, PatternType, Permission, ResourceType};
+
+/// A set of ACLs. A clone shares all data, and doesn't see later changes.
+#[derive(Clone, Default)]
+pub struct Acls {
+    all: OrdSet<Arc<Acl>>,
+    /// The same ACLs, in one tree for each resource type.
+    trees: Arc<[Node; ResourceType::VALUES.len()]>,
+}
+
+impl Acls {
+    /// Adds an ACL. Returns whether it is new.
+    pub fn insert(&mut self, acl: Acl) -> bool {
+        if self.all.contains(&acl) {
+            return false;
+        }
+        let acl = Arc::new(acl);
+        Arc::make_mut(&mut self.trees)[position(acl.resource_type)].change(&acl, |entries| entries.insert(&acl));
+        self.all.insert(acl);
+        true
+    }
+
+    /// Removes an ACL, if it exists.
+    pub fn remove(&mut self, acl: &Acl) {
+        if self.all.remove(acl).is_some() {
+            Arc::make_mut(&mut self.trees)[position(acl.resource_type)].change(acl, |entries| entries.remove(acl));
+        }
+    }
+
+    /// The number of ACLs.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.all.len()
+    }
+
+    /// Whether there is no ACL.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
+    /// Whether one set is an unchanged clone of the other. Cheaper than `==`.
+    #[must_use]
+    pub fn is_same(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.trees, &other.trees)
+    }
+
+    /// All ACLs in order. Those of one resource pattern are adjacent.
+    pub fn iter(&self) -> impl Iterator<Item = &Acl> {
+        self.all.iter().map(AsRef::as_ref)
+    }
+
+    /// The ACLs that the filter could match, in order. They are few if it names one resource pattern.
+    pub fn candidates<'a>(&'a self, filter: &AclFilter) -> impl Iterator<Item = &'a Acl> {
+        let name = filter.exact_name();
+        let lowest = Acl {
+            resource_name: name.unwrap_or_default().to_owned(),
+            resource_type: ResourceType::VALUES[0],
+            pattern_type: PatternType::VALUES[0],
+            principal: String::new(),
+            host: String::new(),
+            operation: Operation::VALUES[0],
+            permission: Permission::VALUES[0],
+        };
+        self.all
+            .range(lowest..)
+            .map(AsRef::as_ref)
+            .take_while(move |acl| name.is_none_or(|name| acl.resource_name == name))
+    }
+
+    /// The ACLs that the filter matches, in order.
+    pub fn matching<'a>(&'a self, filter: &AclFilter) -> impl Iterator<Item = &'a Acl> {
+        self.candidates(filter).filter(|acl| filter.matches(acl))
+    }
+
+    pub(crate) fn tree(&self, resource_type: ResourceType) -> &Node {
+        &self.trees[position(resource_type)]
+    }
+}
+
+fn position(resource_type: ResourceType) -> usize {
+    resource_type as usize - ResourceType::VALUES[0] as usize
+}
+
+impl FromIterator<Acl> for Acls {
+    fn from_iter<I: IntoIterator<Item = Acl>>(acls: I) -> Self {
+        let mut all = Self::default();
+        for acl in acls {
+            all.insert(acl);
+        }
+        all
+    }
+}
+
+impl PartialEq for Acls {
+    fn eq(&self, other: &Self) -> bool {
+        self.is_same(other) || self.iter().eq(other.iter())
+    }
+}
+
+impl Eq for Acls {}
+
+impl fmt::Debug for Acls {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_set().entries(self.iter()).finish()
+    }
+}

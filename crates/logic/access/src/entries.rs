@@ -1,0 +1,105 @@
+//! The ACLs of one resource pattern, prepared for decisions.
+
+use std::cmp::Ordering;
+use std::sync::Arc;
+
+use crate::host::HostPattern;
+use crate::{Acl, Operation, Permission, Requester, Verdict, WILDCARD};
+
+/// Up to this number of ACLs, a scan is faster than a binary search.
+const SCANNED_MAX: usize = 4;
+
+/// Both lists are sorted by user, so that the ACLs of other users cost little.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Entries {
+    of_everyone: Vec<Entry>,
+    of_principals: Vec<Entry>,
+}
+
+#[derive(Debug, Clone)]
+struct Entry {
+    acl: Arc<Acl>,
+    /// The bits of the operations that the ACL decides.
+    operations: i32,
+    hosts: Option<HostPattern>,
+}
+
+impl Entries {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.of_everyone.is_empty() && self.of_principals.is_empty()
+    }
+
+    pub(crate) fn insert(&mut self, acl: &Arc<Acl>) {
+        let list = self.list_of(acl);
+        if let Err(at) = list.binary_search_by(|entry| order(&entry.acl, acl)) {
+            let entry = Entry {
+                acl: Arc::clone(acl),
+                operations: decided_operations(acl),
+                hosts: HostPattern::parse(&acl.host),
+            };
+            list.insert(at, entry);
+        }
+    }
+
+    pub(crate) fn remove(&mut self, acl: &Acl) {
+        let list = self.list_of(acl);
+        if let Ok(at) = list.binary_search_by(|entry| order(&entry.acl, acl)) {
+            list.remove(at);
+        }
+    }
+
+    /// Updates the verdict so far with these ACLs. A DENY is final.
+    #[inline]
+    pub(crate) fn apply<'a>(&'a self, requester: Requester<'_>, operation: Operation, verdict: &mut Verdict<'a>) {
+        if self.is_empty() {
+            return;
+        }
+        if matches!(verdict, Verdict::NoAcl { .. }) {
+            *verdict = Verdict::NoMatch;
+        }
+        let user = Some(requester.principal.name.as_str());
+        let own = self.candidates(user).iter().filter(|entry| entry.acl.user() == user);
+        for entry in own.chain(&self.of_everyone) {
+            if entry.operations & operation.bit() != 0
+                && entry.hosts.is_some_and(|hosts| hosts.contains(requester.host))
+                && !matches!(verdict, Verdict::Acl(found) if found.permission == Permission::Deny)
+            {
+                *verdict = Verdict::Acl(&entry.acl);
+            }
+        }
+    }
+
+    /// A short list that includes the user's ACLs.
+    fn candidates(&self, user: Option<&str>) -> &[Entry] {
+        let all = &self.of_principals;
+        if all.len() <= SCANNED_MAX {
+            return all;
+        }
+        let rest = &all[all.partition_point(|entry| entry.acl.user() < user)..];
+        &rest[..rest.iter().take_while(|entry| entry.acl.user() == user).count()]
+    }
+
+    fn list_of(&mut self, acl: &Acl) -> &mut Vec<Entry> {
+        if acl.user() == Some(WILDCARD) {
+            &mut self.of_everyone
+        } else {
+            &mut self.of_principals
+        }
+    }
+}
+
+fn order(left: &Acl, right: &Acl) -> Ordering {
+    (left.user(), left).cmp(&(right.user(), right))
+}
+
+/// An ALLOW also lets the client see what it may change. A DENY implies nothing.
+fn decided_operations(acl: &Acl) -> i32 {
+    use Operation::{All, Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Write};
+    let implied = match (acl.permission, acl.operation) {
+        (_, All) => !0,
+        (Permission::Allow, Read | Write | Delete | Alter) => Describe.bit(),
+        (Permission::Allow, AlterConfigs) => DescribeConfigs.bit(),
+        _ => 0,
+    };
+    acl.operation.bit() | implied
+}

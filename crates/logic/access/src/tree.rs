@@ -1,0 +1,86 @@
+//! The ACLs of one resource type in a radix tree. One walk along a name finds the ACLs of all its prefixes.
+//!
+//! A change copies only the nodes on its path, so older metadata images keep their tree.
+
+use std::sync::Arc;
+
+use crate::Acl;
+use crate::entries::Entries;
+
+/// Stands for the name that the labels from the root to this node form.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Node {
+    /// Empty only at the root.
+    label: Vec<u8>,
+    /// With the first byte of their labels.
+    children: Vec<(u8, Arc<Node>)>,
+    /// At the root, these are the ACLs of `*`.
+    prefixed: Entries,
+    literal: Entries,
+}
+
+impl Node {
+    /// Visits the ACLs of all prefixes of `name`, including the whole name. Returns those of exactly this name.
+    #[inline]
+    pub(crate) fn walk<'a>(&'a self, name: &str, mut visit: impl FnMut(&'a Entries)) -> Option<&'a Entries> {
+        let (mut node, mut rest) = (self, name.as_bytes());
+        loop {
+            visit(&node.prefixed);
+            let Some(next) = rest.first() else {
+                return Some(&node.literal);
+            };
+            node = &node.children.iter().find(|(first, _)| first == next)?.1;
+            rest = match node.label.as_slice() {
+                // Most labels have only the byte that was just compared.
+                [_] => &rest[1..],
+                label => rest.strip_prefix(label)?,
+            };
+        }
+    }
+
+    /// Changes the list that `acl` belongs to.
+    pub(crate) fn change(&mut self, acl: &Acl, change: impl FnOnce(&mut Entries)) {
+        match acl.prefix() {
+            Some(prefix) => self.change_at(prefix.as_bytes(), |node| change(&mut node.prefixed)),
+            None => self.change_at(acl.resource_name.as_bytes(), |node| change(&mut node.literal)),
+        }
+    }
+
+    fn change_at(&mut self, rest: &[u8], change: impl FnOnce(&mut Self)) {
+        let Some(next) = rest.first() else { return change(self) };
+        let at = self.children.iter().position(|(first, _)| first == next);
+        let at = at.unwrap_or_else(|| {
+            let leaf = Self {
+                label: rest.to_vec(),
+                ..Self::default()
+            };
+            self.children.push((*next, Arc::new(leaf)));
+            self.children.len() - 1
+        });
+        let child = Arc::make_mut(&mut self.children[at].1);
+        let common = child
+            .label
+            .iter()
+            .zip(rest)
+            .take_while(|(left, right)| left == right)
+            .count();
+        child.split(common);
+        child.change_at(&rest[common..], change);
+        if child.is_empty() {
+            self.children.remove(at);
+        }
+    }
+
+    /// Shortens the label to `length`, and moves the node's content into a new child.
+    fn split(&mut self, length: usize) {
+        if let Some(&first) = self.label.get(length) {
+            let mut lower = std::mem::take(self);
+            self.label = lower.label.drain(..length).collect();
+            self.children.push((first, Arc::new(lower)));
+        }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.children.is_empty() && self.prefixed.is_empty() && self.literal.is_empty()
+    }
+}

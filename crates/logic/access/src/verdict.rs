@@ -1,0 +1,48 @@
+//! A decision of the authorizer, with its reason.
+
+use std::fmt;
+
+use crate::{Acl, Permission};
+
+/// The rule that decides on an action.
+#[must_use]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Verdict<'a> {
+    /// Allowed, because the client is in `super.users`.
+    SuperUser,
+    /// This ACL allows or denies.
+    Acl(&'a Acl),
+    /// Denied: the resource has ACLs, but none for this client and operation.
+    NoMatch,
+    /// The resource has no ACL.
+    NoAcl {
+        /// `allow.everyone.if.no.acl.found`.
+        is_allowed: bool,
+    },
+}
+
+impl Verdict<'_> {
+    /// Whether the client may perform the action.
+    #[must_use]
+    #[inline]
+    pub fn is_allowed(&self) -> bool {
+        match self {
+            Self::SuperUser => true,
+            Self::Acl(acl) => acl.permission == Permission::Allow,
+            Self::NoMatch => false,
+            Self::NoAcl { is_allowed } => *is_allowed,
+        }
+    }
+}
+
+impl fmt::Display for Verdict<'_> {
+    /// As in Kafka's audit log.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::SuperUser => f.write_str("SuperUser"),
+            Self::Acl(acl) => write!(f, "MatchingAcl(acl={acl})"),
+            Self::NoAcl { is_allowed: true } => f.write_str("DefaultAllow"),
+            Self::NoAcl { is_allowed: false } | Self::NoMatch => f.write_str("DefaultDeny"),
+        }
+    }
+}

@@ -1,0 +1,46 @@
+//! Creates a delegation token (KIP-48). Every user may do so without an ACL, so the limits are tight.
+
+use types::TimestampMs;
+
+use super::limits::check_count;
+use crate::control::{ApiError, Decision};
+use crate::image::MetadataImage;
+use crate::proto::{CreateTokenRequest, DelegationToken, Message};
+
+/// Every node keeps all tokens in memory. Expired ones count until they are removed.
+const TOKENS_MAX: usize = 50_000;
+/// One user can't use up the tokens of all others.
+const TOKENS_OF_REQUESTER_MAX: usize = 10_000;
+const RENEWERS_MAX: usize = 100;
+const TOKEN_BYTES_MAX: usize = 4_096;
+
+pub(crate) fn create_token(
+    image: &MetadataImage,
+    request: &CreateTokenRequest,
+    now: TimestampMs,
+) -> Result<Decision<DelegationToken>, ApiError> {
+    check_count(request.renewers.len(), RENEWERS_MAX, "renewers of a token")?;
+    check_count(request.encoded_len(), TOKEN_BYTES_MAX, "bytes for the names in a token")?;
+    let own = image
+        .delegation_tokens()
+        .filter(|token| token.requester == request.requester);
+    check_count(
+        own.count() + 1,
+        TOKENS_OF_REQUESTER_MAX,
+        "tokens that one user has requested",
+    )?;
+    check_count(image.delegation_tokens().count() + 1, TOKENS_MAX, "tokens in a cluster")?;
+    let token = DelegationToken {
+        token_id: request.token_id.clone(),
+        owner: request.owner.clone(),
+        requester: request.requester.clone(),
+        renewers: request.renewers.clone(),
+        issue_timestamp_ms: now.0,
+        max_timestamp_ms: now.0.saturating_add(request.max_lifetime_ms),
+        expiry_timestamp_ms: now.0.saturating_add(request.period_ms.min(request.max_lifetime_ms)),
+    };
+    Ok(Decision {
+        records: vec![token.clone().into()],
+        response: token,
+    })
+}

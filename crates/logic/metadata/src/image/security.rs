@@ -1,0 +1,154 @@
+//! The image's ACLs, SCRAM credentials and delegation tokens.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use access::{Acls, InvalidAcl};
+use imbl::OrdMap;
+use sasl::scram::{ScramCredential, ScramMechanism};
+use types::TimestampMs;
+
+use super::MetadataImage;
+use crate::proto::{
+    AccessControlEntry, DelegationToken, MetadataRecord, RemoveAccessControlEntry, RemoveDelegationToken,
+    RemoveUserScramCredential, UserScramCredential,
+};
+use crate::record::ReplayError;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct SecurityImage {
+    acls: Acls,
+    /// Each user has at least one credential.
+    users: OrdMap<String, Arc<BTreeMap<ScramMechanism, ScramCredential>>>,
+    tokens: OrdMap<String, Arc<DelegationToken>>,
+}
+
+impl MetadataImage {
+    /// The ACLs.
+    #[must_use]
+    pub fn acls(&self) -> &Acls {
+        &self.security.acls
+    }
+
+    /// A user's credential for one mechanism.
+    #[must_use]
+    pub fn scram_credential(&self, user: &str, mechanism: ScramMechanism) -> Option<&ScramCredential> {
+        self.security.users.get(user)?.get(&mechanism)
+    }
+
+    /// The users with a SCRAM credential, ordered by name.
+    pub fn scram_users(&self) -> impl Iterator<Item = &str> {
+        self.security.users.keys().map(String::as_str)
+    }
+
+    pub(crate) fn scram_user_count(&self) -> usize {
+        self.security.users.len()
+    }
+
+    /// A delegation token. It may have expired.
+    #[must_use]
+    pub fn delegation_token(&self, id: &str) -> Option<&DelegationToken> {
+        self.security.tokens.get(id).map(AsRef::as_ref)
+    }
+
+    /// The delegation tokens, ordered by id.
+    pub fn delegation_tokens(&self) -> impl Iterator<Item = &DelegationToken> {
+        self.security.tokens.values().map(AsRef::as_ref)
+    }
+}
+
+impl SecurityImage {
+    pub(super) fn add_acl(&mut self, record: &AccessControlEntry) -> Result<(), ReplayError> {
+        self.acls.insert(record.try_into()?);
+        Ok(())
+    }
+
+    pub(super) fn remove_acl(&mut self, record: &RemoveAccessControlEntry) -> Result<(), ReplayError> {
+        let entry = record.acl.as_ref().ok_or(InvalidAcl::Empty("ACL"))?;
+        self.acls.remove(&entry.try_into()?);
+        Ok(())
+    }
+
+    pub(super) fn set_credential(&mut self, record: &UserScramCredential) -> Result<(), ReplayError> {
+        let mechanism = mechanism(record.mechanism)?;
+        let credential = ScramCredential {
+            salt: record.salt.to_vec(),
+            stored_key: record.stored_key.to_vec(),
+            server_key: record.server_key.to_vec(),
+            iterations: record.iterations,
+        };
+        Arc::make_mut(self.users.entry(record.name.clone()).or_default()).insert(mechanism, credential);
+        Ok(())
+    }
+
+    pub(super) fn remove_credential(&mut self, record: &RemoveUserScramCredential) -> Result<(), ReplayError> {
+        let mechanism = mechanism(record.mechanism)?;
+        if let Some(credentials) = self.users.get_mut(&record.name) {
+            Arc::make_mut(credentials).remove(&mechanism);
+            if credentials.is_empty() {
+                self.users.remove(&record.name);
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn set_token(&mut self, record: &DelegationToken) -> Result<(), ReplayError> {
+        self.tokens.insert(record.token_id.clone(), Arc::new(record.clone()));
+        Ok(())
+    }
+
+    pub(super) fn remove_token(&mut self, record: &RemoveDelegationToken) -> Result<(), ReplayError> {
+        self.tokens.remove(&record.token_id);
+        Ok(())
+    }
+
+    pub(super) fn to_records(&self) -> impl Iterator<Item = MetadataRecord> {
+        let acls = self.acls.iter().map(|acl| AccessControlEntry::from(acl).into());
+        let users = self.users.iter().flat_map(|(name, credentials)| {
+            credentials
+                .iter()
+                .map(|(mechanism, credential)| UserScramCredential::new(name, *mechanism, credential.clone()).into())
+        });
+        let tokens = self.tokens.values().map(|token| token.as_ref().clone().into());
+        acls.chain(users).chain(tokens)
+    }
+}
+
+fn mechanism(code: i32) -> Result<ScramMechanism, ReplayError> {
+    ScramMechanism::from_code(code).ok_or(ReplayError::UnknownScramMechanism(code))
+}
+
+impl UserScramCredential {
+    /// The record of a credential.
+    #[must_use]
+    pub fn new(name: &str, mechanism: ScramMechanism, credential: ScramCredential) -> Self {
+        Self {
+            name: name.to_owned(),
+            mechanism: mechanism as i32,
+            salt: credential.salt.into(),
+            stored_key: credential.stored_key.into(),
+            server_key: credential.server_key.into(),
+            iterations: credential.iterations,
+        }
+    }
+}
+
+impl DelegationToken {
+    /// The user that the token's holder logs in as, without `User:`.
+    #[must_use]
+    pub fn owner_name(&self) -> &str {
+        &self.owner
+    }
+
+    /// Whether the token has expired.
+    #[must_use]
+    pub fn is_expired(&self, now: TimestampMs) -> bool {
+        self.expiry_timestamp_ms < now.0
+    }
+
+    /// Whether the user is the token's owner, its requester, or one of its renewers.
+    #[must_use]
+    pub fn names(&self, user: &str) -> bool {
+        self.owner == user || self.requester == user || self.renewers.iter().any(|renewer| renewer == user)
+    }
+}

@@ -1,0 +1,41 @@
+//! `Debug` of the messages that can hold secrets.
+
+use std::fmt;
+
+use crate::proto::{Config, ConfigAlteration, ConfigResourceType, UserScramCredential};
+
+impl fmt::Debug for UserScramCredential {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("UserScramCredential")
+            .field("name", &self.name)
+            .field("mechanism", &self.mechanism)
+            .field("iterations", &self.iterations)
+            .finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for Config {
+    /// Only brokers have passwords and keys in their configuration.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let is_hidden = self.resource_type() == ConfigResourceType::Broker;
+        let value = self
+            .value
+            .as_deref()
+            .map(|value| if is_hidden { "[hidden]" } else { value });
+        f.debug_struct("Config")
+            .field("resource_type", &self.resource_type())
+            .field("resource_name", &self.resource_name)
+            .field("key", &self.key)
+            .field("value", &value)
+            .finish()
+    }
+}
+
+impl fmt::Debug for ConfigAlteration {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ConfigAlteration")
+            .field("key", &self.key)
+            .field("operation", &self.operation)
+            .finish_non_exhaustive()
+    }
+}
