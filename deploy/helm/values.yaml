@@ -59,6 +59,9 @@ controller: &nodes
   priorityClassName: ""
   terminationGracePeriodSeconds: 60
   updateStrategy: {type: RollingUpdate}
+  # A new pod has a new IP address, and CoreDNS may return the old one for 30 s. A rolling update waits this long before the next pod
+  # stops and moves its partitions to the new pod.
+  minReadySeconds: 40
   podSecurityContext:
     enabled: true
     fsGroup: 10001

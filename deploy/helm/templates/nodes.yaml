@@ -52,6 +52,7 @@ spec:
   # No node gets ready without a quorum, so all must start together.
   podManagementPolicy: Parallel
   updateStrategy: {{ toJson $nodes.updateStrategy }}
+  minReadySeconds: {{ int $nodes.minReadySeconds }}
   selector:
     matchLabels: {{ toJson $selector }}
   template:
