@@ -2,6 +2,7 @@
 """Counts the queries and panels of Grafana dashboards that find data. `prometheus` must be on the PATH.
 
 Prometheus scrapes three nodes under light load, with deploy/monitoring/prometheus.yml and the labels of Strimzi's pods.
+With --prometheus, the script starts nothing and queries that server instead. docs/dashboards.md has the steps for Kubernetes.
 A panel counts if all of its queries return a number. The exit code is 1 if an alert rule can't be evaluated.
 """
 
@@ -18,14 +19,14 @@ from urllib.parse import urlencode
 
 from dev_cluster import ROOT, DevCluster, get, wait_until
 
-POD_LABELS = {"namespace": "test", "strimzi_io_cluster": "my", "strimzi_io_name": "my-kafka", "container": "kafka"}
+POD_LABELS = {"namespace": "test", "strimzi_io_cluster": "klamm", "strimzi_io_name": "klamm-kafka", "container": "kafka"}
 # All other variables are set to "All".
-VARIABLES = {"kubernetes_namespace": "test", "strimzi_cluster_name": "my", "job": "kafka", "instance": "cluster", "__rate_interval": "1m"}
+VARIABLES = {"kubernetes_namespace": "test", "strimzi_cluster_name": "klamm", "job": "kafka", "instance": "cluster", "__rate_interval": "1m"}
 
 
 def start_prometheus(cluster: DevCluster) -> str:
     targets = [
-        {"targets": [address], "labels": {**POD_LABELS, "kubernetes_pod_name": f"my-kafka-{at}"}}
+        {"targets": [address], "labels": {**POD_LABELS, "kubernetes_pod_name": f"klamm-kafka-{at}"}}
         for at, address in enumerate(cluster.http)
     ]
     config = shutil.copytree(ROOT / "deploy/monitoring", cluster.directory / "monitoring") / "prometheus.yml"
@@ -35,7 +36,15 @@ def start_prometheus(cluster: DevCluster) -> str:
         address = f"127.0.0.1:{free.getsockname()[1]}"
     options = [f"--config.file={config}", f"--storage.tsdb.path={cluster.directory}/tsdb", f"--web.listen-address={address}"]
     cluster.start(["prometheus", "--log.level=warn", *options])
-    return f"http://{address}/api/v1"
+    return f"http://{address}"
+
+
+def start_loaded_cluster(stack: ExitStack) -> DevCluster:
+    cluster = DevCluster(stack, nodes=3)
+    cluster.run("topic create orders -p 6 -r 3")
+    cluster.start(cluster.command("bench latency --topic orders --rate 20 --duration 10m"))
+    cluster.start(cluster.command("consume orders --group readers --from-beginning"))
+    return cluster
 
 
 def has_data(api: str, query: str) -> bool:
@@ -63,14 +72,13 @@ def report(api: str, path: Path) -> None:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("dashboards", nargs="*", type=Path, help="JSON files, measured after Klamm's own dashboard")
-    dashboards = [ROOT / "deploy/monitoring/dashboard.json", *parser.parse_args().dashboards]
+    parser.add_argument("--prometheus", metavar="URL", help="a server that scrapes the Helm release `klamm` in the namespace `test`")
+    arguments = parser.parse_args()
+    dashboards = [ROOT / "deploy/monitoring/dashboard.json", *arguments.dashboards]
     with ExitStack() as stack:
-        cluster = DevCluster(stack, nodes=3)
-        cluster.run("topic create orders -p 6 -r 3")
-        cluster.start(cluster.command("bench latency --topic orders --rate 20 --duration 10m"))
-        cluster.start(cluster.command("consume orders --group readers --from-beginning"))
-        api = start_prometheus(cluster)
-        wait_until("five scrapes with a lag", lambda: has_data(api, "count_over_time(kafka_consumergroup_lag[1m]) >= 5"))
+        server = arguments.prometheus or start_prometheus(start_loaded_cluster(stack))
+        api = f"{server.rstrip('/')}/api/v1"
+        wait_until("five scrapes with a lag", lambda: has_data(api, "count_over_time(kafka_consumergroup_lag[5m]) >= 5"))
         for path in dashboards:
             report(api, path)
         rules = [rule for group in json.loads(get(f"{api}/rules"))["data"]["groups"] for rule in group["rules"]]
