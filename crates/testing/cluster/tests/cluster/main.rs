@@ -23,6 +23,7 @@ mod released_data;
 mod released_interface;
 mod restored;
 mod roles;
+mod securing;
 mod shutdown;
 mod throttles;
 mod transaction_tools;
