@@ -113,3 +113,11 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: its metadata differs from the active controller's"
           action: "Don't finish an upgrade. Follow 'Images that differ' in docs/upgrades.md."
+      - alert: KlammCertificateExpires
+        expr: klamm_security_certificate_expiry_timestamp_seconds - time() < 14 * 24 * 3600
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} {{ $labels.listener }}: the certificate expires within 14 days"
+          action: "Replace the keystore's file. The node reloads it without a restart."

@@ -15,6 +15,7 @@ use broker::BrokerContext;
 use config::ServerConfig;
 use controller::Controller;
 use controller::raft::MetadataQuorum;
+use login::LoginMetrics;
 use metadata::{MetadataImage, StopPartition, StopRisks, StopVoter, risks_of_stopping};
 use rpc::proto::QuorumStatusReply;
 use tokio::net::TcpListener;
@@ -42,12 +43,12 @@ pub(crate) struct NodeHealth {
 }
 
 impl NodeHealth {
-    pub(crate) fn new(config: Arc<ServerConfig>) -> Arc<Self> {
+    pub(crate) fn new(config: Arc<ServerConfig>, logins: LoginMetrics) -> Arc<Self> {
         Arc::new(Self {
             config,
             broker: OnceLock::new(),
             controller: OnceLock::new(),
-            metrics: Arc::new(Mutex::new(NodeMetrics::new())),
+            metrics: Arc::new(Mutex::new(NodeMetrics::new(logins))),
         })
     }
 

@@ -3,6 +3,7 @@
 mod allocator;
 mod command;
 mod container;
+mod controller_listener;
 mod data_threads;
 mod dev;
 mod error_text;

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use ::node::{Entropy, Node, NodeEnvironment, NodeError, NodeThreads};
 use broker::SystemClock;
 use config::ServerConfig;
+use login::NodeSecurity;
 use metadata::levels::Release;
-use rpc::GrpcNetwork;
 use storage::RealFileSystem;
-use types::{BootId, random_uuid};
+use types::{BootId, Clock, random_uuid};
 
 use crate::error_text::{directory_error, port_error};
 use crate::http::{self, NodeHealth};
@@ -19,16 +19,10 @@ use crate::sockets::Sockets;
 /// Starts the node's roles. The HTTP endpoints start first: the roles may have to wait for other nodes, and `/readyz`
 /// then names the reason.
 pub(crate) async fn start(config: ServerConfig) -> anyhow::Result<Node<Sockets>> {
-    anyhow::ensure!(
-        config.security.listeners.is_empty()
-            && config.security.to_brokers == Default::default()
-            && config.security.to_controllers == Default::default()
-            && config.security.authorizer.is_none()
-            && config.security.cluster_secret.is_none(),
-        "TLS, SASL, authorizer.class.name and klamm.cluster.secret aren't supported yet"
-    );
     let config = Arc::new(config);
-    let health = NodeHealth::new(Arc::clone(&config));
+    let clock: Arc<dyn Clock> = Arc::new(SystemClock);
+    let security = Arc::new(NodeSecurity::start(&config, &clock).await?);
+    let health = NodeHealth::new(Arc::clone(&config), security.metrics.clone());
     if let Some(endpoint) = &config.http_listener {
         let bound = bind(endpoint, &config.listeners, config.network.listen_backlog).await;
         http::serve(
@@ -38,15 +32,16 @@ pub(crate) async fn start(config: ServerConfig) -> anyhow::Result<Node<Sockets>>
     }
     let environment = NodeEnvironment {
         release: Release::current(),
-        network: Arc::new(GrpcNetwork::new()),
+        network: Arc::new(security.network.clone()),
+        security: Arc::clone(&security),
         file_system: Arc::new(RealFileSystem),
-        clock: Arc::new(SystemClock),
+        clock,
         entropy: Entropy::System,
         boot_id: boot_id(),
         host_name: rustix::system::uname().nodename().to_string_lossy().into_owned(),
         threads: NodeThreads::Own,
     };
-    let sockets = Arc::new(Sockets::new(Arc::clone(&config), health));
+    let sockets = Arc::new(Sockets::new(Arc::clone(&config), health, security));
     Node::start(config, environment, sockets).await.map_err(advised)
 }
 

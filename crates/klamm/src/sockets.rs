@@ -2,32 +2,38 @@
 
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
 
 use ::node::{PortError, Ports};
 use broker::{BrokerContext, BrokerServer, connection_limits};
 use config::{Listener, ServerConfig};
 use controller::Controller;
+use login::{Images, NodeSecurity};
 use rpc::{ConnectionLimits, GrpcServer, Services};
 use tokio::net::TcpListener;
-use tokio::time::sleep;
 
+use crate::controller_listener::ControllerListener;
 use crate::http::NodeHealth;
 use crate::listening::bind;
-
-/// The pause after a failed accept. The usual cause is the limit of open files, so the next accept would also fail.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// Binds and serves a node's listeners. Tells the health endpoint which roles are running.
 #[derive(Debug)]
 pub(crate) struct Sockets {
     config: Arc<ServerConfig>,
     health: Arc<NodeHealth>,
+    security: Arc<NodeSecurity>,
 }
 
 impl Sockets {
-    pub(crate) fn new(config: Arc<ServerConfig>, health: Arc<NodeHealth>) -> Self {
-        Self { config, health }
+    pub(crate) fn new(config: Arc<ServerConfig>, health: Arc<NodeHealth>, security: Arc<NodeSecurity>) -> Self {
+        Self {
+            config,
+            health,
+            security,
+        }
+    }
+
+    fn watch_stores(&self, images: Images) {
+        tokio::spawn(Arc::clone(&self.security).watch_stores(Arc::clone(&self.config), images));
     }
 
     fn log_listeners(&self) {
@@ -69,11 +75,20 @@ impl Ports for Sockets {
         let names = bound.iter().map(|(name, _)| name.as_str());
         let connections = ConnectionLimits::new(connection_limits(&self.config.defaults, names));
         let server = GrpcServer::start(services);
+        let applied = controller.quorum().images();
+        let images: Images = Arc::new(move || Arc::clone(&applied.borrow().image));
         for (name, listener) in bound {
             // The socket was bound in another runtime. This moves it to the quorum's runtime.
             let listener = TcpListener::from_std(listener.into_std()?)?;
-            tokio::spawn(accept(name, listener, server.clone(), Arc::clone(&connections)));
+            let served = ControllerListener {
+                name,
+                server: server.clone(),
+                security: Arc::clone(&self.security),
+                images: Arc::clone(&images),
+            };
+            tokio::spawn(Arc::new(served).accept(listener, Arc::clone(&connections)));
         }
+        self.watch_stores(images);
         self.health.set_controller(Arc::clone(controller));
         if !self.config.roles.broker {
             self.log_listeners();
@@ -85,6 +100,9 @@ impl Ports for Sockets {
         let internal = GrpcServer::start(services);
         let inter_broker = &self.config.listeners.inter_broker;
         let server = BrokerServer::start(Arc::clone(broker), bound, inter_broker, &internal);
+        if !self.config.roles.controller {
+            self.watch_stores(broker.images());
+        }
         self.health.set_broker(Arc::clone(broker));
         self.log_listeners();
         tokio::spawn(log_when_serving(broker));
@@ -111,25 +129,6 @@ fn log_when_serving(broker: &BrokerContext) -> impl Future<Output = ()> + use<> 
                 "serving clients (in Kafka's words: Transitioning from RECOVERY to RUNNING, Kafka Server started, \
                  [KafkaServer id={id}] started)"
             );
-        }
-    }
-}
-
-async fn accept(name: String, listener: TcpListener, server: GrpcServer, connections: Arc<ConnectionLimits>) {
-    loop {
-        match listener.accept().await {
-            Ok((stream, address)) => match connections.open(&name, address.ip().to_canonical()) {
-                Ok(slot) => {
-                    let server = server.clone();
-                    // Each connection has a task, because a silent client must not delay the others.
-                    tokio::spawn(async move { server.serve(stream, slot).await });
-                }
-                Err(limit) => tracing::warn!(%address, limit, "refused a connection to the controller"),
-            },
-            Err(error) => {
-                tracing::warn!(%error, "could not accept a connection");
-                sleep(ACCEPT_PAUSE).await;
-            }
         }
     }
 }

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize};
 use access::StandardAuthorizer;
 use arc_swap::ArcSwap;
 use config::ServerConfig;
+use login::NodeSecurity;
 use metadata::MetadataImage;
 use metadata::proto::{Listener, PartitionId, RegisterBrokerRequest};
 use rpc::{Network, PeerAddress, PeerIdentity, ReplicationService, TransactionService};
@@ -58,6 +59,8 @@ pub struct BrokerEnvironment {
     pub file_system: Arc<dyn FileSystem>,
     /// The connections to other nodes.
     pub network: Arc<dyn Network>,
+    /// The loaded stores and logins of `config.security`.
+    pub security: Arc<NodeSecurity>,
     /// This node's identity in messages to other nodes.
     pub identity: PeerIdentity,
     /// The wall clock.
@@ -238,6 +241,7 @@ impl Broker {
             groups,
             transaction_calls,
             new_uuid: Arc::clone(new_uuid),
+            security: Arc::clone(&environment.security),
         });
         let broker = Self {
             context,

@@ -7,6 +7,7 @@ use std::time::Duration;
 use access::{Principal, Requester, StandardAuthorizer};
 use bytes::Bytes;
 use config::ServerConfig;
+use login::{Images, NodeSecurity};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -44,12 +45,23 @@ pub struct BrokerContext {
     pub groups: Arc<GroupCoordinator>,
     /// The transaction coordinator, and the calls to those of other brokers.
     pub(crate) transaction_calls: Arc<TransactionCalls>,
+    /// The loaded stores and logins of `config.security`.
+    pub security: Arc<NodeSecurity>,
     /// The clients' quotas.
     pub quotas: ClientQuotas,
     /// The metrics that clients push (KIP-714).
     pub telemetry: Arc<ClientTelemetry>,
     /// The source of random ids, for example for group members.
     pub new_uuid: Arc<dyn NewUuid>,
+}
+
+impl BrokerContext {
+    /// This broker's metadata, for logins.
+    #[must_use]
+    pub fn images(&self) -> Images {
+        let host = Arc::clone(&self.host);
+        Arc::new(move || host.image.load_full())
+    }
 }
 
 /// A source of random ids. The simulator's is seeded.

@@ -18,10 +18,10 @@ pub struct BrokerServer {
 }
 
 impl BrokerServer {
-    /// Starts on bound sockets, each with its listener's name. `internal` serves the gRPC connections on the listener called
-    /// `inter_broker`.
+    /// Starts on bound sockets, each with its listener's name. `internal` serves other nodes, on the listeners that brokers
+    /// use among each other.
     ///
-    /// Clients are served once the broker is unfenced (LISTEN-1), other nodes at once.
+    /// Clients are served once the broker is unfenced (LISTEN-1).
     #[must_use]
     pub fn start(
         context: Arc<BrokerContext>,
@@ -35,12 +35,11 @@ impl BrokerServer {
         let listeners = listeners
             .into_iter()
             .map(|(name, socket)| {
-                let grpc = (name == inter_broker).then(|| internal.clone());
                 let socket = ListenerSocket {
-                    protected: several && grpc.is_some(),
+                    protected: several && name == inter_broker,
                     name,
                     socket,
-                    grpc,
+                    grpc: internal.clone(),
                 };
                 tokio::spawn(Arc::clone(&server).serve(socket, stopping.clone()))
             })

@@ -48,6 +48,7 @@ impl<P: Ports> BrokerRole<P> {
             config: Arc::clone(config),
             file_system: Arc::clone(&environment.file_system),
             network: Arc::clone(&environment.network),
+            security: Arc::clone(&environment.security),
             identity: identity.clone(),
             clock: Arc::clone(&environment.clock),
             boot_id: environment.boot_id.clone(),

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use broker::{BlockingPool, NewUuid};
 use controller::raft::{LogIo, QuorumConfig, RaftThreads};
+use login::NodeSecurity;
 use metadata::levels::Release;
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
@@ -18,6 +19,8 @@ use types::{BootId, Clock, Uuid, random_uuid};
 pub struct NodeEnvironment {
     /// The connections to other nodes.
     pub network: Arc<dyn Network>,
+    /// The loaded stores and logins of the configuration.
+    pub security: Arc<NodeSecurity>,
     /// The disk.
     pub file_system: Arc<dyn FileSystem>,
     /// The wall clock. Deadlines use the runtime's timer instead.

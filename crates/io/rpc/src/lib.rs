@@ -3,8 +3,8 @@
 //! `Network` has the calls to other nodes. The simulator replaces it: its network carries the same typed messages,
 //! without gRPC and sockets. `Services` has the handlers for these calls. `grpc` is the real implementation.
 //!
-//! Every call has a [`proto::PeerHeader`]. [`PeerIdentity::check`] is the only place that decides whether a call is
-//! allowed.
+//! Every call has a [`proto::PeerHeader`]. [`PeerIdentity::check`] compares its cluster and release. The crate `login` has
+//! authenticated the connection before.
 
 mod address;
 mod connections;
@@ -26,7 +26,7 @@ pub mod proto {
 
 pub use address::{PeerAddress, PeerAddressError};
 pub use connections::{ConnectionLimits, ConnectionSlot, Limits};
-pub use grpc::{GrpcNetwork, GrpcServer, PUSHES_BYTES};
+pub use grpc::{GrpcNetwork, GrpcServer, NodeLogin, PUSHES_BYTES, Permission};
 pub use image_check::ImageCheck;
 pub use link::{Link, LinkReceiver};
 pub use network::{DialOutcome, Network, NetworkError};

@@ -1,7 +1,7 @@
 //! Checks the caller of every internal service.
 //!
-//! On a plaintext listener, a peer sends its cluster id and its release. With TLS or SASL, the node's
-//! certificate or the cluster's secret will be checked here, too. Nodes of two clusters often connect by mistake, for
+//! A peer sends its cluster id and its release. They are no secret, and only guard against mistakes.
+//! Nodes of two clusters often connect by mistake, for
 //! example with two compose files in one network. So the error names both cluster ids and a remedy.
 
 use metadata::levels::{LevelMismatch, Release};

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use broker::{ApiLabels, BrokerMetrics};
+use login::LoginMetrics;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::Registry;
@@ -37,6 +38,11 @@ pub(crate) fn catalog() -> Vec<MetricEntry> {
     entries.extend(registered("controller", |registry| {
         QuorumGauges::default().register(registry)
     }));
+    let logins = LoginMetrics::default();
+    logins.count_login("A", "PLAIN", "success");
+    logins.count_ended_session("A");
+    logins.set_certificate_expiry("A", 0);
+    entries.extend(registered("secured node", |registry| logins.register(registry)));
     for (origin, rows) in TABLE {
         entries.extend(rows.iter().map(|row| entry(origin, row)));
     }
@@ -53,10 +59,13 @@ fn registered(reporter: &'static str, register: impl FnOnce(&mut Registry)) -> V
         let mut lines = family.lines();
         let (name, help) = lines.next().unwrap().split_once(' ').unwrap();
         let (_, kind) = lines.next().unwrap().rsplit_once(' ').unwrap();
-        let labels = if family.contains("{api=") { "{api}" } else { "" };
+        let labels = ["api", "listener", "mechanism", "result"]
+            .into_iter()
+            .filter(|label| family.contains(&format!("{label}=\"")));
+        let labels = labels.collect::<Vec<_>>().join(",");
         MetricEntry {
             origin: Origin::Klamm,
-            series: format!("{name}{labels}"),
+            series: format!("{name}{{{labels}}}").replace("{}", ""),
             kind: kind.to_owned(),
             reporter,
             help: help.trim_end_matches('.').to_owned(),

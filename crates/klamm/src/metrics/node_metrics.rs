@@ -7,6 +7,7 @@ use std::time::{Instant, SystemTime};
 use broker::{BrokerContext, BrokerScraper};
 use config::ServerConfig;
 use controller::Controller;
+use login::LoginMetrics;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::registry::Registry;
 use tokio::runtime::Handle;
@@ -24,14 +25,16 @@ pub(crate) struct NodeMetrics {
     started_unix_seconds: f64,
     baselines: Baselines,
     scraper: BrokerScraper,
+    logins: LoginMetrics,
 }
 
 impl NodeMetrics {
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(logins: LoginMetrics) -> Self {
         Self {
             started_unix_seconds: SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64(),
             baselines: Baselines::new(Instant::now()),
             scraper: BrokerScraper::default(),
+            logins,
         }
     }
 
@@ -44,6 +47,7 @@ impl NodeMetrics {
         options: ScrapeOptions,
     ) -> Result<String, fmt::Error> {
         let mut registry = Registry::default();
+        self.logins.register(&mut registry);
         let snapshot = broker.map(|broker| {
             broker.host.metrics.register(&mut registry);
             registry.register_collector(Box::new(Arc::clone(&broker.telemetry)));

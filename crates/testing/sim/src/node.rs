@@ -86,6 +86,7 @@ impl Node {
         fabric.register(boot.node, process);
         let network = SimNetwork::new(boot.node, clock.clone(), scope.handle(), Arc::clone(fabric));
         let environment = NodeEnvironment {
+            security: Arc::default(),
             release: boot.release.clone(),
             network: Arc::new(network),
             file_system: Arc::new(disk),

@@ -82,6 +82,7 @@ impl LoneBroker {
             identity: PeerIdentity::new(BrokerId(1), None),
             clock: Arc::new(SystemClock),
             boot_id: BootId("boot".to_owned()),
+            security: Arc::default(),
             pool,
             new_uuid: Arc::new(Counter::default()),
             controllers: Vec::new(),

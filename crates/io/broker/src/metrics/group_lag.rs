@@ -102,7 +102,7 @@ async fn high_watermarks(broker: &BrokerContext, image: &MetadataImage, groups: 
         let listener = image.broker(leader)?.listener(&broker.config.listeners.inter_broker)?;
         let address = PeerAddress::new(&listener.host, listener.port).to_string();
         let (partitions, mut ends) = (Vec::from_iter(partitions), HighWatermarks::new());
-        let outcome = timeout(SOURCE_WAIT, ask_leader(&address, &partitions, &mut ends)).await;
+        let outcome = timeout(SOURCE_WAIT, ask_leader(broker, &address, &partitions, &mut ends)).await;
         if !matches!(outcome, Ok(Ok(()))) {
             tracing::debug!(%leader, ?outcome, "failed to list offsets for the lag metrics");
         }
@@ -113,11 +113,13 @@ async fn high_watermarks(broker: &BrokerContext, image: &MetadataImage, groups: 
 }
 
 async fn ask_leader(
+    broker: &BrokerContext,
     address: &str,
     partitions: &[TopicPartition],
     ends: &mut HighWatermarks,
 ) -> Result<(), ClientError> {
-    let mut client = Client::connect(address, "klamm-metrics", SOURCE_WAIT).await?;
+    let mut client =
+        Client::connect_with(&broker.security.broker_client, address, "klamm-metrics", SOURCE_WAIT).await?;
     for some in partitions.chunks(PARTITIONS_PER_REQUEST) {
         let response = client
             .call_up_to(&request(some), LIST_OFFSETS_VERSION, SOURCE_WAIT)

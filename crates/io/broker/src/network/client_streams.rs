@@ -37,11 +37,12 @@ impl ClientStreams {
     /// Serves one connection until it ends, as if it came through the listener with that name.
     pub async fn serve<R, W>(&self, source: R, sink: W, listener: &str, peer: SocketAddr)
     where
-        R: AsyncRead + Unpin,
-        W: AsyncWrite + Unpin,
+        R: AsyncRead + Unpin + Send,
+        W: AsyncWrite + Unpin + Send,
     {
         let shutdown = self.shutdown.subscribe();
-        self.server.converse(source, sink, listener, peer, shutdown).await;
+        let client = self.server.new_client(listener, peer);
+        self.server.converse(source, sink, client, None, shutdown).await;
     }
 
     /// Closes the open connections after their pending responses.

@@ -9,15 +9,18 @@
 //!   the ISR, and a Metadata response computed before that would name old leaders.
 //! - CONN-6: after a client exceeded its quota, nothing is read from its connection until the throttle time is over.
 //! - CONN-7: nothing is read while a transaction's first batch waits for its coordinator. Later batches would pass it (KAFKA-14920).
+//! - CONN-8: a client authenticates again only after all earlier requests were answered.
 
 use std::future::poll_fn;
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use login::Session;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::time::{Instant, sleep_until, timeout};
@@ -52,13 +55,15 @@ pub(super) struct Connection {
     metrics: Arc<BrokerMetrics>,
     client: Arc<ClientConnection>,
     client_id: Option<String>,
+    /// With SASL.
+    pub(super) session: Option<Box<Session>>,
 }
 
 /// A request that was read but must wait.
 enum WaitingRequest {
     /// A Fetch waits for an earlier one.
     BehindFetch(Bytes),
-    /// Metadata waits for all earlier requests (CONN-5).
+    /// Metadata and SaslHandshake wait for all earlier requests (CONN-5, CONN-8).
     BehindAll(Bytes),
     /// The request waits for the node's memory budget.
     ForRoom(Bytes, BoxFuture<'static, Option<OwnedSemaphorePermit>>),
@@ -69,6 +74,8 @@ enum End {
     /// The client closed it, it was idle, or this node stops.
     Quiet(&'static str),
     Frame(FrameError),
+    /// The SASL session has ended.
+    Session(&'static str),
     Fault(ApiFault),
     Write(io::Error),
     /// The client doesn't read its responses.
@@ -88,14 +95,15 @@ impl Connection {
             metrics,
             client: Arc::new(client),
             client_id: None,
+            session: None,
         }
     }
 
     /// Serves until the connection ends.
     pub(super) async fn run<R, W>(mut self, source: R, sink: W, shutdown: watch::Receiver<bool>)
     where
-        R: AsyncRead + Unpin,
-        W: AsyncWrite + Unpin,
+        R: AsyncRead + Unpin + Send,
+        W: AsyncWrite + Unpin + Send,
     {
         let end = self.converse(source, sink, shutdown).await;
         self.log(&end);
@@ -103,8 +111,8 @@ impl Connection {
 
     async fn converse<R, W>(&mut self, mut source: R, mut sink: W, mut shutdown: watch::Receiver<bool>) -> End
     where
-        R: AsyncRead + Unpin,
-        W: AsyncWrite + Unpin,
+        R: AsyncRead + Unpin + Send,
+        W: AsyncWrite + Unpin + Send,
     {
         let mut reader = FrameReader::new(self.settings.request_max_bytes);
         let mut in_flight = InFlight::default();
@@ -143,6 +151,13 @@ impl Connection {
                 frame = reader.next(&mut source), if may_read => match frame {
                     Ok(Some(frame)) => {
                         last_active = Instant::now();
+                        if let Some(session) = &self.session
+                            && !self.renews_session(&frame)
+                            && let Err(reason) = session.check()
+                        {
+                            closing = Some(End::Session(reason));
+                            continue;
+                        }
                         self.admit(frame, &in_flight)
                     }
                     Ok(None) => return End::Quiet("the client closed it"),
@@ -165,10 +180,23 @@ impl Connection {
                 }
             };
             match taken {
+                Ok((frame, _)) if self.renews_session(&frame) => {
+                    let Some(session) = &mut self.session else { continue };
+                    let peer = SocketAddr::new(self.client.address, self.client.port);
+                    let stream = tokio::io::join(&mut source, &mut sink);
+                    match Box::pin(session.renew(stream, &mut reader, frame, peer)).await {
+                        Some(renewed) => **session = renewed,
+                        None => return End::Quiet("the client failed to authenticate again"),
+                    }
+                }
                 Ok((frame, room)) => closing = self.start(frame, room, &mut in_flight).await.err().or(closing),
                 Err(waiting) => held = Some(waiting),
             }
         }
+    }
+
+    fn renews_session(&self, frame: &[u8]) -> bool {
+        is(ApiKey::SaslHandshake, frame) && self.session.as_ref().is_some_and(|session| session.is_renewable())
     }
 
     fn has_room(&self, in_flight: &InFlight) -> bool {
@@ -184,7 +212,7 @@ impl Connection {
         if is(ApiKey::Fetch, &frame) && in_flight.has_fetch() {
             return Err(WaitingRequest::BehindFetch(frame));
         }
-        if is(ApiKey::Metadata, &frame) && !in_flight.is_empty() {
+        if (is(ApiKey::Metadata, &frame) || is(ApiKey::SaslHandshake, &frame)) && !in_flight.is_empty() {
             return Err(WaitingRequest::BehindAll(frame));
         }
         let length = frame.len();
@@ -229,22 +257,12 @@ impl Connection {
         Ok(())
     }
 
-    /// Remembers the client id and the client software for log lines. ApiVersions names the software since version 3.
+    /// Remembers the client id and the client software for log lines.
     fn remember(&mut self, header: &RequestHeader, body: &Bytes) {
         if self.client_id != header.client_id && header.client_id.is_some() {
             self.client_id.clone_from(&header.client_id);
         }
-        if header.api_key == ApiKey::ApiVersions as i16
-            && header.api_version >= 3
-            && let Ok(request) = decode_body::<ApiVersionsRequest>(header.api_version, body.clone())
-        {
-            let software = ClientSoftware {
-                name: request.client_software_name.to_string(),
-                version: request.client_software_version.to_string(),
-            };
-            // Only the first ApiVersions request counts.
-            let _ = self.client.software.set(software);
-        }
+        remember_software(&self.client, header, body);
     }
 
     async fn answer<W: AsyncWrite + Unpin>(&self, sink: &mut W, done: Done) -> Result<(), End> {
@@ -286,9 +304,25 @@ impl Connection {
             }
             End::Frame(error) => error,
             End::Fault(fault) => fault,
+            End::Session(reason) => reason,
             End::Stalled => &"the client doesn't read its responses",
         };
         tracing::info!(%listener, %address, id, client_id, software = name, version, %reason, "closing a connection");
+    }
+}
+
+/// ApiVersions names the client's software since version 3.
+pub(super) fn remember_software(client: &ClientConnection, header: &RequestHeader, body: &Bytes) {
+    if header.api_key == ApiKey::ApiVersions as i16
+        && header.api_version >= 3
+        && let Ok(request) = decode_body::<ApiVersionsRequest>(header.api_version, body.clone())
+    {
+        let software = ClientSoftware {
+            name: request.client_software_name.to_string(),
+            version: request.client_software_version.to_string(),
+        };
+        // Only the first ApiVersions request counts.
+        let _ = client.software.set(software);
     }
 }
 

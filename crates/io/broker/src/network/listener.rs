@@ -1,10 +1,11 @@
-//! Accepts connections, and separates Kafka's protocol from gRPC on the inter-broker listener.
+//! Accepts connections, lets them log in, and separates clients from other nodes.
 //!
-//! Both protocols share that port. The first bytes of a connection decide: an HTTP/2 preface can't be the size of a Kafka request.
+//! Kafka's protocol and gRPC share a port. The first byte after the login decides. Nodes are served on every listener that some
+//! broker uses as its inter-broker listener, so that this setting can change in a rolling restart.
 //!
 //! LISTEN-1: requests of clients are read only after the broker was unfenced for the first time, as in Kafka. Before that its
-//! metadata names no brokers, and librdkafka would forget the cluster for good. Clients can connect and wait. Other nodes are
-//! served at once.
+//! metadata names no brokers, and librdkafka would forget the cluster for good. Clients can connect and wait. On a PLAINTEXT
+//! listener, other nodes are served at once. Logins wait, because they need the users in the metadata.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,6 +14,7 @@ use std::time::Duration;
 
 use config::NetworkConfig;
 use futures::FutureExt;
+use login::{Authenticated, SecuredListener, Session, begins_like_a_node};
 use metadata::MetadataImage;
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
@@ -24,12 +26,14 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
+use wire::Stream;
 
-use super::connection::{Connection, ConnectionSettings, stopped};
+use super::connection::{Connection, ConnectionSettings, remember_software, stopped};
 use super::connection_limits::{CreationRates, connection_limits};
 use super::dispatcher::{BrokerDispatcher, Dispatcher};
 use super::limits::RequestBudget;
-use crate::context::{BrokerContext, ClientConnection};
+use crate::apis::dispatch;
+use crate::context::{ApiRequest, BrokerContext, ClientConnection};
 use crate::metrics::BrokerMetrics;
 
 /// Pause after a failed accept, usually for lack of file descriptors.
@@ -38,8 +42,6 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 const CLOSING_WAIT: Duration = Duration::from_secs(2);
 /// Interval at which a waiting client's connection is checked.
 const GONE_ROUND: Duration = Duration::from_millis(250);
-/// The first bytes of HTTP/2.
-const PREFACE: &[u8; 4] = b"PRI ";
 
 /// A bound listener.
 #[derive(Debug)]
@@ -48,8 +50,8 @@ pub(crate) struct ListenerSocket {
     pub(crate) name: String,
     /// The bound socket. The port must be known before the broker advertises it.
     pub(crate) socket: TcpListener,
-    /// The gRPC server, on the inter-broker listener.
-    pub(crate) grpc: Option<GrpcServer>,
+    /// Serves other nodes.
+    pub(crate) grpc: GrpcServer,
     /// The inter-broker listener, if clients have another one. `max.connections` doesn't apply to it.
     pub(crate) protected: bool,
 }
@@ -139,7 +141,6 @@ impl KafkaServer {
             match slot {
                 Ok(slot) => {
                     let accepted = Accepted {
-                        stream,
                         peer,
                         slot,
                         name: Arc::clone(&name),
@@ -147,7 +148,7 @@ impl KafkaServer {
                         rates,
                         turn: Arc::clone(&turn),
                     };
-                    open.spawn(Arc::clone(&self).take(accepted, listener.grpc.clone(), shutdown.clone()));
+                    open.spawn(Arc::clone(&self).take(stream, accepted, listener.grpc.clone(), shutdown.clone()));
                 }
                 Err(limit) => tracing::warn!(%address, listener = %name, limit, "a connection was refused"),
             }
@@ -192,21 +193,79 @@ impl KafkaServer {
         }
     }
 
-    async fn take(self: Arc<Self>, accepted: Accepted, grpc: Option<GrpcServer>, mut shutdown: watch::Receiver<bool>) {
-        let (stream, peer) = (&accepted.stream, accepted.peer);
-        let _ = stream.set_nodelay(true);
-        if let Some(grpc) = grpc {
-            match self.speaks_http2(stream, shutdown.clone()).await {
-                Some(false) => {}
-                Some(true) => {
-                    return grpc.serve(accepted.stream, accepted.slot).await;
-                }
-                None => return,
-            }
+    async fn take(
+        self: Arc<Self>,
+        tcp: TcpStream,
+        accepted: Accepted,
+        grpc: GrpcServer,
+        shutdown: watch::Receiver<bool>,
+    ) -> Option<()> {
+        let _ = tcp.set_nodelay(true);
+        let security = &self.broker.security;
+        let secured = security.listener(&accepted.name);
+        let mut client = self.new_client(&accepted.name, accepted.peer);
+        let mut peer = match secured {
+            Some(secured) => Box::pin(self.log_in(secured, tcp, &accepted, &client, shutdown.clone())).await?,
+            None => Authenticated::anonymous(tcp),
+        };
+        if self.serves_nodes(&accepted.name)
+            && begins_like_a_node(self.first_byte(&mut peer.stream, shutdown.clone()).await?)
+        {
+            let images = self.broker.images();
+            let (stream, permission) =
+                Box::pin(security.admit_node(peer, &accepted.name, accepted.peer, &images)).await?;
+            grpc.serve(stream, accepted.slot, permission).await;
+            return Some(());
         }
-        let broker = &self.broker;
         // Only for clients, because a fixed buffer size slows replication down.
-        set_buffers(stream, &broker.config.network);
+        set_buffers(peer.stream.tcp(), &self.broker.config.network);
+        let is_admitted = match secured {
+            Some(_) => peer.may_be_client(),
+            None => self.admit(peer.stream.tcp(), &accepted, shutdown.clone()).await,
+        };
+        if !is_admitted {
+            return None;
+        }
+        client.may_use_tokens = peer.may_use_tokens();
+        client.principal = peer.principal;
+        let (source, sink) = tokio::io::split(peer.stream);
+        self.converse(source, sink, client, peer.session, shutdown).await;
+        Some(())
+    }
+
+    fn serves_nodes(&self, listener: &str) -> bool {
+        listener == self.broker.config.listeners.inter_broker
+            || self.broker.host.image.load().is_inter_broker_listener(listener)
+    }
+
+    /// Runs TLS and SASL. The limits for new connections come first, because handshakes are what they protect from.
+    async fn log_in(
+        &self,
+        listener: &Arc<SecuredListener>,
+        tcp: TcpStream,
+        accepted: &Accepted,
+        client: &ClientConnection,
+        mut shutdown: watch::Receiver<bool>,
+    ) -> Option<Authenticated> {
+        if !self.admit(&tcp, accepted, shutdown.clone()).await {
+            return None;
+        }
+        let api_versions = |header, body| {
+            remember_software(client, &header, &body);
+            let client = Arc::new(ClientConnection::new(&accepted.name, accepted.peer, client.id));
+            let handling = dispatch(&self.broker, ApiRequest { header, body, client });
+            handling.map(|handled| handled.ok().flatten()).boxed()
+        };
+        let images = self.broker.images();
+        tokio::select! {
+            peer = listener.accept(tcp, accepted.peer, &images, &api_versions) => peer,
+            () = stopped(&mut shutdown) => None,
+        }
+    }
+
+    /// Waits for the limits on new connections, and for LISTEN-1. False if the connection must be closed.
+    async fn admit(&self, stream: &TcpStream, accepted: &Accepted, mut shutdown: watch::Receiver<bool>) -> bool {
+        let (broker, peer) = (&self.broker, accepted.peer);
         let admitted = broker
             .quotas
             .admit(&broker.host.image.load(), peer.ip(), broker.host.clock.now());
@@ -217,27 +276,24 @@ impl KafkaServer {
                 () = has_gone(stream) => {}
                 () = stopped(&mut shutdown) => {}
             }
-            return;
+            return false;
         }
         let stopping = shutdown.clone();
         let ready = async {
-            self.pace(&accepted).await;
+            self.pace(accepted).await;
             self.may_serve(stopping).await
         };
         // Closed connections are dropped while they wait. Otherwise reconnecting clients would use up the file descriptors.
-        let may_serve = tokio::select! {
+        tokio::select! {
             biased;
             may_serve = ready => may_serve,
             () = has_gone(stream) => false,
             () = stopped(&mut shutdown) => false,
-        };
-        if !may_serve {
-            return;
         }
-        let Accepted { stream, slot, name, .. } = accepted;
-        let (source, sink) = stream.into_split();
-        self.converse(source, sink, &name, peer, shutdown).await;
-        drop(slot);
+    }
+
+    pub(crate) fn new_client(&self, listener: &str, peer: SocketAddr) -> ClientConnection {
+        ClientConnection::new(listener, peer, self.next_id.fetch_add(1, Ordering::Relaxed))
     }
 
     /// Serves a client's connection, after waiting for LISTEN-1.
@@ -245,26 +301,29 @@ impl KafkaServer {
         &self,
         source: R,
         sink: W,
-        listener: &str,
-        peer: SocketAddr,
+        client: ClientConnection,
+        session: Option<Box<Session>>,
         shutdown: watch::Receiver<bool>,
     ) where
-        R: AsyncRead + Unpin,
-        W: AsyncWrite + Unpin,
+        R: AsyncRead + Unpin + Send,
+        W: AsyncWrite + Unpin + Send,
     {
         if !self.may_serve(shutdown.clone()).await {
             return;
         }
-        let client = ClientConnection::new(listener, peer, self.next_id.fetch_add(1, Ordering::Relaxed));
-        let _counted = [self.metrics.connections.clone(), self.metrics.connections_of(listener)].map(Counted::new);
-        Connection::new(
+        let _counted = [
+            self.metrics.connections.clone(),
+            self.metrics.connections_of(&client.listener),
+        ]
+        .map(Counted::new);
+        let mut connection = Connection::new(
             Arc::clone(&self.dispatcher),
             self.settings.clone(),
             Arc::clone(&self.metrics),
             client,
-        )
-        .run(source, sink, shutdown)
-        .await;
+        );
+        connection.session = session;
+        connection.run(source, sink, shutdown).await;
     }
 
     /// Waits until clients are served (LISTEN-1). False after `connections.max.idle.ms`, or when the node stops.
@@ -276,16 +335,12 @@ impl KafkaServer {
         }
     }
 
-    /// Whether the connection begins with HTTP/2's preface; `None` if no byte came. The first byte `P` is enough: a Kafka request
-    /// with it would be larger than 1 GB.
-    async fn speaks_http2(&self, stream: &TcpStream, mut shutdown: watch::Receiver<bool>) -> Option<bool> {
-        let mut start = [0; PREFACE.len()];
-        let peeked = tokio::select! {
-            peeked = timeout(self.settings.max_idle, stream.peek(&mut start)) => peeked.ok()?.ok()?,
-            () = stopped(&mut shutdown) => return None,
-        };
-        let start = start.get(..peeked)?;
-        (!start.is_empty()).then(|| PREFACE.starts_with(start))
+    /// Waits for the connection's next byte, without consuming it.
+    async fn first_byte(&self, stream: &mut Stream, mut shutdown: watch::Receiver<bool>) -> Option<u8> {
+        tokio::select! {
+            peeked = timeout(self.settings.max_idle, stream.peek_byte()) => peeked.ok()?.ok()?,
+            () = stopped(&mut shutdown) => None,
+        }
     }
 }
 
@@ -314,7 +369,6 @@ fn set_buffers(stream: &TcpStream, network: &NetworkConfig) {
 
 /// A new connection, of either protocol.
 struct Accepted {
-    stream: TcpStream,
     peer: SocketAddr,
     slot: ConnectionSlot,
     /// The listener's name.
@@ -357,7 +411,7 @@ mod tests {
         let listener = ListenerSocket {
             name: "PLAINTEXT".to_owned(),
             socket,
-            grpc: None,
+            grpc: GrpcServer::start(rpc::Services::default()),
             protected: false,
         };
         (listener, address)

@@ -11,10 +11,10 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 
+use super::dialer::{Dialer, NodeLogin};
 use super::replication::open_stream;
 use super::{
-    CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, FRAME_BYTES, KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, MESSAGE_BYTES,
-    STREAM_WINDOW_BYTES,
+    CONNECTION_WINDOW_BYTES, FRAME_BYTES, KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, MESSAGE_BYTES, STREAM_WINDOW_BYTES,
 };
 use crate::address::PeerAddress;
 use crate::link::{Link, LinkReceiver};
@@ -35,6 +35,7 @@ enum Purpose {
     Control,
     Tail,
     CatchUp,
+    Transactions,
 }
 
 /// Four connections to each of a thousand peers.
@@ -44,6 +45,8 @@ const MAX_CHANNELS: usize = 4_096;
 #[derive(Debug, Clone, Default)]
 pub struct GrpcNetwork {
     channels: Arc<Mutex<HashMap<(PeerAddress, Purpose), Channel>>>,
+    to_controllers: Option<Arc<dyn NodeLogin>>,
+    to_brokers: Option<Arc<dyn NodeLogin>>,
 }
 
 impl GrpcNetwork {
@@ -53,6 +56,16 @@ impl GrpcNetwork {
         Self::default()
     }
 
+    /// Logs in on connections to controllers and to brokers. `None`: gRPC begins at once.
+    #[must_use]
+    pub fn with_logins(to_controllers: Option<Arc<dyn NodeLogin>>, to_brokers: Option<Arc<dyn NodeLogin>>) -> Self {
+        Self {
+            channels: Arc::default(),
+            to_controllers,
+            to_brokers,
+        }
+    }
+
     fn channel(&self, to: &PeerAddress, purpose: Purpose) -> Result<Channel, NetworkError> {
         let mut channels = self.channels.lock();
         if let Some(channel) = channels.get(&(to.clone(), purpose)) {
@@ -60,8 +73,6 @@ impl GrpcNetwork {
         }
         let endpoint = Endpoint::from_shared(format!("http://{to}"))
             .map_err(|error| unreachable_peer(to, &error.to_string()))?
-            .connect_timeout(CONNECT_TIMEOUT)
-            .tcp_nodelay(true)
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             // The pushes of a leader come in this direction, and each frame costs both ends a system call.
@@ -69,7 +80,11 @@ impl GrpcNetwork {
             .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
             .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
             .keep_alive_while_idle(true);
-        let channel = endpoint.connect_lazy();
+        let login = match purpose {
+            Purpose::Raft | Purpose::Control => self.to_controllers.clone(),
+            Purpose::Tail | Purpose::CatchUp | Purpose::Transactions => self.to_brokers.clone(),
+        };
+        let channel = endpoint.connect_with_connector_lazy(Dialer { to: to.clone(), login });
         // A peer can name any number of addresses, so the map needs a limit. Connections in use stay open.
         if channels.len() >= MAX_CHANNELS {
             channels.clear();
@@ -216,10 +231,15 @@ impl Network for GrpcNetwork {
         to: &PeerAddress,
         deadline: Duration,
     ) -> Result<Link<TransactionCall, TransactionReply>, NetworkError> {
-        let mut client = sized!(TransactionsClient::new(self.channel(to, Purpose::Control)?));
+        let mut client = sized!(TransactionsClient::new(self.channel(to, Purpose::Transactions)?));
         let (tx, rx) = mpsc::channel(Link::<TransactionCall, ()>::DEPTH);
         let stream = self
-            .within(to, Purpose::Control, deadline, client.calls(ReceiverStream::new(rx)))
+            .within(
+                to,
+                Purpose::Transactions,
+                deadline,
+                client.calls(ReceiverStream::new(rx)),
+            )
             .await?;
         Ok(Link {
             tx,

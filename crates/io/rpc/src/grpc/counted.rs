@@ -1,36 +1,39 @@
 //! A connection that counts against two limits while it is open: the node's `max.connections`, and the limit for
-//! connections from other nodes.
+//! connections from other nodes. It ends when the peer loses its permission.
 
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
+use tls::Stream;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::TcpStream;
 use tokio::sync::OwnedSemaphorePermit;
 use tonic::transport::server::{Connected, TcpConnectInfo};
 
 use crate::connections::ConnectionSlot;
 
-#[derive(Debug)]
-pub(super) struct Counted {
-    stream: TcpStream,
-    _slot: ConnectionSlot,
-    _permit: OwnedSemaphorePermit,
-}
+/// Whether a peer may still call the internal services. It is asked before each read.
+pub type Permission = Box<dyn Fn() -> bool + Send + Sync>;
 
-impl Counted {
-    pub(super) fn new(stream: TcpStream, slot: ConnectionSlot, permit: OwnedSemaphorePermit) -> Self {
-        Self {
-            stream,
-            _slot: slot,
-            _permit: permit,
-        }
-    }
+pub(super) struct Counted {
+    pub(super) stream: Stream,
+    /// Bytes that were taken from the stream before tonic got it.
+    pub(super) unread: &'static [u8],
+    pub(super) permission: Option<Permission>,
+    pub(super) _counted: (ConnectionSlot, OwnedSemaphorePermit),
 }
 
 impl AsyncRead for Counted {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        if !self.unread.is_empty() {
+            let (now, later) = self.unread.split_at(self.unread.len().min(buf.remaining()));
+            buf.put_slice(now);
+            self.unread = later;
+            return Poll::Ready(Ok(()));
+        }
+        if self.permission.as_ref().is_some_and(|holds| !holds()) {
+            return Poll::Ready(Err(io::ErrorKind::PermissionDenied.into()));
+        }
         Pin::new(&mut self.stream).poll_read(cx, buf)
     }
 }
@@ -65,6 +68,6 @@ impl Connected for Counted {
     type ConnectInfo = TcpConnectInfo;
 
     fn connect_info(&self) -> TcpConnectInfo {
-        self.stream.connect_info()
+        self.stream.tcp().connect_info()
     }
 }

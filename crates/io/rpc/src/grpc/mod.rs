@@ -10,12 +10,15 @@
 
 mod client;
 mod counted;
+mod dialer;
 mod push_body;
 mod push_stream;
 mod replication;
 mod server;
 
 pub use client::GrpcNetwork;
+pub use counted::Permission;
+pub use dialer::NodeLogin;
 pub use server::GrpcServer;
 
 use std::time::Duration;
@@ -26,8 +29,8 @@ const STREAM_WINDOW_BYTES: u32 = 8 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 /// The largest HTTP/2 frame.
 const FRAME_BYTES: u32 = 1 << 20;
-/// The most concurrent calls and streams on one connection. A peer's client queues further ones. Any client can connect
-/// before it is authenticated, so this and the next three limits restrict its use of resources.
+/// The most concurrent calls and streams on one connection. A peer's client queues further ones. On a PLAINTEXT listener
+/// any client can connect, so this and the next three limits restrict its use of resources.
 const CONCURRENT_STREAMS: u32 = 128;
 /// The largest headers of one call. Klamm's own have a few hundred bytes.
 const HEADER_LIST_BYTES: u32 = 16 << 10;
@@ -46,7 +49,6 @@ const REQUEST_BYTES: usize = 16 << 20;
 const MESSAGE_BYTES: usize = 64 << 20;
 /// The largest message with pushes. A client's frame can't exceed an `i32`, whatever `socket.request.max.bytes` and
 /// `max.message.bytes` allow. So every batch that a leader accepts fits, together with the pushes for other partitions.
-/// `max.message.bytes` allow: so every batch that a leader takes fits, with what other partitions have in the same message.
 pub const PUSHES_BYTES: usize = (2 << 30) + (16 << 20);
 /// How often a client probes its connection. If the server is dead, the client has to try another one soon.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);

@@ -78,7 +78,7 @@ async fn ours() -> Channel {
         });
         let (connection, peer) = listener.accept().await.unwrap();
         let slot = limits.open("A", peer.ip()).unwrap();
-        server.serve(connection, slot).await;
+        server.serve(tls::Stream::plain(connection), slot, None).await;
     });
     connected(address.port())
 }

@@ -5,15 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::Stream;
-use tokio::net::TcpStream;
+use tls::Stream as Connection;
+use tokio::io::AsyncReadExt as _;
 use tokio::sync::{Semaphore, mpsc};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Server;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::counted::Counted;
+use super::counted::{Counted, Permission};
 use super::replication::ReplicationCalls;
 use super::{
     CONCURRENT_STREAMS, CONNECTION_WINDOW_BYTES, FRAME_BYTES, HANDSHAKE_DEADLINE, HEADER_LIST_BYTES,
@@ -44,8 +45,6 @@ pub struct GrpcServer {
 
 /// The first bytes of every HTTP/2 connection.
 const PREFACE: &[u8; 24] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-/// The pause between two checks of an incomplete preface.
-const PIECE_PAUSE: Duration = Duration::from_millis(10);
 
 impl GrpcServer {
     /// Starts the server on the current runtime. It ends after the last handle and the last connection are dropped.
@@ -94,40 +93,32 @@ impl GrpcServer {
         }
     }
 
-    /// Serves an accepted connection, from which no bytes have been read. `slot` counts it until it ends. The
-    /// connection is closed if it doesn't start with the HTTP/2 preface in time.
-    pub async fn serve(&self, connection: TcpStream, slot: ConnectionSlot) {
+    /// Serves a connection after its login. `slot` counts it until it ends. The connection is closed if the HTTP/2
+    /// preface doesn't follow in time.
+    pub async fn serve(&self, mut stream: Connection, slot: ConnectionSlot, permission: Option<Permission>) {
         // The connection comes from another listener than tonic's, so it lacks this option. Without it, a call takes 40
         // ms longer.
-        let _ = connection.set_nodelay(true);
+        let _ = stream.tcp().set_nodelay(true);
         // tonic would wait for the preface without a timeout.
-        if timeout(self.handshake, speaks_http2(&connection)).await != Ok(true) {
+        let mut start = [0; PREFACE.len()];
+        let read = timeout(self.handshake, stream.read_exact(&mut start)).await;
+        if !matches!(read, Ok(Ok(_))) || start != *PREFACE {
             return;
         }
-        match Arc::clone(&self.node_permits).try_acquire_owned() {
-            Ok(permit) => drop(self.connections.send(Ok(Counted::new(connection, slot, permit))).await),
-            Err(_) => tracing::warn!(
-                address = ?connection.peer_addr().ok(), limit = NODE_CONNECTIONS,
+        let Ok(permit) = Arc::clone(&self.node_permits).try_acquire_owned() else {
+            tracing::warn!(
+                address = ?stream.tcp().peer_addr().ok(), limit = NODE_CONNECTIONS,
                 "refused a connection from another node, because too many are open"
-            ),
-        }
-    }
-}
-
-async fn speaks_http2(connection: &TcpStream) -> bool {
-    let mut start = [0; PREFACE.len()];
-    loop {
-        let Ok(peeked) = connection.peek(&mut start).await else {
-            return false;
+            );
+            return;
         };
-        let received = start.get(..peeked).unwrap_or_default();
-        if received.is_empty() || !PREFACE.starts_with(received) {
-            return false;
-        }
-        if received.len() == PREFACE.len() {
-            return true;
-        }
-        sleep(PIECE_PAUSE).await;
+        let counted = Counted {
+            stream,
+            unread: PREFACE,
+            permission,
+            _counted: (slot, permit),
+        };
+        let _ = self.connections.send(Ok(counted)).await;
     }
 }
 

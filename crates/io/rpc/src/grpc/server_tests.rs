@@ -3,7 +3,8 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::time::sleep;
 
 use super::*;
 use crate::connections::{ConnectionLimits, Limits};
@@ -24,7 +25,7 @@ async fn connected(server: &GrpcServer, limits: &Arc<ConnectionLimits>) -> TcpSt
     let (accepted, _) = listener.accept().await.unwrap();
     let slot = limits.open("A", HERE).unwrap();
     let server = server.clone();
-    tokio::spawn(async move { server.serve(accepted, slot).await });
+    tokio::spawn(async move { server.serve(Connection::plain(accepted), slot, None).await });
     client
 }
 

@@ -86,10 +86,10 @@ fn sums_over_all_nodes_are_true_and_deleted_series_disappear() {
     );
     assert_eq!(sum("_bytesout_total"), sum("klamm_server_fetched_bytes_total"));
     let served: BTreeSet<&str> = all.iter().filter_map(|(series, _)| series.split('{').next()).collect();
-    // Some kernels don't count the disk bytes of a process.
+    // Some kernels don't count the disk bytes of a process. These nodes have no logins.
     for line in include_str!("../../../../klamm/src/metrics/names.txt")
         .lines()
-        .filter(|line| !line.contains("_linux_"))
+        .filter(|line| !line.contains("_linux_") && !line.starts_with("klamm_security_"))
     {
         let name = line.split(['{', ' ']).next().unwrap();
         // This metric has a series only while a transaction hangs.

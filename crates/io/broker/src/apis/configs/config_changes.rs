@@ -3,6 +3,8 @@
 //!
 //! A broker checks changes of its own configuration first, because only it knows its file and its current values.
 
+use std::sync::Arc;
+
 use access::Operation;
 use metadata::ConfigResource;
 use metadata::control::{KafkaConfigRules, altered};
@@ -31,37 +33,51 @@ pub(crate) async fn alter(
         .map(|item| (item.resource_type, item.resource_name.clone()))
         .collect();
     let twice = |key: &ResourceKey| keys.iter().filter(|other| *other == key).count() > 1;
-    let checked: Vec<Result<(), ApiError>> = items
-        .iter()
-        .zip(&keys)
-        .map(|(item, key)| {
-            if twice(key) {
-                let message = "Each resource must appear at most once.";
-                return Err(ApiError::new(ErrorCode::InvalidRequest, message));
-            }
-            access.check_config(Operation::AlterConfigs, item.resource_type, &item.resource_name)?;
-            check_own(broker, item)
-        })
-        .collect();
+    let mut checked = Vec::new();
+    for (item, key) in items.iter().zip(&keys) {
+        checked.push(if twice(key) {
+            Err(ApiError::new(
+                ErrorCode::InvalidRequest,
+                "Each resource must appear at most once.",
+            ))
+        } else {
+            check(broker, access, item).await
+        });
+    }
+    let reloads = !validate_only
+        && items
+            .iter()
+            .zip(&checked)
+            .any(|(item, checked)| checked.is_ok() && changes_stores(item));
     let resources: Vec<AlterConfigsItem> = items
         .into_iter()
         .zip(&checked)
         .filter_map(|(item, checked)| checked.is_ok().then_some(item))
         .collect();
     let mut decided = decide(broker, resources, validate_only).await.into_iter();
+    if reloads {
+        let configs = broker.replicas.configs(&broker.host.image.load());
+        let (security, config) = (Arc::clone(&broker.security), Arc::clone(&broker.config));
+        broker
+            .replicas
+            .pool()
+            .run(move || security.reload_stores_at_once(&config, &configs))
+            .await;
+    }
     let outcomes = checked
         .into_iter()
         .map(|checked| checked.and_then(|()| decided.next().unwrap_or_else(|| Err(mismatched()))));
     outcomes.collect()
 }
 
-/// Checks a change of this broker's or of all brokers' configuration against this broker's file and current values.
-fn check_own(broker: &BrokerContext, item: &AlterConfigsItem) -> Result<(), ApiError> {
+/// Checks the client's permission. A change for this broker or for all brokers must also fit this broker's files and values.
+async fn check(broker: &BrokerContext, access: &RequestAccess<'_>, item: &AlterConfigsItem) -> Result<(), ApiError> {
+    access.check_config(Operation::AlterConfigs, item.resource_type, &item.resource_name)?;
     if item.resource_type() != ConfigResourceType::Broker {
         return Ok(());
     }
     let local = broker.host.local;
-    let image = broker.host.image.load();
+    let image = broker.host.image.load_full();
     let resource = ConfigResource::from_wire(ConfigResourceType::Broker, &item.resource_name);
     if let Some(ConfigResource::Broker(id)) = resource
         && id != local
@@ -70,10 +86,31 @@ fn check_own(broker: &BrokerContext, item: &AlterConfigsItem) -> Result<(), ApiE
         return Err(ApiError::new(ErrorCode::InvalidRequest, message));
     }
     let rules = KafkaConfigRules::for_own(broker.replicas.configs(&image));
-    match altered(&image, item, &rules) {
-        Ok(_) => Ok(()),
-        Err(error) => Err(ApiError::new(error.code(), error.to_string())),
+    let (_, own) = altered(&image, item, &rules).map_err(|error| ApiError::new(error.code(), error.to_string()))?;
+    if !changes_stores(item) {
+        return Ok(());
     }
+    let configs = broker.config.defaults.with_dynamic(image.broker_config(None), &own);
+    let (security, config) = (Arc::clone(&broker.security), Arc::clone(&broker.config));
+    let checked = broker
+        .replicas
+        .pool()
+        .run(move || security.check_stores(&config, &configs))
+        .await;
+    checked
+        .transpose()
+        .map(drop)
+        .map_err(|error| ApiError::new(ErrorCode::InvalidRequest, error.to_string()))
+}
+
+/// Whether the item may change a keystore or a truststore of one broker. The same location again reloads the file.
+fn changes_stores(item: &AlterConfigsItem) -> bool {
+    let names_tls = item.replace_all
+        || item
+            .alterations
+            .iter()
+            .any(|alteration| alteration.key.contains(".ssl."));
+    item.resource_type() == ConfigResourceType::Broker && !item.resource_name.is_empty() && names_tls
 }
 
 async fn decide(

@@ -1,0 +1,86 @@
+//! Finds the SCRAM credential of a user or of a delegation token.
+//!
+//! The metadata decides. A controller's listener has two more sources, because controllers must log in to each other
+//! before they can get metadata:
+//! - While it has no metadata, it accepts the cluster's first users.
+//! - It accepts the user of its own login if the metadata lacks this user. Otherwise deleting that user would stop the
+//!   quorum for good.
+
+use std::collections::HashMap;
+use std::io;
+use std::sync::{Arc, OnceLock};
+
+use config::security::{FirstUser, Secret};
+use metadata::MetadataImage;
+use parking_lot::Mutex;
+use sasl::scram::{ITERATIONS, ScramCredential, ScramMechanism, token_password};
+
+use crate::failure::Failure;
+
+/// The most tokens whose derived keys are kept.
+const DERIVED_TOKENS_MAX: usize = 4_096;
+
+/// Returns the current metadata of the role that a listener belongs to.
+pub type Images = Arc<dyn Fn() -> Arc<MetadataImage> + Send + Sync>;
+
+#[derive(Debug, Default)]
+pub(crate) struct ScramCredentials {
+    /// Empty on a broker's listener. The keys are derived at the first login, to keep the start short.
+    pub(crate) first_users: Vec<(FirstUser, OnceLock<ScramCredential>)>,
+    /// The user with which this node logs in to this listener of other nodes.
+    pub(crate) own_user: Option<String>,
+    /// `delegation.token.secret.key`.
+    pub(crate) token_key: Option<Secret>,
+    pub(crate) derived_tokens: Mutex<HashMap<(String, ScramMechanism), ScramCredential>>,
+}
+
+impl ScramCredentials {
+    pub(crate) fn of_user<'a>(
+        &'a self,
+        image: &'a MetadataImage,
+        user: &str,
+        mechanism: ScramMechanism,
+    ) -> Result<&'a ScramCredential, Failure> {
+        if let Some(credential) = image.scram_credential(user, mechanism) {
+            return Ok(credential);
+        }
+        if (image.cluster_id().is_none() || self.own_user.as_deref() == Some(user))
+            && let Some((first, derived)) = self
+                .first_users
+                .iter()
+                .find(|(first, _)| first.name == user && first.mechanism == mechanism)
+        {
+            return Ok(derived.get_or_init(|| first.credential(&random_salt())));
+        }
+        let other = ScramMechanism::ALL
+            .into_iter()
+            .find(|other| image.scram_credential(user, *other).is_some());
+        Err(other.map_or(Failure::UnknownUser, |other| Failure::OtherScram(other.name())))
+    }
+
+    /// The credential of a token that exists.
+    pub(crate) async fn of_token(&self, id: &str, mechanism: ScramMechanism) -> Result<ScramCredential, Failure> {
+        let key = (id.to_owned(), mechanism);
+        if let Some(known) = self.derived_tokens.lock().get(&key) {
+            return Ok(known.clone());
+        }
+        let password = token_password(self.token_key.as_ref().ok_or(Failure::UnknownToken)?, id);
+        let deriving = tokio::task::spawn_blocking(move || derive(mechanism, &password));
+        let credential = deriving.await.map_err(io::Error::from)?;
+        let mut derived = self.derived_tokens.lock();
+        if derived.len() >= DERIVED_TOKENS_MAX {
+            derived.clear();
+        }
+        derived.insert(key, credential.clone());
+        Ok(credential)
+    }
+}
+
+/// A credential that only this process uses.
+pub(crate) fn derive(mechanism: ScramMechanism, password: &Secret) -> ScramCredential {
+    ScramCredential::from_password(mechanism, password, &random_salt(), *ITERATIONS.start())
+}
+
+fn random_salt() -> [u8; 24] {
+    rand::random()
+}

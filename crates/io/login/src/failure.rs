@@ -1,0 +1,69 @@
+//! Why a login fails. The texts are for the node's log, not for the client (LOGIN-3).
+
+use std::io;
+
+use sasl::SaslError;
+use thiserror::Error;
+use wire::{DecodeError, EncodeError, FrameError};
+
+#[derive(Debug, Error)]
+pub(crate) enum Failure {
+    #[error(transparent)]
+    Tls(#[from] tls::HandshakeError),
+    #[error(transparent)]
+    Frame(FrameError),
+    #[error("a frame of {0} bytes exceeds sasl.server.max.receive.size")]
+    TooLarge(i32),
+    #[error(transparent)]
+    Write(#[from] io::Error),
+    #[error(transparent)]
+    Decode(#[from] DecodeError),
+    #[error(transparent)]
+    Encode(#[from] EncodeError),
+    #[error("the client sent API {0} before its login; compare its security.protocol with the listener's")]
+    UnexpectedApi(i16),
+    #[error("the client's mechanism {0:?} is not in sasl.enabled.mechanisms")]
+    Mechanism(String),
+    #[error(transparent)]
+    Sasl(#[from] SaslError),
+    #[error("unknown user")]
+    UnknownUser,
+    #[error("the user has a credential only for {0}")]
+    OtherScram(&'static str),
+    #[error("the delegation token is unknown or expired, or delegation.token.secret.key is not set")]
+    UnknownToken,
+    #[error(transparent)]
+    Bearer(#[from] oauth::OAuthError),
+    #[error("Cannot change {0} during re-authentication")]
+    Changed(&'static str),
+    #[error("the login took too long")]
+    TooSlow,
+}
+
+impl Failure {
+    /// Whether the peer only closed the connection, as health checks and clients with several bootstrap servers do.
+    pub(crate) fn is_quiet(&self) -> bool {
+        match self {
+            Self::Tls(error) => error.is_probe(),
+            other => matches!(
+                other,
+                Self::Frame(FrameError::Cut { received_bytes: 0 } | FrameError::Io(_)) | Self::Write(_)
+            ),
+        }
+    }
+}
+
+impl From<FrameError> for Failure {
+    fn from(error: FrameError) -> Self {
+        match error {
+            FrameError::TooLarge { size, .. } => Self::TooLarge(size),
+            other => Self::Frame(other),
+        }
+    }
+}
+
+/// Shortens a client's text for the log.
+pub(crate) fn shortened(text: &str) -> String {
+    const CHARS_MAX: usize = 100;
+    text.chars().take(CHARS_MAX).collect()
+}

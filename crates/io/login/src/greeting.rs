@@ -1,0 +1,121 @@
+//! The greeting of a node, after its login and before gRPC. It proves `klamm.cluster.secret` with SCRAM, and tells a
+//! refused node the reason.
+//!
+//! ```text
+//! caller: NODE, "+" and SCRAM's first message if it has a secret
+//! server: "?" challenge   caller: proof          only if both have a secret
+//! server: "+" and SCRAM's signature, or "-" and the reason
+//! ```
+//!
+//! Each message is a bare frame. On PLAINTEXT without a secret there is no greeting, as in release 0.1.
+
+use std::io;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use config::security::ClusterSecret;
+use parking_lot::Mutex;
+use rpc::{NodeLogin, PeerAddress};
+use sasl::scram::{ClientFirst, ScramClient, ScramCredential, ScramMechanism};
+use tls::Stream;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio::time::{Instant, timeout};
+use wire::{ConnectError, Connector, FrameReader, prove_password, scram_nonce, write_bare_frame};
+
+use crate::failure::Failure;
+
+/// As the size of a Kafka request, these bytes would mean more than 1 GB.
+pub(crate) const MAGIC: &[u8; 4] = b"NODE";
+pub(crate) const MECHANISM: ScramMechanism = ScramMechanism::Sha256;
+/// The time for a node's login and greeting.
+pub(crate) const DEADLINE: Duration = Duration::from_secs(6);
+const CLIENT_ID: &str = "klamm-node";
+const MESSAGE_BYTES_MAX: usize = 16 * 1024;
+/// A refused node tries again many times a second. It logs the refusal only once in this time.
+const WARNING_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The caller's half.
+#[derive(Debug)]
+pub(crate) struct Greeter {
+    pub(crate) connector: Connector,
+    pub(crate) secret: Option<ClusterSecret>,
+    pub(crate) warned_at: Mutex<Option<Instant>>,
+}
+
+#[async_trait]
+impl NodeLogin for Greeter {
+    async fn log_in(&self, to: &PeerAddress, tcp: TcpStream) -> io::Result<Stream> {
+        timeout(DEADLINE, self.greet(&to.host, tcp)).await?.map_err(|error| {
+            let mut warned_at = self.warned_at.lock();
+            if error.is_refusal() && warned_at.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
+                *warned_at = Some(Instant::now());
+                tracing::warn!(address = %to, reason = error.to_string(), "failed to log in to another node");
+            }
+            io::Error::other(error.to_string())
+        })
+    }
+}
+
+impl Greeter {
+    async fn greet(&self, host: &str, tcp: TcpStream) -> Result<Stream, ConnectError> {
+        let mut stream = self.connector.log_in(tcp, host, CLIENT_ID).await?.stream;
+        let mut reader = FrameReader::new(MESSAGE_BYTES_MAX);
+        let client = ScramClient::new(MECHANISM, CLIENT_ID, false, &scram_nonce());
+        let first = self.secret.as_ref().map(|_| client.first()).unwrap_or_default();
+        stream.write_all(MAGIC).await?;
+        write_bare_frame(&mut stream, format!("+{first}").as_bytes()).await?;
+        let mut answer = reader.next_exact(&mut stream).await?;
+        let mut expected = None;
+        if let Some(secret) = &self.secret
+            && answer.starts_with(b"?")
+        {
+            let (proof, signature) = prove_password(client, &secret.secret, answer.slice(1..)).await?;
+            write_bare_frame(&mut stream, proof.as_bytes()).await?;
+            (answer, expected) = (reader.next_exact(&mut stream).await?, Some(signature));
+        }
+        let Some(signature) = answer.strip_prefix(b"+") else {
+            return Err(ConnectError::Refused(
+                String::from_utf8_lossy(&answer.slice(1..)).into_owned(),
+            ));
+        };
+        match expected {
+            Some(expected) => expected.verify(signature)?,
+            None if self.secret.as_ref().is_some_and(|secret| secret.is_required) => {
+                return Err(ConnectError::Refused(
+                    "the other node has no klamm.cluster.secret".to_owned(),
+                ));
+            }
+            None => {}
+        }
+        Ok(stream)
+    }
+}
+
+/// Reads a greeting. Returns the server's signature if the caller has proved the secret.
+pub(crate) async fn receive(stream: &mut Stream, secret: Option<&ScramCredential>) -> Result<Option<String>, Failure> {
+    let mut reader = FrameReader::new(MESSAGE_BYTES_MAX);
+    if stream.read_u32().await?.to_be_bytes() != *MAGIC {
+        return Err(io::Error::from(io::ErrorKind::InvalidData).into());
+    }
+    let first = reader.next_exact(stream).await?.slice(1..);
+    let Some(secret) = secret.filter(|_| !first.is_empty()) else {
+        return Ok(None);
+    };
+    let first = ClientFirst::parse(&first)?;
+    let challenge = first.challenge(MECHANISM, secret, &scram_nonce());
+    write_bare_frame(stream, format!("?{}", challenge.message).as_bytes()).await?;
+    Ok(Some(challenge.verify(&reader.next_exact(stream).await?)?))
+}
+
+/// Ends a greeting with the server's signature, or with the reason for the refusal.
+pub(crate) async fn answer(
+    stream: &mut Stream,
+    verdict: &Result<Option<String>, impl std::fmt::Display>,
+) -> io::Result<()> {
+    let message = match verdict {
+        Ok(signature) => format!("+{}", signature.as_deref().unwrap_or_default()),
+        Err(reason) => format!("-{reason}"),
+    };
+    write_bare_frame(stream, message.as_bytes()).await
+}

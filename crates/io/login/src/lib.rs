@@ -1,0 +1,37 @@
+//! Authenticates the connections of clients and nodes (promise ACCESS).
+//!
+//! ```text
+//! TCP → TLS, if the listener has it → SASL, if it has that → Kafka's requests
+//!                                                          → or a node's greeting, then gRPC
+//! ```
+//!
+//! [`NodeSecurity`] holds everything that a node loads at its start. `listener` runs the steps up to the principal,
+//! with `exchange` for SASL's frames and `mechanisms` for the credentials. `nodes` admits other nodes.
+//!
+//! - LOGIN-1: before a login has succeeded, only ApiVersions and the two SASL APIs are answered.
+//! - LOGIN-2: logins in progress are limited in number, time and memory.
+//! - LOGIN-3: a client learns that its credentials are wrong. Only the log says why.
+//! - LOGIN-4: no request is served after the session has ended, or after its SCRAM user or token was deleted.
+
+mod credentials;
+mod exchange;
+mod failure;
+mod greeting;
+mod listener;
+mod mechanisms;
+mod metrics;
+mod node_security;
+mod nodes;
+mod pending;
+mod reload;
+mod session;
+#[cfg(test)]
+mod tests;
+
+pub use credentials::Images;
+pub use exchange::ApiVersions;
+pub use listener::{Authenticated, SecuredListener};
+pub use metrics::LoginMetrics;
+pub use node_security::{NodeSecurity, SecurityError};
+pub use nodes::begins_like_a_node;
+pub use session::Session;

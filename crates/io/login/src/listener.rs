@@ -1,0 +1,237 @@
+//! The login on a listener with TLS, SASL or both.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use access::Principal;
+use bytes::Bytes;
+use sasl::Mechanism;
+use tls::Stream;
+use tokio::net::TcpStream;
+use tokio::time::{Instant, sleep, timeout};
+use types::{Clock, ErrorCode};
+use wire::FrameReader;
+
+use crate::credentials::{Images, ScramCredentials};
+use crate::exchange::{ApiVersions, Exchange};
+use crate::failure::{Failure, shortened};
+use crate::mechanisms::{Offer, refusal_text};
+use crate::metrics::LoginMetrics;
+use crate::pending::{DEADLINE, PendingLogins};
+use crate::session::Session;
+
+/// A listener with TLS, SASL or both.
+#[derive(Debug)]
+pub struct SecuredListener {
+    pub(crate) name: String,
+    pub(crate) tls: Option<Arc<tls::Server>>,
+    /// Empty without SASL.
+    pub(crate) offers: Vec<Offer>,
+    pub(crate) scram: ScramCredentials,
+    pub(crate) login_max_bytes: usize,
+    pub(crate) failure_delay: Duration,
+    pub(crate) pending: PendingLogins,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) metrics: LoginMetrics,
+}
+
+/// A connection whose peer is known.
+#[derive(Debug)]
+pub struct Authenticated {
+    /// The connection.
+    pub stream: Stream,
+    /// The peer's identity.
+    pub principal: Principal,
+    /// With SASL.
+    pub session: Option<Box<Session>>,
+    /// With TLS: whether the peer has shown a node's certificate, or why not.
+    pub(crate) node_certificate: Option<Result<(), Option<tls::HandshakeError>>>,
+}
+
+/// What is known about a login so far, for the log.
+#[derive(Debug, Default)]
+pub(crate) struct Attempt {
+    pub(crate) mechanism: Option<Mechanism>,
+    pub(crate) user: Option<String>,
+    is_renewal: bool,
+}
+
+impl Authenticated {
+    /// A connection to a PLAINTEXT listener.
+    #[must_use]
+    pub fn anonymous(tcp: TcpStream) -> Self {
+        Self {
+            stream: Stream::plain(tcp),
+            principal: Principal::anonymous(),
+            session: None,
+            node_certificate: None,
+        }
+    }
+
+    /// Whether the peer may send Kafka's requests. A node's certificate may be valid only for servers.
+    #[must_use]
+    pub fn may_be_client(&self) -> bool {
+        self.node_certificate != Some(Ok(()))
+    }
+
+    /// Whether the peer has proved its identity, and not with a delegation token. Only such a client may manage tokens.
+    #[must_use]
+    pub fn may_use_tokens(&self) -> bool {
+        match &self.session {
+            Some(session) => session.token_id.is_none(),
+            None => self.principal != Principal::anonymous(),
+        }
+    }
+}
+
+impl SecuredListener {
+    /// Runs the TLS handshake and the SASL login. A failure is logged and closes the connection.
+    pub async fn accept(
+        self: &Arc<Self>,
+        tcp: TcpStream,
+        peer: SocketAddr,
+        images: &Images,
+        api_versions: ApiVersions<'_>,
+    ) -> Option<Authenticated> {
+        let _ = tcp.set_nodelay(true);
+        // A silent connection takes no place among the pending logins.
+        timeout(DEADLINE, tcp.readable()).await.ok()?.ok()?;
+        let mut attempt = Attempt::default();
+        // The box keeps the login's state out of the connection's task, which lives much longer.
+        let login = async { Box::pin(self.log_in(tcp, images, api_versions, &mut attempt)).await };
+        let outcome = self.pending.run(login).await;
+        self.report(peer, &attempt, outcome)
+    }
+
+    async fn log_in(
+        self: &Arc<Self>,
+        tcp: TcpStream,
+        images: &Images,
+        api_versions: ApiVersions<'_>,
+        attempt: &mut Attempt,
+    ) -> Result<Authenticated, Failure> {
+        let mut peer = match &self.tls {
+            None => Authenticated::anonymous(tcp),
+            Some(tls) => {
+                let accepted = tls.accept(tcp).await?;
+                Authenticated {
+                    stream: accepted.stream,
+                    principal: accepted
+                        .principal
+                        .map_or_else(Principal::anonymous, |name| Principal { name }),
+                    session: None,
+                    node_certificate: Some(accepted.is_node.then_some(()).ok_or(accepted.node_refusal)),
+                }
+            }
+        };
+        if !self.offers.is_empty() {
+            let mut reader = FrameReader::new(self.login_max_bytes);
+            let mut exchange = Exchange::new(&mut peer.stream, &mut reader);
+            let handshake = exchange.after_api_versions(api_versions).await?;
+            let session = self
+                .authenticate(&mut exchange, handshake, images, None, attempt)
+                .await?;
+            peer.principal = Principal {
+                name: session.user.clone(),
+            };
+            peer.session = Some(Box::new(session));
+        }
+        Ok(peer)
+    }
+
+    /// Runs SASL from the handshake on, and answers a failure after the delay. `earlier` is the connection's session so far.
+    pub(crate) async fn authenticate(
+        self: &Arc<Self>,
+        exchange: &mut Exchange<'_>,
+        handshake: Bytes,
+        images: &Images,
+        earlier: Option<&Session>,
+        attempt: &mut Attempt,
+    ) -> Result<Session, Failure> {
+        let outcome = self.open_session(exchange, handshake, images, earlier, attempt).await;
+        if let Err(failure) = &outcome {
+            sleep(self.failure_delay).await;
+            let _ = match failure {
+                Failure::Mechanism(_) => {
+                    self.answer_handshake(exchange, ErrorCode::UnsupportedSaslMechanism)
+                        .await
+                }
+                _ => exchange.refuse(refusal_text(failure, attempt.mechanism)).await,
+            };
+        }
+        outcome
+    }
+
+    async fn open_session(
+        self: &Arc<Self>,
+        exchange: &mut Exchange<'_>,
+        handshake: Bytes,
+        images: &Images,
+        earlier: Option<&Session>,
+        attempt: &mut Attempt,
+    ) -> Result<Session, Failure> {
+        let began = Instant::now();
+        attempt.is_renewal = earlier.is_some();
+        let name = exchange.read_handshake(handshake)?;
+        let offer = self
+            .offers
+            .iter()
+            .find(|offer| offer.mechanism().name() == name.as_str());
+        let offer = offer.ok_or_else(|| Failure::Mechanism(shortened(&name)))?;
+        attempt.mechanism = Some(offer.mechanism());
+        self.answer_handshake(exchange, ErrorCode::None).await?;
+        if earlier.is_some_and(|earlier| earlier.mechanism != offer.mechanism()) {
+            exchange.receive().await?;
+            return Err(Failure::Changed("the SASL mechanism"));
+        }
+        let proof = self.verify(offer, exchange, images, attempt).await?;
+        if earlier
+            .is_some_and(|earlier| earlier.user != proof.user || earlier.token_id.is_some() != proof.token_id.is_some())
+        {
+            return Err(Failure::Changed("principals"));
+        }
+        let left = |at_ms: i64| Duration::from_millis(at_ms.saturating_sub(self.clock.now().0).try_into().unwrap_or(0));
+        let lifetime = proof.expires_at_ms.map(left).into_iter().chain(offer.max_session).min();
+        exchange.send(&proof.last_message, lifetime).await?;
+        Ok(Session {
+            listener: Arc::clone(self),
+            images: Arc::clone(images),
+            mechanism: offer.mechanism(),
+            user: proof.user,
+            token_id: proof.token_id,
+            ends_at: lifetime.and_then(|lifetime| Instant::now().checked_add(lifetime)),
+            renewed_at: earlier.map(|_| began),
+        })
+    }
+
+    async fn answer_handshake(&self, exchange: &mut Exchange<'_>, error: ErrorCode) -> Result<(), Failure> {
+        let names = self
+            .offers
+            .iter()
+            .map(|offer| offer.mechanism().name().into())
+            .collect();
+        exchange.answer_handshake(error, names).await
+    }
+
+    /// Counts a login, and logs its failure.
+    pub(crate) fn report<T>(&self, address: SocketAddr, attempt: &Attempt, outcome: Result<T, Failure>) -> Option<T> {
+        if outcome.as_ref().is_err_and(Failure::is_quiet) {
+            return None;
+        }
+        let is_tls = self.offers.is_empty() || matches!(outcome, Err(Failure::Tls(_)));
+        let mechanism = attempt
+            .mechanism
+            .map_or(if is_tls { "TLS" } else { "none" }, Mechanism::name);
+        let result = match outcome {
+            Ok(_) if attempt.is_renewal => "reauthentication",
+            Ok(_) => "success",
+            Err(_) => "failure",
+        };
+        self.metrics.count_login(&self.name, mechanism, result);
+        let (listener, user) = (&self.name, attempt.user.as_deref());
+        // As a string, the reason is escaped. It may quote the client.
+        let log = |failure: Failure| tracing::info!(%address, %listener, %mechanism, user, reason = failure.to_string(), "failed authentication");
+        outcome.map_err(log).ok()
+    }
+}

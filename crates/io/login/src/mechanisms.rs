@@ -1,0 +1,165 @@
+//! Checks a client's credentials with the mechanism that it has chosen.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use config::security::{EnabledMechanism, Secret, Verifier};
+use oauth::{OAuthError, Validator};
+use sasl::scram::{ClientFirst, ScramMechanism};
+use sasl::{Mechanism, SaslError, oauthbearer, plain};
+use wire::scram_nonce;
+
+use crate::credentials::Images;
+use crate::exchange::Exchange;
+use crate::failure::{Failure, shortened};
+use crate::listener::{Attempt, SecuredListener};
+
+/// An enabled mechanism of a listener.
+#[derive(Debug)]
+pub(crate) struct Offer {
+    check: Check,
+    /// `connections.max.reauth.ms`.
+    pub(crate) max_session: Option<Duration>,
+}
+
+#[derive(Debug)]
+enum Check {
+    Plain(BTreeMap<String, Secret>),
+    Scram(ScramMechanism),
+    OAuthBearer(Box<Validator>),
+}
+
+/// What a client has proved.
+#[derive(Debug, Default)]
+pub(crate) struct Proof {
+    /// The name of its principal.
+    pub(crate) user: String,
+    /// The id of its delegation token.
+    pub(crate) token_id: Option<String>,
+    /// When its credential expires.
+    pub(crate) expires_at_ms: Option<i64>,
+    /// The server's last message, which isn't sent yet.
+    pub(crate) last_message: String,
+}
+
+impl Offer {
+    pub(crate) async fn start(enabled: &EnabledMechanism) -> Result<Self, OAuthError> {
+        let check = match &enabled.verifier {
+            Verifier::Plain(passwords) => Check::Plain(passwords.clone()),
+            Verifier::Scram(mechanism) => Check::Scram(*mechanism),
+            Verifier::OAuthBearer(validation) => Check::OAuthBearer(Box::new(Validator::start(validation).await?)),
+        };
+        Ok(Self {
+            check,
+            max_session: enabled.max_session,
+        })
+    }
+
+    pub(crate) fn mechanism(&self) -> Mechanism {
+        match self.check {
+            Check::Plain(_) => Mechanism::Plain,
+            Check::Scram(mechanism) => Mechanism::Scram(mechanism),
+            Check::OAuthBearer(_) => Mechanism::OAuthBearer,
+        }
+    }
+}
+
+impl SecuredListener {
+    /// Exchanges the mechanism's messages, except for the server's last one.
+    pub(crate) async fn verify(
+        &self,
+        offer: &Offer,
+        exchange: &mut Exchange<'_>,
+        images: &Images,
+        attempt: &mut Attempt,
+    ) -> Result<Proof, Failure> {
+        let message = exchange.receive().await?;
+        match &offer.check {
+            Check::Plain(passwords) => {
+                let (user, password) = plain::parse(&message)?;
+                attempt.user = Some(shortened(user));
+                if *passwords.get(user).ok_or(Failure::UnknownUser)? != password {
+                    return Err(SaslError::WrongPassword.into());
+                }
+                Ok(Proof {
+                    user: user.to_owned(),
+                    ..Proof::default()
+                })
+            }
+            Check::Scram(mechanism) => {
+                let first = ClientFirst::parse(&message)?;
+                attempt.user = Some(shortened(&first.user));
+                self.verify_scram(*mechanism, &first, exchange, images).await
+            }
+            Check::OAuthBearer(validator) => self.verify_bearer(validator, &message, exchange).await,
+        }
+    }
+
+    async fn verify_scram(
+        &self,
+        mechanism: ScramMechanism,
+        first: &ClientFirst<'_>,
+        exchange: &mut Exchange<'_>,
+        images: &Images,
+    ) -> Result<Proof, Failure> {
+        let (image, mut proof) = (images(), Proof::default());
+        let credential = if first.is_token {
+            let token = image
+                .delegation_token(&first.user)
+                .filter(|token| token.expiry_timestamp_ms > self.clock.now().0)
+                .ok_or(Failure::UnknownToken)?;
+            proof.user = token.owner_name().to_owned();
+            proof.token_id = Some(first.user.clone());
+            proof.expires_at_ms = Some(token.expiry_timestamp_ms);
+            self.scram.of_token(&first.user, mechanism).await?
+        } else {
+            proof.user = first.user.clone();
+            self.scram.of_user(&image, &first.user, mechanism)?.clone()
+        };
+        let challenge = first.challenge(mechanism, &credential, &scram_nonce());
+        exchange.send(&challenge.message, None).await?;
+        proof.last_message = challenge.verify(&exchange.receive().await?)?;
+        Ok(proof)
+    }
+
+    async fn verify_bearer(
+        &self,
+        validator: &Validator,
+        message: &[u8],
+        exchange: &mut Exchange<'_>,
+    ) -> Result<Proof, Failure> {
+        let bearer = oauthbearer::parse(message)?;
+        match validator.validate(&bearer.token, self.clock.now().0).await {
+            Ok(valid) if bearer.authorization_id.is_some_and(|id| id != valid.subject) => {
+                Err(SaslError::AuthorizationId.into())
+            }
+            Ok(valid) => Ok(Proof {
+                user: valid.subject,
+                expires_at_ms: Some(valid.expires_at_ms),
+                ..Proof::default()
+            }),
+            Err(refusal) => {
+                exchange.send(oauthbearer::INVALID_TOKEN, None).await?;
+                // Some clients close the connection instead of acknowledging. The log needs the token's fault either way.
+                let _ = exchange.receive().await;
+                Err(refusal.into())
+            }
+        }
+    }
+}
+
+/// What the client is told, in Kafka's words (LOGIN-3).
+pub(crate) fn refusal_text(failure: &Failure, mechanism: Option<Mechanism>) -> String {
+    match (failure, mechanism) {
+        (Failure::Changed(_), _) => failure.to_string(),
+        (Failure::Bearer(_), _) => oauthbearer::INVALID_TOKEN.to_owned(),
+        (Failure::Sasl(SaslError::AuthorizationId), _) => {
+            "Authentication failed: Client requested an authorization id that is different from username".to_owned()
+        }
+        (_, None | Some(Mechanism::Plain)) => "Authentication failed: Invalid username or password".to_owned(),
+        (_, Some(mechanism)) => format!(
+            "Authentication failed during authentication due to invalid credentials with SASL mechanism {}",
+            mechanism.name()
+        ),
+    }
+}

@@ -1,0 +1,170 @@
+//! Loads a node's stores, keys and logins at its start, so that a mistake ends the start.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
+
+use access::StandardAuthorizer;
+use config::security::{ClusterSecret, ListenerSecurity, SaslLogin};
+use config::{ConfigErrors, ServerConfig};
+use parking_lot::Mutex;
+use rpc::{GrpcNetwork, NodeLogin};
+use thiserror::Error;
+use types::Clock;
+use wire::Connector;
+
+use crate::credentials::{ScramCredentials, derive};
+use crate::greeting::{self, Greeter};
+use crate::listener::SecuredListener;
+use crate::mechanisms::Offer;
+use crate::metrics::LoginMetrics;
+use crate::nodes::NodeRules;
+use crate::pending::PendingLogins;
+use crate::reload::Stores;
+
+/// The loaded security of a node. The default has no protection.
+#[derive(Debug, Default)]
+pub struct NodeSecurity {
+    /// The metrics of all listeners.
+    pub metrics: LoginMetrics,
+    /// Calls the internal services of other nodes.
+    pub network: GrpcNetwork,
+    /// Connects to the inter-broker listener of others for Kafka's requests.
+    pub broker_client: Connector,
+    pub(crate) rules: NodeRules,
+    /// By the name of the listener that they are configured for.
+    pub(crate) stores: BTreeMap<String, Stores>,
+    listeners: BTreeMap<String, Arc<SecuredListener>>,
+}
+
+/// A security setting can't be used. The text names its key.
+#[derive(Debug, Error)]
+pub enum SecurityError {
+    /// Settings contradict each other.
+    #[error(transparent)]
+    Config(#[from] ConfigErrors),
+    /// A keystore or a truststore.
+    #[error(transparent)]
+    Tls(#[from] tls::TlsError),
+    /// The identity provider's keys.
+    #[error(transparent)]
+    OAuth(#[from] oauth::OAuthError),
+    /// The node's own login.
+    #[error(transparent)]
+    Login(#[from] wire::ConnectError),
+}
+
+impl NodeSecurity {
+    /// Loads everything that the configuration names.
+    ///
+    /// # Errors
+    /// The first setting that can't be used.
+    pub async fn start(config: &ServerConfig, clock: &Arc<dyn Clock>) -> Result<Self, SecurityError> {
+        let mut node = Self::default();
+        let security = &config.security;
+        for (name, listener) in &security.listeners {
+            node.add_listener(config, name, listener, clock).await?;
+        }
+        let secret = security.cluster_secret.as_ref();
+        let authorizer = security.authorizer.clone();
+        node.rules = NodeRules {
+            authorizer: authorizer.map(|it| Arc::new(StandardAuthorizer::new(it.super_users, it.allows_without_acl))),
+            secret: secret.map(|it| derive(greeting::MECHANISM, &it.secret)),
+            requires_secret: secret.is_some_and(|it| it.is_required),
+        };
+        let to_controllers = Connector::for_node(&security.to_controllers)?;
+        let to_brokers = Connector::for_node(&security.to_brokers)?;
+        node.broker_client = Connector::new(&security.to_brokers)?;
+        let inter_broker = Some(&config.listeners.inter_broker);
+        for (name, connector) in [
+            (config.listeners.controller_names.first(), &to_controllers),
+            (inter_broker, &to_brokers),
+            (inter_broker, &node.broker_client),
+        ] {
+            if let Some((name, client)) = name.zip(connector.tls()) {
+                node.stores
+                    .entry(name.clone())
+                    .or_default()
+                    .clients
+                    .push(Arc::clone(client));
+            }
+        }
+        // As in Kafka. It finds most mistakes at the first broker of a rolling restart.
+        security
+            .to_brokers
+            .tls
+            .as_ref()
+            .map(tls::check_trusts_itself)
+            .transpose()?;
+        node.network = GrpcNetwork::with_logins(greeter(to_controllers, secret), greeter(to_brokers, secret));
+        Ok(node)
+    }
+
+    /// The listener with this name. `None` for PLAINTEXT.
+    #[must_use]
+    pub fn listener(&self, name: &str) -> Option<&Arc<SecuredListener>> {
+        self.listeners.get(name)
+    }
+
+    async fn add_listener(
+        &mut self,
+        config: &ServerConfig,
+        name: &str,
+        settings: &ListenerSecurity,
+        clock: &Arc<dyn Clock>,
+    ) -> Result<(), SecurityError> {
+        let tls = settings.tls.as_ref().map(tls::Server::new).transpose()?;
+        if let Some(server) = &tls {
+            for warning in server.warnings() {
+                tracing::warn!(listener = %name, "{warning}");
+            }
+            self.metrics.set_certificate_expiry(name, server.expires_at());
+            self.stores.entry(name.to_owned()).or_default().server = Some(Arc::clone(server));
+        }
+        let mut offers = Vec::new();
+        for enabled in &settings.mechanisms {
+            offers.push(Offer::start(enabled).await?);
+        }
+        let listener = SecuredListener {
+            name: name.to_owned(),
+            tls,
+            offers,
+            scram: scram_credentials(config, name),
+            login_max_bytes: settings.login_max_bytes,
+            failure_delay: settings.failure_delay,
+            pending: PendingLogins::new(),
+            clock: Arc::clone(clock),
+            metrics: self.metrics.clone(),
+        };
+        self.listeners.insert(name.to_owned(), Arc::new(listener));
+        Ok(())
+    }
+}
+
+fn scram_credentials(config: &ServerConfig, listener: &str) -> ScramCredentials {
+    let security = &config.security;
+    let (own, first_users) = if config.listeners.controller_names.iter().any(|name| name == listener) {
+        (&security.to_controllers, security.first_users.as_slice())
+    } else {
+        (&security.to_brokers, [].as_slice())
+    };
+    ScramCredentials {
+        first_users: first_users.iter().map(|user| (user.clone(), OnceLock::new())).collect(),
+        own_user: match &own.sasl {
+            Some(SaslLogin::Scram { user, .. }) => Some(user.clone()),
+            _ => None,
+        },
+        token_key: security.tokens.as_ref().map(|tokens| tokens.secret_key.clone()),
+        derived_tokens: Mutex::default(),
+    }
+}
+
+fn greeter(connector: Connector, secret: Option<&ClusterSecret>) -> Option<Arc<dyn NodeLogin>> {
+    if connector.is_plaintext() && secret.is_none() {
+        return None;
+    }
+    Some(Arc::new(Greeter {
+        connector,
+        secret: secret.cloned(),
+        warned_at: Mutex::default(),
+    }))
+}

@@ -1,0 +1,150 @@
+//! Decides which peers may call the internal services. gRPC sees no byte of the others.
+//!
+//! - NODE-1: with an authorizer, the peer is a super user or has `ClusterAction` on the cluster, for as long as it is
+//!   connected. Before this node has metadata, only super users pass.
+//! - NODE-2: on a TLS listener, the peer shows a certificate of the truststore, also with `ssl.client.auth=none`.
+//! - NODE-3: with `klamm.cluster.secret.required`, the peer proves that it knows the secret.
+
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use access::{Action, Operation, Principal, Requester, Resource, StandardAuthorizer};
+use rpc::Permission;
+use sasl::scram::ScramCredential;
+use thiserror::Error;
+use tls::Stream;
+use tokio::time::{sleep, timeout};
+
+use crate::credentials::Images;
+use crate::failure::Failure;
+use crate::listener::Authenticated;
+use crate::{NodeSecurity, greeting};
+
+/// The first byte of HTTP/2. As the start of a Kafka request, it would mean more than 1 GB.
+const HTTP2: u8 = b'P';
+/// Slows down guesses and retries.
+const REFUSAL_DELAY: Duration = Duration::from_millis(100);
+
+/// What a node must prove.
+#[derive(Debug, Default)]
+pub(crate) struct NodeRules {
+    pub(crate) authorizer: Option<Arc<StandardAuthorizer>>,
+    pub(crate) secret: Option<ScramCredential>,
+    pub(crate) requires_secret: bool,
+}
+
+#[derive(Debug, Error)]
+enum NodeRefusal {
+    #[error("User:{0} has no ClusterAction on the cluster; add the principals of all nodes to super.users")]
+    NotAllowed(String),
+    #[error("the caller has shown no certificate of a node")]
+    NoCertificate,
+    #[error(transparent)]
+    Certificate(tls::HandshakeError),
+    #[error("the caller has no klamm.cluster.secret, and the called node requires it")]
+    NoSecret,
+    #[error("the nodes have different values of klamm.cluster.secret")]
+    WrongSecret,
+}
+
+/// Whether the first byte after the login begins a call of another node, and no Kafka request.
+#[must_use]
+pub fn begins_like_a_node(first_byte: u8) -> bool {
+    first_byte == HTTP2 || first_byte == greeting::MAGIC[0]
+}
+
+impl NodeSecurity {
+    /// Admits a peer to the internal services. Returns the connection, and the check that must hold while it is open.
+    pub async fn admit_node(
+        &self,
+        mut peer: Authenticated,
+        listener: &str,
+        address: SocketAddr,
+        images: &Images,
+    ) -> Option<(Stream, Option<Permission>)> {
+        let verdict = timeout(greeting::DEADLINE, self.rules.judge(&mut peer, address.ip(), images)).await;
+        if let Err(refusal) = verdict.ok()?? {
+            self.metrics.count_login(listener, "node", "failure");
+            tracing::info!(%address, %listener, reason = refusal.to_string(), "refused a call to the internal services");
+            return None;
+        }
+        let Authenticated {
+            stream,
+            principal,
+            session,
+            ..
+        } = peer;
+        let authorizer = self
+            .rules
+            .authorizer
+            .clone()
+            .filter(|authorizer| !authorizer.is_super_user(&principal));
+        // If the nodes' own user is deleted by mistake, the cluster keeps running, and the operator can create it again.
+        let session = session.filter(|session| !session.is_own_user());
+        if authorizer.is_none() && session.is_none() {
+            return Some((stream, None));
+        }
+        let images = Arc::clone(images);
+        let holds = move || {
+            session.as_ref().is_none_or(|session| !session.is_revoked())
+                && has_cluster_action(authorizer.as_deref(), &principal, address.ip(), &images)
+        };
+        Some((stream, Some(Box::new(holds))))
+    }
+}
+
+impl NodeRules {
+    /// `None` if the connection ends first, or is no node's.
+    async fn judge(&self, peer: &mut Authenticated, host: IpAddr, images: &Images) -> Option<Result<(), NodeRefusal>> {
+        let greets = peer.stream.peek_byte().await.ok()?? != HTTP2;
+        let signature = if greets {
+            greeting::receive(&mut peer.stream, self.secret.as_ref()).await
+        } else {
+            Ok(None)
+        };
+        let verdict = match signature {
+            Ok(None) if self.requires_secret => Err(NodeRefusal::NoSecret),
+            Ok(signature) => self.check_identity(peer, host, images).map(|()| signature),
+            Err(Failure::Sasl(_)) => Err(NodeRefusal::WrongSecret),
+            Err(_) => return None,
+        };
+        if verdict.is_err() {
+            sleep(REFUSAL_DELAY).await;
+        }
+        if greets {
+            // gRPC notices a broken connection, and a refusal must be logged in any case.
+            let _ = greeting::answer(&mut peer.stream, &verdict).await;
+        }
+        Some(verdict.map(drop))
+    }
+
+    fn check_identity(&self, peer: &Authenticated, host: IpAddr, images: &Images) -> Result<(), NodeRefusal> {
+        if let Some(Err(why)) = &peer.node_certificate {
+            return Err(why.clone().map_or(NodeRefusal::NoCertificate, NodeRefusal::Certificate));
+        }
+        if !has_cluster_action(self.authorizer.as_deref(), &peer.principal, host, images) {
+            return Err(NodeRefusal::NotAllowed(peer.principal.name.clone()));
+        }
+        Ok(())
+    }
+}
+
+/// NODE-1.
+fn has_cluster_action(
+    authorizer: Option<&StandardAuthorizer>,
+    principal: &Principal,
+    host: IpAddr,
+    images: &Images,
+) -> bool {
+    let Some(authorizer) = authorizer.filter(|authorizer| !authorizer.is_super_user(principal)) else {
+        return true;
+    };
+    let (image, requester) = (images(), Requester { principal, host });
+    let action = Action {
+        operation: Operation::ClusterAction,
+        resource: Resource::CLUSTER,
+    };
+    // Without metadata there are no ACLs, and `allow.everyone.if.no.acl.found` would let every peer in.
+    image.cluster_id().is_some() && authorizer.decide(image.acls(), requester, action).is_allowed()
+}

@@ -1,0 +1,105 @@
+//! Reloads keystores and truststores while the node runs. Open connections keep the old ones.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use config::security::TlsConfig;
+use config::{BrokerDefaults, ServerConfig};
+use parking_lot::Mutex;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+
+use crate::{Images, NodeSecurity, SecurityError};
+
+/// How often the files are compared.
+const WATCH_INTERVAL: Duration = Duration::from_secs(2);
+
+/// All users of the stores of one listener.
+#[derive(Debug, Default)]
+pub(crate) struct Stores {
+    /// `None` for the controllers' listener on a node that is only a broker.
+    pub(crate) server: Option<Arc<tls::Server>>,
+    /// The connections to this listener of other nodes.
+    pub(crate) clients: Vec<Arc<tls::Client>>,
+    /// The error of the last reload, which is logged only once.
+    last_error: Mutex<Option<String>>,
+}
+
+impl NodeSecurity {
+    /// Follows changed files and settings until the runtime ends. It returns at once on a node without TLS.
+    pub async fn watch_stores(self: Arc<Self>, config: Arc<ServerConfig>, images: Images) {
+        while !self.stores.is_empty() {
+            sleep(WATCH_INTERVAL).await;
+            let (node, config, image) = (Arc::clone(&self), Arc::clone(&config), images());
+            let reload = move || {
+                let own = image.broker_config(Some(config.node_id));
+                node.reload_stores(&config, &config.defaults.with_dynamic(image.broker_config(None), own));
+            };
+            let _ = spawn_blocking(reload).await;
+        }
+    }
+
+    /// Loads the stores that have changed, because the operator says that the files are complete. It blocks.
+    pub fn reload_stores_at_once(&self, config: &ServerConfig, configs: &BrokerDefaults) {
+        self.reload_stores(config, configs);
+        self.reload_stores(config, configs);
+    }
+
+    /// A changed file is loaded by the second call that sees the same content.
+    fn reload_stores(&self, config: &ServerConfig, configs: &BrokerDefaults) {
+        for (name, stores) in &self.stores {
+            let reloaded = settings(config, configs, name).and_then(|settings| stores.reload(&settings));
+            if matches!(reloaded, Ok(true)) {
+                if let Some(server) = &stores.server {
+                    self.metrics.set_certificate_expiry(name, server.expires_at());
+                }
+                tracing::info!(listener = %name, "reloaded the keystore and the truststore");
+            }
+            let (error, mut last) = (reloaded.err().map(|error| error.to_string()), stores.last_error.lock());
+            if error.is_some() && error != *last {
+                tracing::warn!(listener = %name, error, "keeping the old keystore and truststore");
+            }
+            *last = error;
+        }
+    }
+
+    /// Checks that the stores of a changed configuration could replace the current ones. It blocks.
+    ///
+    /// # Errors
+    /// The first store that can't be used.
+    pub fn check_stores(&self, config: &ServerConfig, configs: &BrokerDefaults) -> Result<(), SecurityError> {
+        for (name, stores) in &self.stores {
+            let settings = settings(config, configs, name)?;
+            match &stores.server {
+                Some(server) => server.check(&settings)?,
+                None => drop(tls::Client::new(&settings)?),
+            }
+            if *name == config.listeners.inter_broker {
+                tls::check_trusts_itself(&settings)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Stores {
+    fn reload(&self, settings: &TlsConfig) -> Result<bool, SecurityError> {
+        let mut changed = self
+            .server
+            .as_ref()
+            .map_or(Ok(false), |server| server.refresh(settings))?;
+        for client in &self.clients {
+            changed |= client.refresh(settings)?;
+        }
+        Ok(changed)
+    }
+}
+
+/// The current settings for a listener. Only those of the node's own listeners can change while it runs.
+fn settings(config: &ServerConfig, configs: &BrokerDefaults, name: &str) -> Result<TlsConfig, SecurityError> {
+    let mut own = config.listeners.broker.iter().chain(&config.listeners.controller);
+    Ok(match own.find(|listener| listener.name == name) {
+        Some(listener) => TlsConfig::of_listener(configs, listener)?,
+        None => config.security.to_controllers.tls.clone().unwrap_or_default(),
+    })
+}

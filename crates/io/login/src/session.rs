@@ -1,0 +1,100 @@
+//! The session of a SASL login: when it ends (LOGIN-4), and how the client renews it (KIP-368).
+
+use std::fmt;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use sasl::Mechanism;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::time::{Instant, timeout};
+use wire::FrameReader;
+
+use crate::credentials::Images;
+use crate::exchange::Exchange;
+use crate::failure::Failure;
+use crate::listener::{Attempt, SecuredListener};
+use crate::pending::DEADLINE;
+
+/// The shortest time between two renewals, as in Kafka.
+const RENEWAL_INTERVAL_MIN: Duration = Duration::from_secs(1);
+
+/// The session of a SASL login.
+pub struct Session {
+    pub(crate) listener: Arc<SecuredListener>,
+    pub(crate) images: Images,
+    pub(crate) mechanism: Mechanism,
+    pub(crate) user: String,
+    pub(crate) token_id: Option<String>,
+    pub(crate) ends_at: Option<Instant>,
+    pub(crate) renewed_at: Option<Instant>,
+}
+
+impl Session {
+    /// Checks that a request may be served.
+    ///
+    /// # Errors
+    /// Why the connection must be closed.
+    pub fn check(&self) -> Result<(), &'static str> {
+        let reason = if self.ends_at.is_some_and(|at| at < Instant::now()) {
+            "the session has expired, and the client didn't authenticate again"
+        } else if self.is_revoked() {
+            "the SCRAM user was deleted, or the delegation token has expired"
+        } else {
+            return Ok(());
+        };
+        self.listener.metrics.count_ended_session(&self.listener.name);
+        Err(reason)
+    }
+
+    /// Whether a SaslHandshake request begins a renewal. Otherwise it is a request like any other.
+    #[must_use]
+    pub fn is_renewable(&self) -> bool {
+        self.ends_at.is_some() && self.renewed_at.is_none_or(|at| at.elapsed() >= RENEWAL_INTERVAL_MIN)
+    }
+
+    /// Runs the login that `handshake` begins. All earlier requests must be answered. After `None`, which is logged, the
+    /// connection must be closed.
+    pub async fn renew(
+        &self,
+        mut stream: impl AsyncRead + AsyncWrite + Unpin + Send,
+        reader: &mut FrameReader,
+        handshake: Bytes,
+        peer: SocketAddr,
+    ) -> Option<Self> {
+        let (mut exchange, mut attempt) = (Exchange::new(&mut stream, reader), Attempt::default());
+        let login = self
+            .listener
+            .authenticate(&mut exchange, handshake, &self.images, Some(self), &mut attempt);
+        let outcome = timeout(DEADLINE, login).await.unwrap_or(Err(Failure::TooSlow));
+        self.listener.report(peer, &attempt, outcome)
+    }
+
+    /// Whether the metadata no longer has the credential. A new password doesn't end a session.
+    pub(crate) fn is_revoked(&self) -> bool {
+        let Mechanism::Scram(mechanism) = self.mechanism else {
+            return false;
+        };
+        let image = (self.images)();
+        match &self.token_id {
+            Some(id) => image
+                .delegation_token(id)
+                .is_none_or(|token| token.expiry_timestamp_ms <= self.listener.clock.now().0),
+            None => self.listener.scram.of_user(&image, &self.user, mechanism).is_err(),
+        }
+    }
+
+    /// Whether the peer has logged in with the user of this node.
+    pub(crate) fn is_own_user(&self) -> bool {
+        self.token_id.is_none() && self.listener.scram.own_user.as_ref() == Some(&self.user)
+    }
+}
+
+impl fmt::Debug for Session {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Session")
+            .field("user", &self.user)
+            .finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,311 @@
+//! Logins over real sockets, with the client of `wire` and metadata that the test changes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use config::security::{ClientSecurity, SaslLogin, Secret};
+use config::{Properties, ServerConfig};
+use metadata::MetadataImage;
+use metadata::proto::{self, MetadataRecord};
+use parking_lot::Mutex;
+use rpc::{NodeLogin as _, PeerAddress, Permission};
+use sasl::scram::ScramMechanism::Sha256;
+use sasl::scram::token_password;
+use tokio::net::{TcpListener, TcpStream};
+use types::{Clock, TimestampMs};
+use wire::{ConnectError, Connector, FrameReader, Opened};
+
+use crate::credentials::derive;
+use crate::greeting::Greeter;
+use crate::{Authenticated, Images, NodeSecurity};
+
+const NOW_MS: i64 = 1_000;
+const HOUR: Duration = Duration::from_secs(3_600);
+const SETTINGS: &str = "node.id=1
+process.roles=broker,controller
+controller.quorum.voters=1@localhost:2
+listeners=B://localhost:1,C://localhost:2
+listener.security.protocol.map=B:SASL_PLAINTEXT,C:SASL_PLAINTEXT
+inter.broker.listener.name=B
+controller.listener.names=C
+sasl.enabled.mechanisms=SCRAM-SHA-256
+sasl.mechanism.inter.broker.protocol=SCRAM-SHA-256
+sasl.mechanism.controller.protocol=SCRAM-SHA-256
+listener.name.b.scram-sha-256.sasl.jaas.config=JAAS
+listener.name.c.scram-sha-256.sasl.jaas.config=JAAS
+klamm.bootstrap.scram=SCRAM-SHA-256=[name=first,password=secret]
+connection.failed.authentication.delay.ms=0
+connections.max.reauth.ms=3600000
+delegation.token.secret.key=key
+";
+const JAAS: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required username=node password=secret;";
+const AUTHORIZER: &str = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:node
+allow.everyone.if.no.acl.found=true";
+
+#[derive(Debug)]
+struct StoppedClock;
+
+impl Clock for StoppedClock {
+    fn now(&self) -> TimestampMs {
+        TimestampMs(NOW_MS)
+    }
+}
+
+struct Node {
+    security: NodeSecurity,
+    image: Arc<Mutex<MetadataImage>>,
+    images: Images,
+}
+
+fn config(more: &str) -> ServerConfig {
+    let text = SETTINGS.replace("JAAS", JAAS) + more;
+    let properties: Properties = text.lines().filter_map(|line| line.split_once('=')).collect();
+    ServerConfig::from_properties(&properties).unwrap().0
+}
+
+fn connector(user: &str, password: Secret, is_token: bool) -> Connector {
+    let sasl = Some(SaslLogin::Scram {
+        mechanism: Sha256,
+        user: user.to_owned(),
+        password,
+        is_token,
+    });
+    Connector::new(&ClientSecurity { tls: None, sasl }).unwrap()
+}
+
+fn user(name: &str) -> Connector {
+    connector(name, Secret::new("secret"), false)
+}
+
+async fn socket_pair() -> (TcpStream, TcpStream) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+    (client, listener.accept().await.unwrap().0)
+}
+
+impl Node {
+    async fn blank(more: &str) -> Self {
+        let clock: Arc<dyn Clock> = Arc::new(StoppedClock);
+        let image = Arc::new(Mutex::new(MetadataImage::new()));
+        Self {
+            security: NodeSecurity::start(&config(more), &clock).await.unwrap(),
+            image: Arc::clone(&image),
+            images: Arc::new(move || Arc::new(image.lock().clone())),
+        }
+    }
+
+    /// Gives the node the metadata of a cluster with the users alice and bob.
+    fn in_cluster(self) -> Self {
+        self.replay(proto::ClusterIdentity {
+            cluster_id: "cluster".to_owned(),
+        });
+        self.replay(proto::ClusterLevel { level: 2 });
+        self.set_password("alice", "secret");
+        self.set_password("bob", "secret");
+        self
+    }
+
+    fn replay(&self, record: impl Into<MetadataRecord>) {
+        self.image.lock().replay(&record.into()).unwrap();
+    }
+
+    fn set_password(&self, name: &str, password: &str) {
+        let keys = derive(Sha256, &Secret::new(password));
+        self.replay(proto::UserScramCredential {
+            name: name.to_owned(),
+            mechanism: Sha256 as i32,
+            salt: keys.salt.into(),
+            stored_key: keys.stored_key.into(),
+            server_key: keys.server_key.into(),
+            iterations: keys.iterations,
+        });
+    }
+
+    fn delete(&self, name: &str) {
+        self.replay(proto::RemoveUserScramCredential {
+            name: name.to_owned(),
+            mechanism: Sha256 as i32,
+        });
+    }
+
+    async fn accept(&self, listener: &str, tcp: TcpStream) -> Option<Authenticated> {
+        let (listener, peer) = (self.security.listener(listener).unwrap(), tcp.peer_addr().unwrap());
+        listener
+            .accept(tcp, peer, &self.images, &|_, _| Box::pin(async { None }))
+            .await
+    }
+
+    async fn log_in(&self, listener: &str, client: &Connector) -> Result<(Opened, Authenticated), String> {
+        let (near, far) = socket_pair().await;
+        let (opened, peer) = tokio::join!(client.log_in(near, "localhost", "test"), self.accept(listener, far));
+        assert_eq!(opened.is_ok(), peer.is_some());
+        Ok((opened.map_err(|error| error.to_string())?, peer.unwrap()))
+    }
+
+    /// Calls the controller as a node with this user and these settings.
+    async fn call(&self, name: &str, settings: &str) -> Result<Option<Permission>, String> {
+        let greeter = Greeter {
+            connector: user(name),
+            secret: config(settings).security.cluster_secret,
+            warned_at: Mutex::default(),
+        };
+        let ((near, far), to) = (socket_pair().await, PeerAddress::new("localhost", 2));
+        let admit = async {
+            let address = far.peer_addr().unwrap();
+            self.security
+                .admit_node(self.accept("C", far).await?, "C", address, &self.images)
+                .await
+        };
+        match tokio::join!(greeter.log_in(&to, near), admit) {
+            (Ok(_), admitted) => Ok(admitted.unwrap().1),
+            (Err(error), None) => Err(format!("refused: {error}")),
+            (Err(error), Some(_)) => Err(format!("gave up: {error}")),
+        }
+    }
+}
+
+async fn renew((opened, peer): &mut (Opened, Authenticated), client: &Connector) -> Result<(), ConnectError> {
+    let server = async {
+        let (mut reader, address) = (FrameReader::new(1_000), peer.stream.tcp().peer_addr().unwrap());
+        let handshake = reader.next_exact(&mut peer.stream).await.unwrap();
+        let session = peer.session.take().unwrap();
+        peer.session = session
+            .renew(&mut peer.stream, &mut reader, handshake, address)
+            .await
+            .map(Box::new);
+    };
+    tokio::join!(client.reauthenticate(&mut opened.stream, "test"), server)
+        .0
+        .map(drop)
+}
+
+#[tokio::test]
+async fn an_unknown_user_and_a_wrong_password_get_the_same_text() {
+    let node = Node::blank("").await.in_cluster();
+    let wrong = node
+        .log_in("B", &connector("alice", Secret::new("guess"), false))
+        .await
+        .unwrap_err();
+    assert!(wrong.contains("invalid credentials"), "{wrong}");
+    assert_eq!(node.log_in("B", &user("nobody")).await.unwrap_err(), wrong);
+}
+
+#[tokio::test]
+async fn a_session_survives_a_new_password_but_not_the_deletion_of_its_user() {
+    let node = Node::blank("").await.in_cluster();
+    let (_, peer) = node.log_in("B", &user("alice")).await.unwrap();
+    assert!(peer.principal.name == "alice" && peer.may_use_tokens());
+    let session = peer.session.unwrap();
+    node.set_password("alice", "new");
+    assert_eq!(session.check(), Ok(()));
+    node.delete("alice");
+    assert!(session.check().is_err());
+}
+
+#[tokio::test]
+async fn an_expired_session_is_renewed_only_by_the_same_user() {
+    let node = Node::blank("").await.in_cluster();
+    let mut pair = node.log_in("B", &user("alice")).await.unwrap();
+    assert!(pair.0.reauthenticate_at.is_some());
+    tokio::time::pause();
+    tokio::time::advance(2 * HOUR).await;
+    tokio::time::resume();
+    assert!(
+        pair.1
+            .session
+            .as_ref()
+            .is_some_and(|session| session.check().is_err() && session.is_renewable())
+    );
+    renew(&mut pair, &user("alice")).await.unwrap();
+    assert_eq!(pair.1.session.as_ref().unwrap().check(), Ok(()));
+    let refusal = renew(&mut pair, &user("bob")).await.unwrap_err().to_string();
+    assert!(
+        refusal.contains("Cannot change principals") && pair.1.session.is_none(),
+        "{refusal}"
+    );
+}
+
+#[tokio::test]
+async fn a_token_acts_as_its_owner_until_it_expires() {
+    let node = Node::blank("").await.in_cluster();
+    let token = |expiry_timestamp_ms| proto::DelegationToken {
+        token_id: "id".to_owned(),
+        owner: "alice".to_owned(),
+        max_timestamp_ms: i64::MAX,
+        expiry_timestamp_ms,
+        ..Default::default()
+    };
+    let holder = |key| connector("id", token_password(&Secret::new(key), "id"), true);
+    assert!(node.log_in("B", &holder("key")).await.is_err());
+    node.replay(token(i64::MAX));
+    assert!(node.log_in("B", &holder("other key")).await.is_err());
+    let (_, peer) = node.log_in("B", &holder("key")).await.unwrap();
+    assert!(peer.principal.name == "alice" && !peer.may_use_tokens());
+    node.replay(token(NOW_MS));
+    assert!(peer.session.unwrap().check().is_err());
+    assert!(node.log_in("B", &holder("key")).await.is_err());
+}
+
+#[tokio::test]
+async fn first_users_count_only_at_a_controller_without_metadata() {
+    let node = Node::blank("").await;
+    assert!(node.log_in("C", &user("first")).await.is_ok());
+    assert!(node.log_in("B", &user("first")).await.is_err());
+    let node = node.in_cluster();
+    assert!(node.log_in("C", &user("first")).await.is_err());
+    assert!(node.log_in("C", &user("node")).await.is_ok());
+    assert!(node.log_in("B", &user("node")).await.is_err());
+}
+
+#[tokio::test]
+async fn a_node_needs_cluster_action_for_as_long_as_it_is_connected() {
+    let node = Node::blank(AUTHORIZER).await;
+    assert!(node.call("node", "").await.unwrap().is_none());
+    assert!(
+        node.call("first", "")
+            .await
+            .is_err_and(|reason| reason.starts_with("refused: User:first has no ClusterAction"))
+    );
+    let node = node.in_cluster();
+    let alice = node.call("alice", "").await.unwrap().unwrap();
+    let bob = node.call("bob", "").await.unwrap().unwrap();
+    // Allows ClusterAction to bob, and so to no other user.
+    node.replay(proto::AccessControlEntry {
+        resource_type: 4,
+        resource_name: "kafka-cluster".to_owned(),
+        pattern_type: 3,
+        principal: "User:bob".to_owned(),
+        host: "*".to_owned(),
+        operation: 9,
+        permission_type: 3,
+    });
+    assert!(!alice() && bob());
+    node.delete("bob");
+    assert!(!bob());
+}
+
+#[tokio::test]
+async fn the_cluster_secret_comes_in_two_rolls() {
+    let (none, known) = ("", "klamm.cluster.secret=a-long-enough-secret");
+    let required = &*format!("{known}\nklamm.cluster.secret.required=true");
+    for (server, caller, expected) in [
+        (none, known, "admitted"),
+        (known, none, "admitted"),
+        (known, required, "admitted"),
+        (required, known, "admitted"),
+        (required, none, "refused: the caller has no"),
+        (none, required, "gave up: the other node has no"),
+        (
+            known,
+            "klamm.cluster.secret=another-long-secret",
+            "refused: the nodes have different",
+        ),
+    ] {
+        let outcome = Node::blank(server).await.call("node", caller).await.err();
+        assert!(
+            outcome.as_deref().unwrap_or("admitted").starts_with(expected),
+            "{server}, {caller}: {outcome:?}"
+        );
+    }
+}

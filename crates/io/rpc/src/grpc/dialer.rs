@@ -1,0 +1,55 @@
+//! Opens tonic's connections: TCP, then the login that the peer's listener needs.
+
+use std::fmt::Debug;
+use std::io;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use async_trait::async_trait;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::TokioIo;
+use tls::Stream;
+use tokio::net::TcpStream;
+use tonic::codegen::http::Uri;
+use tonic::codegen::{BoxFuture, Service, StdError};
+
+use super::CONNECT_TIMEOUT;
+use crate::PeerAddress;
+
+/// Proves to another node that this one belongs to the cluster.
+#[async_trait]
+pub trait NodeLogin: Debug + Send + Sync + 'static {
+    /// Logs in on a new connection, within a deadline of its own.
+    async fn log_in(&self, to: &PeerAddress, tcp: TcpStream) -> io::Result<Stream>;
+}
+
+pub(super) struct Dialer {
+    pub(super) to: PeerAddress,
+    pub(super) login: Option<Arc<dyn NodeLogin>>,
+}
+
+impl Service<Uri> for Dialer {
+    type Response = TokioIo<Stream>;
+    type Error = StdError;
+    type Future = BoxFuture<Self::Response, StdError>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), StdError>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, uri: Uri) -> Self::Future {
+        // It tries all addresses of a name within the timeout.
+        let mut connector = HttpConnector::new();
+        connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
+        connector.set_nodelay(true);
+        let (to, login) = (self.to.clone(), self.login.clone());
+        Box::pin(async move {
+            let tcp = connector.call(uri).await?.into_inner();
+            Ok(TokioIo::new(match login {
+                // tonic polls this only while a call waits. A login may take longer than a heartbeat's deadline.
+                Some(login) => tokio::spawn(async move { login.log_in(&to, tcp).await }).await??,
+                None => Stream::plain(tcp),
+            }))
+        })
+    }
+}
