@@ -17,14 +17,14 @@ const GB: f64 = 1e9;
 const WARM_UP: (u64, u64) = (500_000, 1_000_000);
 
 /// A measurement with produced records.
-struct Produce {
+pub(super) struct Produce {
     name: &'static str,
     size: u64,
     count: u64,
     codec: &'static str,
 }
 
-const PRODUCE: [Produce; 4] = [
+pub(super) const PRODUCE: [Produce; 4] = [
     Produce {
         name: "produce-1k",
         size: 1024,
@@ -52,6 +52,8 @@ const PRODUCE: [Produce; 4] = [
 ];
 /// At a fixed rate, records are sent in small groups, as by Kafka's own benchmark.
 const TICK: &str = "2ms";
+/// Kafka's default.
+pub(super) const UNSYNCED: &str = "flush.messages=9223372036854775807";
 /// The time limit for creating or deleting topics. Apache Kafka sometimes needs more than 10 s under load.
 const ANSWER_WITHIN_MS: &str = "120000";
 /// The number of consumed records.
@@ -90,48 +92,27 @@ impl Loaded<'_> {
         if session
             .wanted
             .iter()
-            .all(|name| unloaded.contains(name) || name.starts_with("txn-"))
+            .all(|name| unloaded.contains(name) || name.starts_with("txn-") || name.starts_with("tls-"))
         {
             return Ok(());
         }
-        session.say("warm-up", "…");
-        self.on_topic("warm", |topic| {
-            self.write(topic, 1024, WARM_UP.0, "none", 10)?;
-            self.write(topic, 100, WARM_UP.1, "none", 10).map(drop)
-        })?;
+        self.warm_up()?;
         for produce in &PRODUCE {
             if session.wants(produce.name) {
-                self.produce(produce, results)?;
+                self.produce(produce.name, produce, results)?;
             }
         }
         if session.wants("produce-java") && session.programs.has_kafka() {
             self.produce_java(results)?;
         }
-        for (name, config) in [
-            ("latency", "flush.messages=9223372036854775807"),
-            ("latency-synced", "flush.messages=1"),
-        ] {
+        for (name, config) in [("latency", UNSYNCED), ("latency-synced", "flush.messages=1")] {
             if !session.wants(name) {
                 continue;
             }
             if name == "latency-synced" {
                 self.nodes.wait_for_deletions()?;
             }
-            let (duration, warm_up) = (session.seconds(20), session.seconds(5));
-            let arguments = [
-                "latency",
-                "--rate",
-                "2000",
-                "--every",
-                TICK,
-                "--duration",
-                &duration,
-                "--warm-up",
-                &warm_up,
-                "--topic-config",
-                config,
-            ];
-            self.at_a_rate(name, &arguments, results)?;
+            self.at_a_rate(name, config, results)?;
         }
         if session.wants("one-at-a-time") {
             let (duration, warm_up) = (session.seconds(10), session.seconds(3));
@@ -156,7 +137,7 @@ impl Loaded<'_> {
             self.percentiles("end-to-end", &arguments, results)?;
         }
         if session.wants("consume") {
-            self.consume(results)?;
+            self.consume("consume", results)?;
         }
         for (name, done) in [("fan-out", "read"), ("connections", "batches")] {
             if session.wants(name) {
@@ -172,6 +153,14 @@ impl Loaded<'_> {
         Ok(())
     }
 
+    pub(super) fn warm_up(&self) -> anyhow::Result<()> {
+        self.session.say("warm-up", "…");
+        self.on_topic("warm", |topic| {
+            self.write(topic, 1024, WARM_UP.0, "none", 10)?;
+            self.write(topic, 100, WARM_UP.1, "none", 10).map(drop)
+        })
+    }
+
     /// Creates topics. This is the last measurement, because the deletion of so many partitions would disturb others.
     pub(super) fn create_topics(&self, results: &mut Results) -> anyhow::Result<()> {
         for (name, partitions) in [("topics", CREATED), ("topics-3000", MANY), ("topics-10000", VERY_MANY)] {
@@ -184,10 +173,10 @@ impl Loaded<'_> {
         Ok(())
     }
 
-    fn produce(&self, produce: &Produce, results: &mut Results) -> anyhow::Result<()> {
-        self.on_topic(produce.name, |topic| {
+    pub(super) fn produce(&self, name: &'static str, produce: &Produce, results: &mut Results) -> anyhow::Result<()> {
+        self.on_topic(name, |topic| {
             let write = || self.write(topic, produce.size, produce.count, produce.codec, 10);
-            self.measured(produce.name, results, write, |result, cost| {
+            self.measured(name, results, write, |result, cost| {
                 let records = number(result, "records") * produce.size as f64;
                 let wire = match produce.codec {
                     "none" => Ok(records),
@@ -205,11 +194,11 @@ impl Loaded<'_> {
         })
     }
 
-    fn consume(&self, results: &mut Results) -> anyhow::Result<()> {
+    pub(super) fn consume(&self, name: &'static str, results: &mut Results) -> anyhow::Result<()> {
         self.on_topic("consume", |topic| {
             self.write(topic, 1024, CONSUMED, "none", 10)?;
             let read = || self.bench(&["consume", "--topic", topic]);
-            self.measured("consume", results, read, |result, cost| {
+            self.measured(name, results, read, |result, cost| {
                 vec![
                     ("mb", number(result, "mbPerSecond")),
                     ("cpu", cost.broker_cpu / (number(result, "bytes") / GB)),
@@ -346,8 +335,22 @@ impl Loaded<'_> {
     }
 
     /// Measures the latency at a fixed rate, and the brokers' CPU time.
-    fn at_a_rate(&self, name: &'static str, arguments: &[&str], results: &mut Results) -> anyhow::Result<()> {
-        let cost = self.percentiles(name, arguments, results)?;
+    pub(super) fn at_a_rate(&self, name: &'static str, config: &str, results: &mut Results) -> anyhow::Result<()> {
+        let (duration, warm_up) = (self.session.seconds(20), self.session.seconds(5));
+        let arguments = [
+            "latency",
+            "--rate",
+            "2000",
+            "--every",
+            TICK,
+            "--duration",
+            &duration,
+            "--warm-up",
+            &warm_up,
+            "--topic-config",
+            config,
+        ];
+        let cost = self.percentiles(name, &arguments, results)?;
         let percent = 100.0 * cost.broker_cpu / cost.seconds;
         results.add(self.session.system, name, "cpu", percent);
         Ok(())
@@ -470,6 +473,12 @@ impl Loaded<'_> {
                 "-b",
                 &self.nodes.bootstrap(),
             ])
+            .envs(
+                self.nodes
+                    .command_config
+                    .iter()
+                    .map(|file| ("KLAMM_COMMAND_CONFIG", file)),
+            )
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::null());

@@ -3,7 +3,7 @@
 //! * `rows`: the list of figures with their goals. `results`: the values, their spread and their ratio. Both are
 //!   pure.
 //! * `campaign`: the runs. `session`: all measurements of one system on new nodes. `loads`: those under load.
-//!   `transactions`: those of transactions.
+//!   `transactions`: those of transactions. `secured`: those with TLS and ACLs.
 //! * `nodes`: the processes. `probe`: whether they are ready. `processes`: data from /proc. `meter`: used resources.
 //! * `memory`: gives all measurements the same state of the machine's memory.
 //! * `page`, `plot`: docs/performance.md and its charts. `machine`: the hardware and the versions.
@@ -23,6 +23,7 @@ mod probe;
 mod processes;
 mod results;
 mod rows;
+mod secured;
 mod session;
 mod transactions;
 

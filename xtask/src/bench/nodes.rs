@@ -144,6 +144,10 @@ pub(super) struct Nodes {
     folder: PathBuf,
     ports: Vec<u16>,
     children: Vec<ServerProcess>,
+    /// The ports for the load. Readiness is always checked over PLAINTEXT.
+    load_ports: Vec<u16>,
+    /// The load generator's properties, with TLS.
+    pub(super) command_config: Option<PathBuf>,
 }
 
 impl Nodes {
@@ -159,6 +163,8 @@ impl Nodes {
             system,
             programs: programs.clone(),
             folder: fs::canonicalize(folder)?,
+            load_ports: ports.clone(),
+            command_config: None,
             ports,
             children: Vec::new(),
         };
@@ -168,6 +174,19 @@ impl Nodes {
             programs.format(system, &nodes.properties(at))?;
         }
         Ok(nodes)
+    }
+
+    /// Adds the listener SSL for the load, and more properties, before the start.
+    pub(super) fn add_tls(&mut self, more: &str, command_config: PathBuf) -> anyhow::Result<()> {
+        self.load_ports = free_ports(self.ports.len())?;
+        self.command_config = Some(command_config);
+        for (at, port) in self.load_ports.iter().enumerate() {
+            let text = fs::read_to_string(self.properties(at))?
+                .replace("listeners=", &format!("listeners=SSL://127.0.0.1:{port},"))
+                .replace("listener.name=PLAINTEXT", "listener.name=SSL");
+            fs::write(self.properties(at), text + more)?;
+        }
+        Ok(())
     }
 
     fn properties(&self, at: usize) -> PathBuf {
@@ -280,7 +299,7 @@ impl Nodes {
 
     /// The addresses of the client listeners.
     pub(super) fn bootstrap(&self) -> String {
-        let addresses = self.ports.iter().map(|port| format!("127.0.0.1:{port}"));
+        let addresses = self.load_ports.iter().map(|port| format!("127.0.0.1:{port}"));
         addresses.collect::<Vec<_>>().join(",")
     }
 

@@ -121,6 +121,15 @@ pub(super) const ROWS: &[Row] = &[
     row("many", "rest", "3,000 new partitions, until the nodes are idle", "s", Below(2.0)),
     row("many", "seconds", "start of three nodes with 3,000 partitions, until all replicas are in sync", "s", AtMost(0.1)),
     row("many", "rss", "the same: RSS of the largest node", "MB", AtMost(0.125)),
+    row("tls-idle", "rss", "with TLS, idle: RSS of the largest node", "MB", Below(25.0)),
+    row("tls-idle", "cpu", "the same: CPU of a node", "% of a core", Goal::None),
+    row("tls-produce", "mb", "with TLS and 1,000 ACLs, produce 1 KiB", "MB/s", AtLeast(3.0)),
+    row("tls-produce", "cpu", "the same: broker CPU", "s/GB", AtMost(0.25)),
+    row("tls-produce", "client", "the same: client CPU", "s/GB", Goal::None),
+    row("tls-latency", "p50", "with TLS and 1,000 ACLs, produce at 2,000 records/s: p50", "ms", Goal::None),
+    row("tls-latency", "p99", "the same: p99", "ms", AtMost(1.0 / 3.0)),
+    row("tls-consume", "mb", "with TLS and 1,000 ACLs, consume 1 KiB", "MB/s", AtLeast(3.0)),
+    row("tls-consume", "cpu", "the same: broker CPU", "s/GB", AtMost(0.25)),
 ];
 
 /// The names of all measurements in order, without duplicates.

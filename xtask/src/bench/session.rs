@@ -54,7 +54,12 @@ impl Session<'_> {
             one.stop()?;
             one.wipe()?;
         }
-        if self.wanted.iter().all(|name| *name == "start-one") {
+        self.secured(results)?;
+        if self
+            .wanted
+            .iter()
+            .all(|name| *name == "start-one" || name.starts_with("tls-"))
+        {
             return Ok(());
         }
         let mut nodes = Nodes::prepare(self.programs, self.system, &self.folder.join("three"), NODES)?;
@@ -65,7 +70,7 @@ impl Session<'_> {
             self.say("start-three", &format!("{seconds:.2} s"));
         }
         if self.wants("idle") {
-            self.idle(&nodes, results)?;
+            self.idle("idle", &nodes, results)?;
         }
         let loaded = Loaded {
             session: self,
@@ -169,7 +174,7 @@ impl Session<'_> {
         format!("{}s", self.scaled_time(Duration::from_secs(seconds)).as_secs_f64())
     }
 
-    fn idle(&self, nodes: &Nodes, results: &mut Results) -> anyhow::Result<()> {
+    pub(super) fn idle(&self, name: &'static str, nodes: &Nodes, results: &mut Results) -> anyhow::Result<()> {
         wait(self.scaled_time(IDLE_AFTER));
         let pids = nodes.pids();
         let meter = Meter::start(&pids)?;
@@ -177,10 +182,10 @@ impl Session<'_> {
         let cost = meter.finish()?;
         let percent = 100.0 * cost.broker_cpu / cost.seconds / pids.len() as f64;
         let rss = largest_rss(&pids)?;
-        results.add(self.system, "idle", "rss", rss);
-        results.add(self.system, "idle", "cpu", percent);
-        results.add_others("idle", cost.others);
-        self.say("idle", &format!("{rss:.0} MB, {percent:.2} % of a core"));
+        results.add(self.system, name, "rss", rss);
+        results.add(self.system, name, "cpu", percent);
+        results.add_others(name, cost.others);
+        self.say(name, &format!("{rss:.0} MB, {percent:.2} % of a core"));
         Ok(())
     }
 }

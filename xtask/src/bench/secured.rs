@@ -1,0 +1,117 @@
+//! The measurements with TLS and ACLs, on nodes of their own.
+//!
+//! Clients, replication and controllers use TLS with certificates on both sides. The load generator is no super user,
+//! so each of its requests is checked against the ACLs.
+
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use anyhow::{Context as _, ensure};
+
+use super::loads::{Loaded, PRODUCE, UNSYNCED};
+use super::nodes::Nodes;
+use super::results::Results;
+use super::session::{NODES, Session};
+
+/// The number of ACLs for other topics.
+const ACLS: usize = 1_000;
+const SETTINGS: &str = "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:SSL
+ssl.client.auth=required
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:CN=node
+";
+
+impl Session<'_> {
+    pub(super) fn secured(&self, results: &mut Results) -> anyhow::Result<()> {
+        if !self.wanted.iter().any(|name| name.starts_with("tls-")) {
+            return Ok(());
+        }
+        let folder = self.folder.join("tls");
+        let mut nodes = Nodes::prepare(self.programs, self.system, &folder, NODES)?;
+        let folder = folder.canonicalize()?;
+        let stores = make_stores(&folder, "node")?;
+        make_stores(&folder, "load")?;
+        nodes.add_tls(&(stores + SETTINGS), folder.join("load.properties"))?;
+        nodes.start(0)?;
+        if self.wants("tls-idle") {
+            self.idle("tls-idle", &nodes, results)?;
+        }
+        self.add_acls(&nodes, &folder)?;
+        let loaded = Loaded {
+            session: self,
+            nodes: &nodes,
+        };
+        loaded.warm_up()?;
+        if self.wants("tls-produce") {
+            loaded.produce("tls-produce", &PRODUCE[0], results)?;
+        }
+        if self.wants("tls-latency") {
+            loaded.at_a_rate("tls-latency", UNSYNCED, results)?;
+        }
+        if self.wants("tls-consume") {
+            loaded.consume("tls-consume", results)?;
+        }
+        nodes.stop()?;
+        nodes.wipe()
+    }
+
+    fn add_acls(&self, nodes: &Nodes, folder: &Path) -> anyhow::Result<()> {
+        let others: String = (0..ACLS).map(|number| format!(" --topic other-{number}")).collect();
+        for resources in [
+            &others,
+            " --cluster --group *",
+            " --topic bench --topic klamm --resource-pattern-type prefixed",
+        ] {
+            let arguments = format!(
+                "kafka-acls --bootstrap-server {} --command-config node.properties --add --allow-principal User:CN=load{resources}",
+                nodes.bootstrap()
+            );
+            run(&self.programs.klamm.canonicalize()?, &arguments, folder)?;
+        }
+        Ok(())
+    }
+}
+
+/// Makes a self-signed certificate, adds it to the common truststore, and writes a client's properties for it. Returns
+/// the properties of the stores.
+fn make_stores(folder: &Path, name: &str) -> anyhow::Result<String> {
+    let arguments = format!(
+        "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN={name} \
+         -addext subjectAltName=IP:127.0.0.1 -keyout key -out certificate"
+    );
+    run(Path::new("openssl"), &arguments, folder)?;
+    let (keystore, truststore) = (folder.join(format!("{name}.pem")), folder.join("trusted.pem"));
+    let certificate = fs::read_to_string(folder.join("certificate"))?;
+    fs::write(&keystore, fs::read_to_string(folder.join("key"))? + &certificate)?;
+    fs::write(
+        &truststore,
+        fs::read_to_string(&truststore).unwrap_or_default() + &certificate,
+    )?;
+    let stores = format!(
+        "ssl.keystore.type=PEM\nssl.keystore.location={}\nssl.truststore.type=PEM\nssl.truststore.location={}\n",
+        keystore.display(),
+        truststore.display()
+    );
+    fs::write(
+        folder.join(format!("{name}.properties")),
+        format!("security.protocol=SSL\n{stores}"),
+    )?;
+    Ok(stores)
+}
+
+fn run(program: &Path, arguments: &str, folder: &Path) -> anyhow::Result<()> {
+    let output = Command::new(program)
+        .args(arguments.split(' '))
+        .current_dir(folder)
+        .stdin(Stdio::null())
+        .output();
+    let output = output.with_context(|| format!("can't start {}", program.display()))?;
+    ensure!(
+        output.status.success(),
+        "{}: {}",
+        program.display(),
+        String::from_utf8_lossy(&[output.stdout, output.stderr].concat())
+    );
+    Ok(())
+}
