@@ -8,6 +8,8 @@
 )]
 
 mod bench;
+mod certificates;
+mod closed;
 mod compaction;
 mod delete_records;
 mod dev;

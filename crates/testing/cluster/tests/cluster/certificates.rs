@@ -1,0 +1,133 @@
+//! Certificates between nodes (NODE-2), and their exchange under load.
+
+use std::fs;
+use std::io::Write as _;
+use std::process::{Command, Stdio};
+
+use cluster::{Cluster, ClusterBuilder, klamm_binary, wait_until};
+use tempfile::TempDir;
+use tls::Authority;
+
+const SCRAM: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required";
+
+/// Three nodes with SASL_SSL for clients and brokers, and SSL without client certificates for controllers.
+struct Secured {
+    cluster: Cluster,
+    files: TempDir,
+}
+
+fn keystore(authority: &Authority) -> String {
+    authority.issue("node", &["127.0.0.1"]).unwrap()
+}
+
+impl Secured {
+    fn start(authority: &Authority) -> Self {
+        let cluster = ClusterBuilder::new(3)
+            .property("listener.security.protocol.map", "PLAINTEXT:SASL_SSL,CONTROLLER:SSL")
+            .property("ssl.keystore.type", "PEM")
+            .property("ssl.truststore.type", "PEM")
+            .property("sasl.enabled.mechanisms", "SCRAM-SHA-256")
+            .property("sasl.mechanism.inter.broker.protocol", "SCRAM-SHA-256")
+            .property("listener.name.plaintext.scram-sha-256.sasl.jaas.config", &format!("{SCRAM} username=node password=sesame;"))
+            .property("klamm.bootstrap.scram", "SCRAM-SHA-256=[name=alice,password=first]");
+        let mut secured = Self { cluster: cluster.prepare_only().unwrap(), files: tempfile::tempdir().unwrap() };
+        let keystore = secured.write("keystore", &keystore(authority));
+        let truststore = secured.write("truststore", &authority.certificate_pem());
+        secured.use_password("first");
+        for node in secured.cluster.nodes() {
+            node.set_property("ssl.keystore.location", &keystore).unwrap();
+            node.set_property("ssl.truststore.location", &truststore).unwrap();
+        }
+        secured.cluster.start_all().unwrap();
+        for node in secured.cluster.nodes() {
+            node.wait_until_ready(60).unwrap();
+        }
+        secured
+    }
+
+    /// Writes a file, and returns its path.
+    fn write(&self, name: &str, text: &str) -> String {
+        let path = self.files.path().join(name);
+        fs::write(&path, text).unwrap();
+        path.display().to_string()
+    }
+
+    fn use_password(&self, password: &str) {
+        let fixed = "security.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-256\nssl.truststore.type=PEM\nssl.truststore.location=truststore";
+        self.write("client", &format!("{fixed}\nsasl.jaas.config={SCRAM} username=alice password={password};"));
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let mut command = Command::new(klamm_binary().unwrap());
+        command.args(line.split(' ')).args(["--bootstrap-server", &self.cluster.bootstrap(), "--command-config", "client"]).current_dir(&self.files);
+        command
+    }
+
+    fn run(&self, line: &str) -> Result<String, String> {
+        let output = self.command(line).output().unwrap();
+        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        if output.status.success() { Ok(text) } else { Err(text) }
+    }
+}
+
+#[test]
+fn authority_key_and_password_change_without_a_failed_send() {
+    let (old, new) = (Authority::new("old").unwrap(), Authority::new("new").unwrap());
+    let mut secured = Secured::start(&old);
+    secured.run("topic create load --partitions 1").unwrap();
+    let mut producer = secured.command("produce load").stdin(Stdio::piped()).spawn().unwrap();
+    let mut sent = 0;
+    // Each round sends on an open connection and on a new one, until both listeners of all nodes have logged the event.
+    let mut send_until = |secured: &Secured, event: &str, times: usize| {
+        let done = wait_until(event, 60, || {
+            writeln!(producer.stdin.as_mut().unwrap(), "open").unwrap();
+            secured.run("produce load new").unwrap();
+            sent += 2;
+            let mut nodes = secured.cluster.nodes().iter();
+            Ok(nodes.all(|node| node.log().matches(event).count() >= 2 * times).then_some(()))
+        });
+        done.unwrap();
+    };
+    secured.write("truststore", &(old.certificate_pem() + &new.certificate_pem()));
+    send_until(&secured, "reloaded the keystore", 1);
+    let next = keystore(&new);
+    secured.write("keystore", &next[..next.len() / 2]);
+    send_until(&secured, "keeping the old keystore", 1);
+    secured.write("keystore", &next);
+    send_until(&secured, "reloaded the keystore", 2);
+    secured.run("kafka-configs --alter --user alice --add-config SCRAM-SHA-256=[password=second]").unwrap();
+    secured.use_password("second");
+    secured.write("truststore", &new.certificate_pem());
+    send_until(&secured, "reloaded the keystore", 3);
+    assert!(producer.wait().unwrap().success());
+
+    // A restarted node needs new connections to the others.
+    secured.cluster.kill9(1).unwrap();
+    secured.cluster.node(1).unwrap().start().unwrap();
+    secured.cluster.nodes()[0].wait_until_ready(60).unwrap();
+    let end = format!("load:0:{sent}\n");
+    wait_until(&end, 60, || Ok((secured.run("kafka-get-offsets --topic load").as_ref() == Ok(&end)).then_some(()))).unwrap();
+}
+
+#[test]
+fn a_certificate_of_another_cluster_is_refused_as_a_setting_and_from_a_node() {
+    let (ours, theirs) = (Authority::new("ours").unwrap(), Authority::new("theirs").unwrap());
+    let mut secured = Secured::start(&ours);
+    let foreign = secured.write("foreign", &keystore(&theirs));
+    let set = |file: &str| secured.run(&format!("kafka-configs --alter --broker 1 --add-config listener.name.plaintext.ssl.keystore.location={file}"));
+    let refusal = set(&foreign).unwrap_err();
+    assert!(refusal.contains("CN=theirs"), "{refusal}");
+    set(&secured.write("renewed", &keystore(&ours))).unwrap();
+    secured.cluster.nodes()[0].wait_for_log("reloaded the keystore", 30).unwrap();
+
+    // The stranger trusts this cluster, and knows its id and its passwords.
+    let both = secured.write("both", &(ours.certificate_pem() + &theirs.certificate_pem()));
+    let stranger = secured.cluster.node(3).unwrap();
+    stranger.kill9().unwrap();
+    stranger.set_property("ssl.keystore.location", &foreign).unwrap();
+    stranger.set_property("ssl.truststore.location", &both).unwrap();
+    stranger.start().unwrap();
+    stranger.wait_for_log("failed to log in to another node", 60).unwrap();
+    assert_eq!(stranger.http_get("readyz").unwrap().0, 503);
+    secured.cluster.nodes()[0].wait_for_log("refused a call to the internal services", 60).unwrap();
+}

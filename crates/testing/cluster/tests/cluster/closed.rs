@@ -1,0 +1,146 @@
+//! What a secured node must not serve, tried with plain sockets (LOGIN-1, LOGIN-2, NODE-1).
+
+use std::io::{ErrorKind, Read as _, Write as _};
+use std::net::TcpStream;
+use std::time::Duration;
+
+use cluster::{Cluster, ClusterBuilder};
+
+const METADATA: i16 = 3;
+const SASL_HANDSHAKE: i16 = 17;
+const SASL_AUTHENTICATE: i16 = 36;
+const PLAIN: &[u8] = b"\0\x05PLAIN";
+/// The preface of HTTP/2, and empty settings.
+const GRPC: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
+const JAAS: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required \
+                    username=node password=sesame user_node=sesame user_alice=sesame;";
+
+struct Peer(TcpStream);
+
+fn frame(message: &[u8]) -> Vec<u8> {
+    [&(message.len() as u32).to_be_bytes(), message].concat()
+}
+
+fn request(key: i16, version: i16, body: &[u8]) -> Vec<u8> {
+    frame(&[&key.to_be_bytes(), &version.to_be_bytes(), &[0; 6][..], body].concat())
+}
+
+impl Peer {
+    fn to(port: u16) -> Self {
+        let stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
+        stream.set_read_timeout(Some(Duration::from_secs(25))).unwrap();
+        Self(stream)
+    }
+
+    fn logged_in(port: u16, user: &str) -> Self {
+        let mut peer = Self::to(port);
+        assert_eq!(peer.log_in(user, "sesame"), 0);
+        peer
+    }
+
+    fn log_in(&mut self, user: &str, password: &str) -> i16 {
+        assert_eq!(self.call(SASL_HANDSHAKE, 1, PLAIN), 0);
+        self.call(SASL_AUTHENTICATE, 0, &frame(format!("\0{user}\0{password}").as_bytes()))
+    }
+
+    /// The error code of a SASL request.
+    fn call(&mut self, key: i16, version: i16, body: &[u8]) -> i16 {
+        let response = self.exchange(&request(key, version, body));
+        i16::from_be_bytes([response[4], response[5]])
+    }
+
+    fn exchange(&mut self, bytes: &[u8]) -> Vec<u8> {
+        self.0.write_all(bytes).unwrap();
+        let mut size = [0; 4];
+        self.0.read_exact(&mut size).unwrap();
+        let mut response = vec![0; u32::from_be_bytes(size) as usize];
+        self.0.read_exact(&mut response).unwrap();
+        response
+    }
+
+    /// False if the node closes the connection without another byte.
+    fn gets_answer(mut self, bytes: &[u8]) -> bool {
+        let _ = self.0.write_all(bytes);
+        match self.0.read(&mut [0]) {
+            Err(error) if error.kind() == ErrorKind::ConnectionReset => false,
+            read => read.unwrap() > 0,
+        }
+    }
+}
+
+fn secured_node() -> Cluster {
+    let mut cluster = ClusterBuilder::new(1)
+        .property("listener.security.protocol.map", "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT")
+        .property("sasl.enabled.mechanisms", "PLAIN")
+        .property("sasl.mechanism.inter.broker.protocol", "PLAIN")
+        .property("sasl.mechanism.controller.protocol", "PLAIN")
+        .property("listener.name.plaintext.plain.sasl.jaas.config", JAAS)
+        .property("listener.name.controller.plain.sasl.jaas.config", JAAS)
+        .property("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+        .property("super.users", "User:node")
+        .prepare_only()
+        .unwrap();
+    cluster.start_all().unwrap();
+    cluster.nodes()[0].wait_until_ready(60).unwrap();
+    cluster
+}
+
+#[test]
+fn nothing_is_served_before_the_login_and_only_nodes_reach_grpc() {
+    let cluster = secured_node();
+    let (node, metadata) = (&cluster.nodes()[0], request(METADATA, 1, &[0; 4]));
+    let ports = node.ports();
+    for port in [ports.client, ports.controller] {
+        let sizes = [0, -1, 512 * 1024 + 1, i32::MAX].map(i32::to_be_bytes);
+        for early in sizes.iter().map(|size| &size[..]).chain([&metadata, GRPC, b"NODE\0\0\0\x01+"]) {
+            assert!(!Peer::to(port).gets_answer(early), "{early:?}");
+        }
+        let mut halfway = Peer::to(port);
+        assert_eq!(halfway.call(SASL_HANDSHAKE, 1, PLAIN), 0);
+        assert!(!halfway.gets_answer(&metadata));
+        let mut guessing = Peer::to(port);
+        assert_eq!(guessing.log_in("node", "sesame!"), 58);
+        assert!(!guessing.gets_answer(&metadata));
+        assert_eq!(Peer::to(port).call(SASL_HANDSHAKE, 1, b"\0\x06GSSAPI"), 33);
+        assert!(!Peer::logged_in(port, "alice").gets_answer(GRPC));
+        assert!(Peer::logged_in(port, "node").gets_answer(GRPC));
+    }
+
+    // After version 0 of the handshake, messages are bare. The first request may follow in the same write.
+    let mut old = Peer::to(ports.client);
+    assert_eq!(old.call(SASL_HANDSHAKE, 0, PLAIN), 0);
+    assert_eq!(old.exchange(&[frame(b"\0alice\0sesame"), metadata.clone()].concat()), b"");
+    assert!(old.gets_answer(b""));
+    let mut again = Peer::logged_in(ports.client, "alice");
+    assert_eq!(again.call(SASL_HANDSHAKE, 1, PLAIN), 34);
+    assert!(again.gets_answer(&metadata));
+
+    for reason in ["wrong password", "sasl.server.max.receive.size", "User:alice has no ClusterAction"] {
+        node.wait_for_log(reason, 30).unwrap();
+    }
+    let metrics = node.http_get("metrics").unwrap().1;
+    assert!(metrics.contains(r#"logins_total{listener="PLAINTEXT",mechanism="node",result="failure"} 1"#));
+    assert!(!(node.log() + &metrics).contains("sesame"));
+}
+
+#[test]
+fn probes_are_not_logged_and_unfinished_logins_make_room() {
+    let cluster = secured_node();
+    let node = &cluster.nodes()[0];
+    let port = node.ports().client;
+    for _ in 0..40 {
+        let probe = Peer::to(port);
+        probe.0.shutdown(std::net::Shutdown::Write).unwrap();
+        assert!(!probe.gets_answer(b""));
+    }
+    assert!(!node.log().contains("failed authentication"));
+    // More than the limit of 512. Each gets its answer, so earlier ones must have been closed.
+    let stall = |_| {
+        let mut peer = Peer::to(port);
+        assert_eq!(peer.call(SASL_HANDSHAKE, 1, PLAIN), 0);
+        peer
+    };
+    let _stalled: Vec<Peer> = (0..530).map(stall).collect();
+    Peer::logged_in(port, "alice");
+    node.wait_for_log("the login took too long", 30).unwrap();
+}
