@@ -11,6 +11,8 @@ mod key_refresh;
 mod key_set;
 mod location;
 mod retriever;
+#[cfg(test)]
+mod tests;
 mod unsecured;
 mod validator;
 

@@ -10,6 +10,7 @@
 mod authority;
 mod certificate;
 mod client;
+mod der;
 mod distinguished_name;
 mod error;
 mod handshake;
@@ -20,6 +21,8 @@ mod setup;
 mod stores;
 mod stream;
 mod suites;
+#[cfg(test)]
+mod tests;
 mod trust;
 
 pub use authority::Authority;

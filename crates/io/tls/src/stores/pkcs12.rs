@@ -6,10 +6,8 @@ use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 use x509_parser::asn1_rs::{Any, FromDer as _};
 
 use super::source::KeyEntry;
+use crate::der::{EXPLICIT, OCTET_STRING, SEQUENCE, der};
 
-const OCTET_STRING: u8 = 0x04;
-const SEQUENCE: u8 = 0x30;
-const EXPLICIT: u8 = 0xa0;
 const VERSION_3: &[u8] = b"\x02\x01\x03";
 /// 1.2.840.113549.1.7.1
 const DATA_OID: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01";
@@ -90,19 +88,4 @@ pub(super) fn decrypt_key(encrypted_key_info: &[u8], password: &str) -> Option<V
     let bags = list_of(&typed(SHROUDED_KEY_BAG_OID, encrypted_key_info));
     let archive = Pkcs12Archive::from_pkcs12(&der(SEQUENCE, &[VERSION_3, &list_of(&bags)]), password).ok()?;
     Some(archive.keys.first()?.key.as_der().to_vec())
-}
-
-/// Encodes one DER value.
-fn der(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
-    let content = parts.concat();
-    let length: Vec<u8> = content
-        .len()
-        .to_be_bytes()
-        .into_iter()
-        .skip_while(|&byte| byte == 0)
-        .collect();
-    match u8::try_from(content.len()) {
-        Ok(short @ ..0x80) => [vec![tag, short], content].concat(),
-        _ => [vec![tag, 0x80 | length.len() as u8], length, content].concat(),
-    }
 }

@@ -1,14 +1,17 @@
 //! A connection after its handshake.
 //!
 //! rustls 0.23 allocates once and copies twice for each record, in each direction. So the stream takes the keys from
-//! [`rustls::kernel`] and frames the records itself. rustls still derives all keys, and aws-lc encrypts.
-//! A write encrypts straight from the caller's bytes. A read decrypts in place and copies once.
+//! [`rustls::kernel`] and frames the records itself. rustls still derives all keys.
+//! Large reads and writes copy the data at most once, and share one system call among 16 records.
 
+mod aead;
 mod buffer;
 mod connection;
 mod key_schedule;
 mod reader;
 mod record;
+#[cfg(test)]
+mod tests;
 mod writer;
 
 pub use connection::Stream;

@@ -3,14 +3,14 @@
 use std::io;
 use std::ops::Range;
 
-use aws_lc_rs::aead::{AES_128_GCM, AES_256_GCM, Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use rustls::{ConnectionTrafficSecrets, ContentType, InvalidMessage, ProtocolVersion};
+
+use super::aead::{Algorithm, Key, NONCE, TAG};
 
 pub(super) const MAX_PLAINTEXT: usize = 1 << 14;
 pub(super) const MAX_RECORD: usize = HEADER + MAX_PLAINTEXT + 256;
 /// The type, the version and the length.
 const HEADER: usize = 5;
-const TAG: usize = 16;
 
 /// The length of the first record with its header, or `None` if it is incomplete.
 pub(crate) fn whole_record(bytes: &[u8]) -> Result<Option<usize>, InvalidMessage> {
@@ -29,8 +29,8 @@ pub(crate) fn whole_record(bytes: &[u8]) -> Result<Option<usize>, InvalidMessage
 
 /// The key of one direction. Each record takes the next sequence number, so no nonce repeats.
 pub(super) struct Cipher {
-    key: LessSafeKey,
-    iv: [u8; NONCE_LEN],
+    key: Key,
+    iv: [u8; NONCE],
     sequence: u64,
     pub(super) is_tls13: bool,
     /// How many bytes at the end of the nonce a record carries. Only AES-GCM in TLS 1.2 has some.
@@ -44,13 +44,13 @@ impl Cipher {
     ) -> io::Result<Self> {
         let is_tls13 = version == ProtocolVersion::TLSv1_3;
         let (algorithm, key, iv, explicit_nonce) = match secrets {
-            ConnectionTrafficSecrets::Aes128Gcm { key, iv } => (&AES_128_GCM, key, iv, 8),
-            ConnectionTrafficSecrets::Aes256Gcm { key, iv } => (&AES_256_GCM, key, iv, 8),
-            ConnectionTrafficSecrets::Chacha20Poly1305 { key, iv } => (&CHACHA20_POLY1305, key, iv, 0),
+            ConnectionTrafficSecrets::Aes128Gcm { key, iv } => (Algorithm::Aes128Gcm, key, iv, 8),
+            ConnectionTrafficSecrets::Aes256Gcm { key, iv } => (Algorithm::Aes256Gcm, key, iv, 8),
+            ConnectionTrafficSecrets::Chacha20Poly1305 { key, iv } => (Algorithm::ChaCha20Poly1305, key, iv, 0),
             _ => return Err(io::Error::other("the TLS cipher isn't supported")),
         };
         Ok(Self {
-            key: LessSafeKey::new(UnboundKey::new(algorithm, key.as_ref()).map_err(io::Error::other)?),
+            key: Key::new(algorithm, key.as_ref()).ok_or_else(|| io::Error::other("the TLS key has a wrong length"))?,
             iv: iv.as_ref().try_into().map_err(io::Error::other)?,
             sequence,
             is_tls13,
@@ -63,19 +63,17 @@ impl Cipher {
         let (sequence, nonce) = self
             .next_nonce()
             .ok_or_else(|| io::Error::other("the TLS sequence numbers are used up"))?;
-        let unique = Nonce::assume_unique_for_key(nonce);
         let sealed = if self.is_tls13 {
             let header = header(ContentType::ApplicationData, plaintext.len() + 1 + TAG);
             out.extend_from_slice(&header);
-            self.key
-                .seal_out_of_place_append(unique, Aad::from(header), plaintext, &[kind.into()], out)
+            self.key.seal(nonce, &header, plaintext, &[kind.into()], out)
         } else {
             out.extend_from_slice(&header(kind, self.explicit_nonce + plaintext.len() + TAG));
-            out.extend_from_slice(&nonce[NONCE_LEN - self.explicit_nonce..]);
+            out.extend_from_slice(&nonce[NONCE - self.explicit_nonce..]);
             self.key
-                .seal_out_of_place_append(unique, tls12_aad(sequence, kind, plaintext.len()), plaintext, &[], out)
+                .seal(nonce, &tls12_aad(sequence, kind, plaintext.len()), plaintext, &[], out)
         };
-        sealed.map_err(io::Error::other)
+        sealed.ok_or_else(|| io::Error::other("can't encrypt a TLS record"))
     }
 
     /// Decrypts a whole record in place, and returns its type and the position of its content.
@@ -92,26 +90,25 @@ impl Cipher {
             return None;
         }
         let (explicit, body) = body.split_at_mut_checked(self.explicit_nonce)?;
-        nonce[NONCE_LEN - self.explicit_nonce..].copy_from_slice(explicit);
-        let nonce = Nonce::assume_unique_for_key(nonce);
+        nonce[NONCE - self.explicit_nonce..].copy_from_slice(explicit);
         let (kind, length) = if self.is_tls13 {
             // The content is followed by its type and by zeros as padding.
-            let padded = self.key.open_in_place(nonce, Aad::from(received), body).ok()?;
+            let padded = self.key.open(nonce, &received, body)?;
             let length = padded.iter().rposition(|&byte| byte != 0)?;
             (padded[length].into(), length)
         } else {
             let aad = tls12_aad(sequence, outer_kind, body.len().checked_sub(TAG)?);
-            (outer_kind, self.key.open_in_place(nonce, aad, body).ok()?.len())
+            (outer_kind, self.key.open(nonce, &aad, body)?.len())
         };
         let start = HEADER + self.explicit_nonce;
         (length <= MAX_PLAINTEXT).then_some((kind, start..start + length))
     }
 
-    fn next_nonce(&mut self) -> Option<(u64, [u8; NONCE_LEN])> {
+    fn next_nonce(&mut self) -> Option<(u64, [u8; NONCE])> {
         let sequence = self.sequence;
         self.sequence = sequence.checked_add(1)?;
         let mut nonce = self.iv;
-        for (byte, mask) in nonce[NONCE_LEN - 8..].iter_mut().zip(sequence.to_be_bytes()) {
+        for (byte, mask) in nonce[NONCE - 8..].iter_mut().zip(sequence.to_be_bytes()) {
             *byte ^= mask;
         }
         Some((sequence, nonce))
@@ -124,9 +121,9 @@ fn header(kind: ContentType, length: usize) -> [u8; HEADER] {
     [kind.into(), 3, 3, high, low]
 }
 
-fn tls12_aad(sequence: u64, kind: ContentType, length: usize) -> Aad<[u8; 8 + HEADER]> {
+fn tls12_aad(sequence: u64, kind: ContentType, length: usize) -> [u8; 8 + HEADER] {
     let mut aad = [0; 8 + HEADER];
     aad[..8].copy_from_slice(&sequence.to_be_bytes());
     aad[8..].copy_from_slice(&header(kind, length));
-    Aad::from(aad)
+    aad
 }

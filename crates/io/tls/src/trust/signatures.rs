@@ -12,6 +12,7 @@ use x509_parser::asn1_rs::{Any, FromDer as _};
 use x509_parser::oid_registry::OID_PKCS1_SHA1WITHRSA;
 
 use crate::certificate::Certificate;
+use crate::der::{BIT_STRING, SEQUENCE, der};
 
 pub(crate) static ALGORITHMS: LazyLock<WebPkiSupportedAlgorithms> =
     LazyLock::new(|| default_provider().signature_verification_algorithms);
@@ -45,30 +46,29 @@ pub(crate) fn verify_tls12(
 
 pub(super) fn has_signed(issuer: &Certificate<'_>, certificate: &Certificate<'_>, allows_sha1: bool) -> bool {
     let x509 = &certificate.x509;
-    if x509.signature_algorithm != x509.tbs_certificate.signature {
+    let (signed, signature) = (x509.tbs_certificate.as_ref(), &x509.signature_value.data);
+    let id = algorithm_id(certificate.der).unwrap_or_default();
+    // The parser tolerates wrong tags and lengths outside the signed part.
+    let strict = der(
+        SEQUENCE,
+        &[signed, &der(SEQUENCE, &[id]), &der(BIT_STRING, &[&[0], signature])],
+    );
+    if certificate.der != strict || x509.signature_algorithm != x509.tbs_certificate.signature {
         return false;
     }
     if x509.signature_algorithm.algorithm == OID_PKCS1_SHA1WITHRSA {
         return allows_sha1 && x509.verify_signature(Some(issuer.x509.public_key())).is_ok();
     }
-    let id = algorithm_id(certificate.der);
     let mut algorithms = ALGORITHMS
         .all
         .iter()
-        .filter(|algorithm| Some(algorithm.signature_alg_id().as_ref()) == id);
-    algorithms.any(|algorithm| {
-        is_valid(
-            issuer,
-            *algorithm,
-            x509.tbs_certificate.as_ref(),
-            &x509.signature_value.data,
-        )
-    })
+        .filter(|algorithm| algorithm.signature_alg_id().as_ref() == id);
+    algorithms.any(|algorithm| is_valid(issuer, *algorithm, signed, signature))
 }
 
 /// The content of a certificate's second field, `signatureAlgorithm`.
-fn algorithm_id(der: &[u8]) -> Option<&[u8]> {
-    let (_, certificate) = Any::from_der(der).ok()?;
+fn algorithm_id(bytes: &[u8]) -> Option<&[u8]> {
+    let (_, certificate) = Any::from_der(bytes).ok()?;
     let (rest, _signed) = Any::from_der(certificate.data).ok()?;
     Some(Any::from_der(rest).ok()?.1.data)
 }

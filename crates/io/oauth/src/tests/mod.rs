@@ -1,0 +1,5 @@
+//! Tests against an identity provider in the same process.
+
+mod provider;
+mod retrieval;
+mod validation;

@@ -1,0 +1,7 @@
+//! Tests with the files of `testdata/make.sh`, and with connections on the loopback interface.
+
+mod handshakes;
+mod like_java;
+mod reloads;
+mod stores;
+pub(crate) mod support;
