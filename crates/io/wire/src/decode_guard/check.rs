@@ -4,7 +4,7 @@ use thiserror::Error;
 
 use super::{schemas, walk};
 
-/// The most structures and strings in the arrays of one request. Numbers in arrays don't count.
+/// The most structures, strings and numbers in the arrays of one request.
 ///
 /// Each takes some hundred bytes at most when it is decoded. So a request needs some 200 MB at worst, and only if it
 /// has several megabytes itself. The largest ordinary requests name each partition of a broker once.

@@ -255,6 +255,8 @@ impl Walk {
             Kind::FixedArray(element_bytes) => match cursor.int32_length(self.flexible)? {
                 Some(count) => {
                     let length = cursor.fits(count, element_bytes)?;
+                    // A handler makes a structure of each number, for example the result of a partition.
+                    cursor.charge_elements(count)?;
                     cursor.take(length)?;
                 }
                 None => null_allowed(cursor)?,

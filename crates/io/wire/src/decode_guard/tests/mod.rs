@@ -241,3 +241,18 @@ fn elements_and_unknown_tags_are_limited_for_each_request() {
         Violation::TooManyTaggedFields
     );
 }
+
+#[test]
+fn numbers_in_arrays_count_as_elements() {
+    // AddPartitionsToTxn 0: an empty id, the producer, and one topic with an empty name.
+    let body = |partitions: usize| {
+        let count = u32::try_from(partitions).unwrap().to_be_bytes();
+        [&[0; 12][..], &[0, 0, 0, 1, 0, 0], &count, &vec![0; 4 * partitions]].concat()
+    };
+    let key = ApiKey::AddPartitionsToTxn;
+    check_body(key as i16, 0, &body(DECODED_ELEMENTS_MAX - 1)).unwrap();
+    assert_eq!(
+        violation(key, 0, &body(DECODED_ELEMENTS_MAX)),
+        Violation::TooManyElements
+    );
+}
