@@ -26,11 +26,11 @@ use wire::messages::metadata_request::MetadataRequestTopic;
 
 use super::client_properties;
 use super::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG};
+use super::message_formatter::MessageFormatter;
 use super::options::{OptionSpec, Options, UsageError, flag, value};
-use super::record_lines::{LineWriter, check_deserializer};
+use super::record_lines::check_deserializer;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
-const FORMATTER: &str = "org.apache.kafka.tools.consumer.DefaultMessageFormatter";
 
 pub(super) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,
@@ -53,17 +53,18 @@ pub(super) const OPTIONS: &[OptionSpec] = &[
         "timeout_ms",
         "Stop when no record arrives within this time.",
     ),
-    flag(
-        "skip-message-on-error",
-        "No effect: records are written unchanged, so none can fail.",
-    ),
+    flag("skip-message-on-error", "Skip a record that the formatter can't read."),
     value(
         "group",
         "consumer group id",
         "The group to join and to commit offsets for.",
     ),
     value("isolation-level", "level", "read_committed or read_uncommitted."),
-    value("formatter", "class", "Only Kafka's own DefaultMessageFormatter."),
+    value(
+        "formatter",
+        "class",
+        "Kafka's DefaultMessageFormatter or TransactionLogMessageFormatter.",
+    ),
     value(
         "formatter-property",
         "prop",
@@ -108,7 +109,7 @@ enum End {
 pub(super) async fn run(options: &Options) -> Result<ExitCode> {
     check(options)?;
     let start = start(options)?;
-    let writer = LineWriter::new(&formatter_properties(options)?)?;
+    let formatter = MessageFormatter::new(options.value("formatter")?, &formatter_properties(options)?)?;
     let mut properties = client_properties::read(options, "consumer.config", "consumer-property")?;
     properties.extend(client_properties::read(options, "command-config", "command-property")?);
     let group = group(options, &properties)?;
@@ -135,7 +136,7 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode> {
         }
     }
     let mut count = 0;
-    let read = read(options, &writer, &consumer, group.is_some(), &mut count).await;
+    let read = read(options, &formatter, &consumer, group.is_some(), &mut count).await;
     if group.is_some() {
         match consumer.commit_consumer_state(CommitMode::Sync) {
             Ok(()) | Err(KafkaError::ConsumerCommit(RDKafkaErrorCode::NoOffset)) => {}
@@ -181,9 +182,6 @@ fn check(options: &Options) -> Result<()> {
         }
     }
     options.refuse(&["enable-systest-events"])?;
-    if options.value("formatter")?.is_some_and(|class| class != FORMATTER) {
-        bail!("--formatter is not supported by klamm but for {FORMATTER}");
-    }
     check_deserializer(options.value("key-deserializer")?)?;
     check_deserializer(options.value("value-deserializer")?)
 }
@@ -365,7 +363,7 @@ fn note_timeout() {
 /// Prints records until the requested end, or until a signal.
 async fn read(
     options: &Options,
-    writer: &LineWriter,
+    formatter: &MessageFormatter,
     consumer: &StreamConsumer<Quiet>,
     in_group: bool,
     count: &mut u64,
@@ -403,7 +401,13 @@ async fn read(
         };
         match received {
             Ok(record) => {
-                writer.write(&record, gathered.bytes());
+                if let Err(error) = formatter.write(&record, gathered.bytes()) {
+                    if !options.has("skip-message-on-error") {
+                        gathered.flush(consumer)?;
+                        return Err(error);
+                    }
+                    note(&format!("Error processing message, skipping this message: {error:#}"));
+                }
                 gathered.add(&record, in_group);
                 *count += 1;
                 if gathered.is_full() {
@@ -456,7 +460,6 @@ mod tests {
             refused("--topic t --partition 0 --offset 5 --from-beginning").contains("cannot be specified together")
         );
         assert!(refused("--topic t --enable-systest-events").contains("not supported"));
-        assert!(refused("--topic t --formatter x.Y").contains("not supported"));
     }
 
     #[test]

@@ -28,6 +28,7 @@ mod json_text;
 mod kafka_words;
 mod leader_election;
 mod log_dirs;
+mod message_formatter;
 mod metadata_quorum;
 mod options;
 mod reassign_partitions;

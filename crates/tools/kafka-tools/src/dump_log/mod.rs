@@ -10,3 +10,4 @@ mod segment;
 mod transaction_records;
 
 pub(super) use command::{OPTIONS, run};
+pub(super) use transaction_records::format_transaction_record;

@@ -27,6 +27,21 @@ pub(super) fn decode(offset: i64, key: &[u8], value: Option<&[u8]>) -> Result<(S
     Ok((key.to_string(), Some(value)))
 }
 
+/// A record as Kafka's `TransactionLogMessageFormatter` prints it. `None` for an unknown type.
+pub(crate) fn format_transaction_record(key: &[u8], value: Option<&[u8]>) -> Result<Option<String>> {
+    let Some(id) = decode_key(key)? else { return Ok(None) };
+    let key = object("type", version_of(key)?).with_json("data", object("transactionalId", id));
+    let record = Object::default().with_json("key", key);
+    let record = match value {
+        Some(value) => {
+            let data = transaction(&TransactionMetadata::decode_as_stored(value)?);
+            record.with_json("value", object("version", version_of(value)?).with_json("data", data))
+        }
+        None => record.with("value", Value::Null),
+    };
+    Ok(Some(record.to_string()))
+}
+
 fn transaction(value: &TransactionMetadata) -> Object {
     let (previous, next) = (value.previous_producer_id, value.next_producer_id);
     let data = object("producerId", value.producer.id.0)

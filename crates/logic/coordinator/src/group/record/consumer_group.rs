@@ -282,6 +282,7 @@ impl ClassicMember {
     }
 }
 
+// Kafka's codes are 0 to 2. These must stay, because release 0.1 writes and reads them in the same version of the record.
 impl MemberState {
     fn from_code(code: i8) -> Self {
         match code {
