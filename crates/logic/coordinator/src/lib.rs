@@ -58,6 +58,7 @@ mod effects;
 mod encoding;
 mod group;
 mod partition_for;
+mod pattern;
 pub mod transaction;
 
 pub use coordinator_shard::{CoordinatorShard, ShardEffects};

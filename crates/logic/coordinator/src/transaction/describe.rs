@@ -3,15 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use regex::{Regex, RegexBuilder};
+use regex::Regex;
 use types::{ErrorCode, ProducerId, TimestampMs};
 
 use super::{TransactionResponse, TransactionShard, TransactionState};
+use crate::pattern::compile_whole_match;
 
 /// The longest pattern. Character classes are expanded before the limit of the compiled form applies.
 const PATTERN_TEXT_BYTES: usize = 1_024;
-/// The limit for a compiled pattern.
-const PATTERN_BYTES: usize = 1 << 20;
 
 /// The filters of ListTransactions. An empty one passes all.
 #[derive(Debug, Clone, Default)]
@@ -43,14 +42,10 @@ impl ListTransactions {
     /// # Errors
     /// INVALID_REGULAR_EXPRESSION.
     pub fn compile(pattern: &str) -> Result<Regex, ErrorCode> {
-        let compile = |pattern: &str| RegexBuilder::new(pattern).size_limit(PATTERN_BYTES).build().ok();
-        // Compiled by itself first. A stray parenthesis would otherwise close the group around it.
-        let alone = Some(pattern)
-            .filter(|pattern| pattern.len() <= PATTERN_TEXT_BYTES)
-            .and_then(compile);
-        alone
-            .and_then(|_| compile(&format!("^(?:{pattern})$")))
-            .ok_or(ErrorCode::InvalidRegularExpression)
+        if pattern.len() > PATTERN_TEXT_BYTES {
+            return Err(ErrorCode::InvalidRegularExpression);
+        }
+        compile_whole_match(pattern)
     }
 }
 

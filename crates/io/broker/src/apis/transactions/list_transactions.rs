@@ -52,15 +52,19 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 }
 
 async fn list(broker: &BrokerContext, body: &ListTransactionsRequest) -> Result<Vec<TransactionListing>, ErrorCode> {
-    let pattern = body
-        .transactional_id_pattern
-        .as_deref()
-        .filter(|pattern| !pattern.is_empty());
+    let pattern = match body.transactional_id_pattern.clone() {
+        Some(pattern) if !pattern.is_empty() => {
+            // Large character classes compile slowly, and would delay the other connections of this thread.
+            let compiled = broker.replicas.pool().run(move || ListTransactions::compile(&pattern));
+            Some(compiled.await.ok_or(ErrorCode::UnknownServerError)??)
+        }
+        _ => None,
+    };
     let filters = ListTransactions {
         states: Arc::new(body.state_filters.iter().map(ToString::to_string).collect()),
         producer_ids: Arc::new(body.producer_id_filters.iter().map(|id| ProducerId(id.0)).collect()),
         longer_than_ms: Some(body.duration_filter).filter(|duration| *duration >= 0),
-        pattern: pattern.map(ListTransactions::compile).transpose()?,
+        pattern,
     };
     let mut listings = Vec::new();
     for answer in broker.transaction_calls.coordinator.list(filters).await {

@@ -2,15 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use regex::RegexBuilder;
 use types::{ErrorCode, TimestampMs, TopicId, TopicName};
 
 use super::assignor::{AssignorKind, Subscriber};
 use super::{ClusterView, ConsumerGroup};
 use crate::group::record::{Assignment, ResolvedPattern};
-
-/// Limit for the bytes of a compiled regular expression, so that a client can't fill the coordinator's memory.
-const PATTERN_BYTES: usize = 1 << 20;
+use crate::pattern::compile_whole_match;
 
 /// A hash that changes with the subscribed topics: their names, ids and numbers of partitions (FNV-1a). 0 stands for
 /// "unknown" and is never returned.
@@ -43,13 +40,7 @@ pub(crate) fn resolve_pattern(
     cluster: &dyn ClusterView,
     now: TimestampMs,
 ) -> Result<ResolvedPattern, ErrorCode> {
-    let compile = |pattern: &str| {
-        let built = RegexBuilder::new(pattern).size_limit(PATTERN_BYTES).build();
-        built.map_err(|_| ErrorCode::InvalidRegularExpression)
-    };
-    // Compiled by itself first. A stray parenthesis would otherwise close the group that is added next.
-    compile(pattern)?;
-    let whole = compile(&format!("^(?:{pattern})$"))?;
+    let whole = compile_whole_match(pattern)?;
     let matching = |name: &TopicName| whole.is_match(name.as_str());
     Ok(ResolvedPattern {
         topics: cluster.topic_names().into_iter().filter(matching).collect(),
