@@ -310,6 +310,13 @@ impl Doorkeeper<'_> {
                 "a transactional batch needs a transactional id",
             ));
         }
+        if !batch.header.has_producer_id() {
+            // No marker could abort these records, and verification may be switched off.
+            return Err(Failure::new(
+                ErrorCode::InvalidProducerIdMapping,
+                "a transactional batch needs a producer id",
+            ));
+        }
         Ok(partition.begin_verification(
             producer_of(batch),
             batch.header.base_sequence,

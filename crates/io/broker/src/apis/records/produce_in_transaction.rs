@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use partition::VerificationGuard;
 use records::Batch;
@@ -17,6 +18,8 @@ use crate::partition::Partition;
 const ABORTABLE_SINCE: i16 = 11;
 /// From this version on, the leader adds its partition to the transaction.
 const SECOND_PROTOCOL_SINCE: i16 = 12;
+/// The least time for the coordinator's answer. A request's timeout is meant for replication, and may be 0.
+const COORDINATOR_WAIT_MIN: Duration = Duration::from_secs(5);
 
 /// A checked batch that waits for the coordinator.
 pub(super) struct FirstBatch {
@@ -71,7 +74,7 @@ pub(super) async fn enlist(
         protocol_of(version),
         Vec::from_iter(names),
     );
-    let missing = timeout_at(deadline, call)
+    let missing = timeout_at(deadline.max(Instant::now() + COORDINATOR_WAIT_MIN), call)
         .await
         .unwrap_or(Err(ErrorCode::RequestTimedOut))
         .map(BTreeSet::from_iter);
