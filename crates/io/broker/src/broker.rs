@@ -203,6 +203,7 @@ impl Broker {
             },
         );
         tokio::spawn(Arc::clone(&controllers).compare_images());
+        tokio::spawn(Arc::clone(&transaction_calls).replace_lost_markers());
         tokio::spawn(report_isr_changes(
             Arc::clone(&replicas),
             Arc::clone(&controllers),
@@ -354,5 +355,6 @@ fn registration(environment: &BrokerEnvironment, logs: &LogManager, found: &Foun
             metadata::inter_broker_feature(&environment.inter_broker_listener),
         ],
         previous_incarnation_lives: false,
+        highest_producer_id: found.highest_producer_id().map(|id| id.0),
     }
 }

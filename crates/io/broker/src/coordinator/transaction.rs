@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use coordinator::transaction::{
     ListTransactions, ProducerOperation, ProducerRequest, TransactionCluster, TransactionConfig, TransactionRequest,
-    TransactionResponse, TransactionShard,
+    TransactionResponse, TransactionResult, TransactionShard,
 };
 use metadata::features::{KafkaFeature, TRANSACTION_VERSION};
 use metadata::levels::Level;
 use metadata::{ImageDelta, MetadataImage};
-use types::{ErrorCode, LeaderEpoch, PartitionIndex, ProducerId};
+use types::{ErrorCode, LeaderEpoch, PartitionIndex, ProducerId, ProducerIdAndEpoch, TopicPartition};
 
 use super::coordinator_kind::CoordinatorKind;
 use super::coordinator_runtime::CoordinatorRuntime;
@@ -151,6 +151,20 @@ impl TransactionCoordinator {
             .ask(self.partition_of(transactional_id)?, request)
             .await
             .and_then(unless_refused)
+    }
+
+    /// Asks a shard about a transaction that is open in `partition`. `None` if the shard doesn't have the producer id.
+    pub(crate) async fn find_result(
+        &self,
+        shard: PartitionIndex,
+        producer: ProducerIdAndEpoch,
+        partition: TopicPartition,
+    ) -> Result<Option<TransactionResult>, ErrorCode> {
+        let request = TransactionRequest::FindResult(producer, partition);
+        match self.runtime.ask(shard, request).await.and_then(unless_refused)? {
+            TransactionResponse::Found(result) => Ok(result),
+            _ => Err(ErrorCode::UnknownServerError),
+        }
     }
 
     /// Asks every shard led here for its transactional ids.

@@ -2,9 +2,23 @@
 
 use std::convert::Infallible;
 
-use types::{BootId, TimestampMs};
+use types::{BootId, ProducerId, TimestampMs};
 
 use super::{FoundLog, FoundLogs, LogManager, LogManagerError, RecoveryThreads, data_directory, on_threads};
+
+/// No cluster has allocated this many producer ids. A client that invents a higher one must not use up the ids.
+const PLAUSIBLE_PRODUCER_IDS: ProducerId = ProducerId(1 << 48);
+
+impl FoundLogs {
+    /// The highest producer id in the logs. The controller allocates only higher ones.
+    pub(crate) fn highest_producer_id(&self) -> Option<ProducerId> {
+        let entries = self.logs.values().flat_map(|found| found.log.producers().entries());
+        entries
+            .map(|entry| entry.producer_id)
+            .filter(|id| *id < PLAUSIBLE_PRODUCER_IDS)
+            .max()
+    }
+}
 
 impl LogManager {
     /// Opens every log, recovers the unclean ones, and finds out what the last shutdown lost (UNCLEAN-1). Blocks on the disk.

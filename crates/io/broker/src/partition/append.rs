@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use bytes::Bytes;
+use partition::producer_state::{ProducerEntry, SequenceError};
 use partition::{Acks, Admission, AdmissionRefusal, ProduceAttempt, VerificationGuard, admit, admit_marker};
 use records::{Batch, BatchError, stamp, stamp_log_append_time};
 use storage::LogError;
@@ -80,7 +81,8 @@ struct Decided {
 pub(super) enum BatchKind<'a> {
     /// Records. The first batch of a transaction needs a guard.
     Records(Option<VerificationGuard>),
-    Marker(&'a TransactionMarker),
+    /// A marker. With a producer's state, it is appended only if this state is unchanged.
+    Marker(&'a TransactionMarker, Option<&'a ProducerEntry>),
 }
 
 enum Decision {
@@ -134,7 +136,7 @@ impl Partition {
         match kind {
             BatchKind::Records(None) => {}
             BatchKind::Records(Some(_)) => state.guards.on_append(&header),
-            BatchKind::Marker(marker) => state.guards.on_marker(marker),
+            BatchKind::Marker(marker, _) => state.guards.on_marker(marker),
         }
         let (appended, wakes, flush) = state.on_appended(acks, &decided).ok_or(AppendError::NotLeader)?;
         drop(state);
@@ -200,7 +202,11 @@ impl State {
                 }
                 admission
             }
-            BatchKind::Marker(marker) => admit_marker(leader, producers, &attempt, marker)?,
+            BatchKind::Marker(_, Some(expected)) if producers.entry(expected.producer_id) != Some(expected) => {
+                let producer_id = expected.producer_id;
+                return Err(AdmissionRefusal::from(SequenceError::VerificationOutdated { producer_id }).into());
+            }
+            BatchKind::Marker(marker, _) => admit_marker(leader, producers, &attempt, marker)?,
         };
         if let Admission::Duplicate {
             base_offset,

@@ -1,8 +1,9 @@
 //! Transactional batches and markers on the leader. The rules are in `transaction_guard` and `admission` of `logic/partition`.
 
+use partition::producer_state::ProducerEntry;
 use partition::{Acks, AdmissionRefusal, VerificationGuard};
 use records::{Batch, BatchBuilder, EndTransactionMarker};
-use types::{LeaderEpoch, ProducerIdAndEpoch, TransactionMarker, TransactionVersion};
+use types::{ErrorCode, LeaderEpoch, ProducerIdAndEpoch, TransactionMarker, TransactionVersion};
 
 use super::append::{AppendError, Appended, BatchKind};
 use super::partition::{Partition, Role};
@@ -53,13 +54,60 @@ impl Partition {
         marker: &TransactionMarker,
         leader_epoch: Option<LeaderEpoch>,
     ) -> Result<Appended, AppendError> {
+        self.append_as(
+            BatchKind::Marker(marker, None),
+            self.batch_of(marker)?,
+            Acks::All,
+            leader_epoch,
+        )
+    }
+
+    /// The producers whose open transaction began before this leadership. A follower has none.
+    ///
+    /// # Errors
+    /// The ISR is too small for their markers.
+    pub(crate) fn inherited_transactions(&self) -> Result<Vec<ProducerEntry>, ErrorCode> {
+        let state = self.lock();
+        let Role::Leader(leader) = &state.role else {
+            return Ok(Vec::new());
+        };
+        if leader.is_under_min_isr() {
+            return Err(ErrorCode::NotEnoughReplicas);
+        }
+        let is_inherited = |entry: &&ProducerEntry| {
+            entry
+                .current_txn_first_offset
+                .is_some_and(|first| first < leader.epoch_start())
+        };
+        Ok(state.log.producers().entries().filter(is_inherited).cloned().collect())
+    }
+
+    /// Ends an open transaction, unless the producer's state has changed since it was read (LOST-1). The marker raises no epoch.
+    pub(crate) fn append_lost_marker(&self, open: &ProducerEntry, committed: bool) -> Result<Appended, AppendError> {
+        let marker = TransactionMarker {
+            producer: ProducerIdAndEpoch {
+                id: open.producer_id,
+                epoch: open.producer_epoch,
+            },
+            committed,
+            coordinator_epoch: open.coordinator_epoch.max(0),
+            version: TransactionVersion::V1,
+        };
+        self.append_as(
+            BatchKind::Marker(&marker, Some(open)),
+            self.batch_of(&marker)?,
+            Acks::All,
+            None,
+        )
+    }
+
+    fn batch_of(&self, marker: &TransactionMarker) -> Result<Batch, AppendError> {
         let record = EndTransactionMarker {
             committed: marker.committed,
             coordinator_epoch: marker.coordinator_epoch,
         };
         let builder =
             BatchBuilder::end_transaction(marker.producer.id, marker.producer.epoch, record, self.host.clock.now());
-        let batch = Batch::parse(&builder.finish()?)?;
-        self.append_as(BatchKind::Marker(marker), batch, Acks::All, leader_epoch)
+        Ok(Batch::parse(&builder.finish()?)?)
     }
 }

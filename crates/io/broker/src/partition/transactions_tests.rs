@@ -190,3 +190,17 @@ async fn an_open_transaction_holds_back_only_read_committed_until_its_marker() {
     assert_eq!(parked.await, (2, Some(vec![(7, 0)])));
     assert_eq!(fetch(0).await, (2, None));
 }
+
+#[tokio::test]
+async fn a_lost_marker_is_not_replaced_after_another_batch_or_marker() {
+    let leader = Leader::new(V1).await;
+    let state = || leader.partition.producers().remove(0);
+    leader.send(0, 0).unwrap();
+    let outdated = state();
+    leader.send(0, 1).unwrap();
+    leader.partition.append_lost_marker(&outdated, false).unwrap_err();
+    let current = state();
+    leader.partition.append_lost_marker(&current, false).unwrap();
+    assert_eq!(state().current_txn_first_offset, None);
+    leader.partition.append_lost_marker(&current, false).unwrap_err();
+}

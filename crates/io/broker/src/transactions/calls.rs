@@ -3,15 +3,18 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use metadata::record::uuid_bytes;
 use metadata::{ImageDelta, MetadataImage};
 use rpc::proto::transaction_call::Call;
-use rpc::proto::{EnlistPartitions, NamedPartition, TransactionCall};
+use rpc::proto::{EnlistPartitions, NamedPartition, TransactionCall, TransactionReply};
 use rpc::{PeerAddress, PeerIdentity};
 use tokio::sync::watch;
 use types::{
-    BrokerId, ErrorCode, LeaderEpoch, PartitionIndex, ProducerIdAndEpoch, TopicName, TopicPartition, TransactionVersion,
+    BrokerId, ErrorCode, LeaderEpoch, PartitionIndex, ProducerIdAndEpoch, TopicId, TopicName, TopicPartition,
+    TransactionVersion, Uuid,
 };
 
+use super::lost_markers::UncleanPartitions;
 use super::peer_stream::PeerStreams;
 use crate::broker::BrokerEnvironment;
 use crate::coordinator::{GroupCoordinator, TRANSACTIONS_TOPIC, TransactionCoordinator};
@@ -31,6 +34,7 @@ pub(crate) struct TransactionCalls {
     pub(super) identity: PeerIdentity,
     /// Changes with every applied image.
     pub(super) image_changes: watch::Sender<()>,
+    pub(super) unclean: UncleanPartitions,
     streams: PeerStreams,
     inter_broker_listener: String,
     /// `transaction.partition.verification.enable`.
@@ -64,6 +68,7 @@ impl TransactionCalls {
             controllers: Arc::clone(controllers),
             identity: environment.identity.clone(),
             image_changes: watch::Sender::new(()),
+            unclean: UncleanPartitions::default(),
             streams: PeerStreams::new(Arc::clone(&environment.network), environment.identity.clone()),
             inter_broker_listener: environment.inter_broker_listener.clone(),
             verifies: AtomicBool::new(true),
@@ -91,9 +96,10 @@ impl TransactionCalls {
             .ok_or(ErrorCode::NotCoordinator)?;
         let enlist = EnlistPartitions {
             transactional_id: transactional_id.to_owned(),
-            partitions: partitions.iter().map(to_message).collect(),
+            partitions: partitions.iter().map(|partition| self.to_message(partition)).collect(),
         };
-        self.call(coordinator, producer, version, Call::Enlist(enlist)).await
+        let reply = self.call(coordinator, producer, version, Call::Enlist(enlist)).await?;
+        Ok(reply.missing.iter().map(from_message).collect())
     }
 
     /// `None` if this broker doesn't know the partition.
@@ -121,7 +127,7 @@ impl TransactionCalls {
         producer: ProducerIdAndEpoch,
         version: TransactionVersion,
         call: Call,
-    ) -> CallResult {
+    ) -> Result<TransactionReply, ErrorCode> {
         let call = TransactionCall {
             producer_id: producer.id.0,
             producer_epoch: producer.epoch.0.into(),
@@ -143,8 +149,22 @@ impl TransactionCalls {
         };
         let reply = reply.ok_or(ErrorCode::NetworkException)?;
         match ErrorCode::from_code(reply.error_code.try_into().unwrap_or(-1)) {
-            ErrorCode::None => Ok(reply.missing.iter().map(from_message).collect()),
+            ErrorCode::None => Ok(reply),
             error => Err(error),
+        }
+    }
+
+    /// The id of a topic in this broker's image.
+    pub(super) fn topic_id(&self, name: &str) -> Option<TopicId> {
+        self.replicas.host().image.load().topic(name).map(|topic| topic.id)
+    }
+
+    pub(super) fn to_message(&self, partition: &TopicPartition) -> NamedPartition {
+        let topic = partition.topic.as_str();
+        NamedPartition {
+            topic: topic.to_owned(),
+            index: partition.partition.0,
+            topic_id: self.topic_id(topic).map(|id| uuid_bytes(id.0)).unwrap_or_default(),
         }
     }
 
@@ -166,15 +186,14 @@ impl ImageListener for TransactionCalls {
                 Ordering::Relaxed,
             );
         }
+        self.unclean.on_image(image, delta, self.replicas.host().local);
         self.image_changes.send_replace(());
     }
 }
 
-pub(super) fn to_message(partition: &TopicPartition) -> NamedPartition {
-    NamedPartition {
-        topic: partition.topic.as_str().to_owned(),
-        index: partition.partition.0,
-    }
+/// The id of the topic in the sender's image.
+pub(super) fn topic_id_of(partition: &NamedPartition) -> Option<TopicId> {
+    Uuid::from_slice(&partition.topic_id).ok().map(TopicId)
 }
 
 pub(super) fn from_message(partition: &NamedPartition) -> TopicPartition {

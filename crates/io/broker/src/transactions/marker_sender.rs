@@ -13,7 +13,6 @@ use tokio::time::timeout;
 use types::{ErrorCode, PartitionIndex, TopicPartition, TransactionMarker};
 
 use super::TransactionCalls;
-use super::calls::to_message;
 use crate::coordinator::TRANSACTIONS_TOPIC;
 
 /// The pause after a failure doubles from the first value to the second. New metadata ends it.
@@ -66,7 +65,7 @@ impl TransactionCalls {
             return self.confirm_deleted(to).await;
         };
         let write = WriteMarker {
-            partition: Some(to_message(to)),
+            partition: Some(self.to_message(to)),
             leader_epoch: leader.epoch.0,
             committed: marker.committed,
             coordinator_epoch: marker.coordinator_epoch,

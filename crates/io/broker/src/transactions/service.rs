@@ -3,20 +3,21 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use coordinator::transaction::{AddPartitions, ProducerOperation, TransactionResponse};
+use coordinator::transaction::{AddPartitions, ProducerOperation, TransactionResponse, TransactionResult};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use metadata::levels::Level;
 use rpc::proto::transaction_call::Call;
-use rpc::proto::{TransactionCall, TransactionReply};
+use rpc::proto::{FoundResult, NamedPartition, TransactionCall, TransactionReply};
 use rpc::{Link, TransactionService};
 use tokio::time::timeout;
 use types::{
-    ErrorCode, LeaderEpoch, ProducerIdAndEpoch, TopicIdPartition, TopicPartition, TransactionMarker, TransactionVersion,
+    ErrorCode, LeaderEpoch, PartitionIndex, ProducerIdAndEpoch, TopicId, TopicIdPartition, TopicPartition,
+    TransactionMarker, TransactionVersion,
 };
 
 use super::TransactionCalls;
-use super::calls::{CallResult, from_message, to_message};
+use super::calls::{CallResult, from_message, topic_id_of};
 use crate::apis::KafkaError;
 use crate::coordinator::OFFSETS_TOPIC;
 
@@ -54,44 +55,60 @@ impl TransactionService for TransactionCalls {
 
 impl TransactionCalls {
     async fn reply_to(&self, call: TransactionCall) -> TransactionReply {
-        let mut reply = TransactionReply {
-            call_id: call.call_id,
+        let call_id = call.call_id;
+        let reply = self.answer(call).await.unwrap_or_else(|error| TransactionReply {
+            error_code: error.code().into(),
             ..TransactionReply::default()
-        };
-        match self.answer(call).await {
-            Ok(missing) => reply.missing = missing.iter().map(to_message).collect(),
-            Err(error) => reply.error_code = error.code().into(),
-        }
-        reply
+        });
+        TransactionReply { call_id, ..reply }
     }
 
-    pub(super) async fn answer(&self, call: TransactionCall) -> CallResult {
+    pub(super) async fn answer(&self, call: TransactionCall) -> Result<TransactionReply, ErrorCode> {
         let epoch = call.producer_epoch.try_into().map_err(|_| ErrorCode::InvalidRequest)?;
         let producer = ProducerIdAndEpoch::new(call.producer_id, epoch);
         let version = TransactionVersion::v2_if(call.second_protocol);
+        let mut reply = TransactionReply::default();
         match call.call.ok_or(ErrorCode::UnsupportedVersion)? {
             Call::Enlist(enlist) => {
+                // The log stores names. With an older image, this broker would send the marker to a deleted topic of the same name.
+                let is_known = |named: &NamedPartition| topic_id_of(named) == self.topic_id(&named.topic);
+                if !enlist.partitions.iter().all(is_known) {
+                    return Err(ErrorCode::CoordinatorNotAvailable);
+                }
                 let request = AddPartitions {
                     producer,
                     partitions: enlist.partitions.iter().map(from_message).collect(),
                     version,
                 };
-                self.add_here(&enlist.transactional_id, request, !call.second_protocol)
-                    .await
+                let missing = self
+                    .add_here(&enlist.transactional_id, request, !call.second_protocol)
+                    .await?;
+                reply.missing = missing.iter().map(|partition| self.to_message(partition)).collect();
             }
             Call::WriteMarker(write) => {
-                let partition = from_message(&write.partition.ok_or(ErrorCode::InvalidRequest)?);
+                let named = write.partition.ok_or(ErrorCode::InvalidRequest)?;
                 let marker = TransactionMarker {
                     producer,
                     committed: write.committed,
                     coordinator_epoch: write.coordinator_epoch,
                     version,
                 };
-                self.write_marker(&partition, marker, Some(LeaderEpoch(write.leader_epoch)))
-                    .await
-                    .map(|()| Vec::new())
+                let leader_epoch = Some(LeaderEpoch(write.leader_epoch));
+                self.write_marker_by_id(topic_id_of(&named), PartitionIndex(named.index), marker, leader_epoch)
+                    .await?;
+            }
+            Call::FindResult(find) => {
+                let partition = from_message(&find.partition.ok_or(ErrorCode::InvalidRequest)?);
+                let found = self
+                    .coordinator
+                    .find_result(PartitionIndex(find.shard), producer, partition);
+                reply.found = found.await?.map(|result| FoundResult {
+                    ended: result != TransactionResult::Undecided,
+                    committed: result == TransactionResult::Committed,
+                });
             }
         }
+        Ok(reply)
     }
 
     /// Adds or verifies partitions at this broker's coordinator.
@@ -112,33 +129,36 @@ impl TransactionCalls {
         }
     }
 
+    /// Writes an operator's marker.
+    pub(crate) async fn write_marker(&self, to: &TopicPartition, marker: TransactionMarker) -> Result<(), ErrorCode> {
+        self.write_marker_by_id(self.topic_id(to.topic.as_str()), to.partition, marker, None)
+            .await
+    }
+
     /// Appends a marker to a partition that this broker leads, and waits until it is committed.
-    pub(crate) async fn write_marker(
+    async fn write_marker_by_id(
         &self,
-        to: &TopicPartition,
+        topic_id: Option<TopicId>,
+        index: PartitionIndex,
         marker: TransactionMarker,
         leader_epoch: Option<LeaderEpoch>,
     ) -> Result<(), ErrorCode> {
         self.check_level()?;
-        let topic_id = self
-            .replicas
-            .host()
-            .image
-            .load()
-            .topic(to.topic.as_str())
-            .map(|topic| topic.id);
         let hosted = topic_id.and_then(|topic_id| {
             self.replicas.partition(TopicIdPartition {
                 topic_id,
-                partition: to.partition,
+                partition: index,
             })
         });
         let partition = hosted.ok_or(ErrorCode::UnknownTopicOrPartition)?;
-        if to.topic.as_str() == OFFSETS_TOPIC {
+        if marker.producer.id.0 < 0 {
+            return Err(ErrorCode::InvalidProducerIdMapping);
+        }
+        if partition.topic().as_str() == OFFSETS_TOPIC {
             if leader_epoch.is_some_and(|epoch| epoch != partition.status().leader_epoch) {
                 return Err(ErrorCode::NotLeaderOrFollower);
             }
-            return self.groups.write_marker(to.partition, marker).await;
+            return self.groups.write_marker(index, marker).await;
         }
         let appended = partition
             .append_marker(&marker, leader_epoch)

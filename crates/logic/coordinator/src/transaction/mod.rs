@@ -14,6 +14,7 @@
 mod add_partitions;
 mod describe;
 mod end_transaction;
+mod find_result;
 mod init_producer_id;
 mod markers;
 mod metadata;
@@ -27,6 +28,7 @@ mod timers;
 pub use add_partitions::AddPartitions;
 pub use describe::{ListTransactions, TransactionListing};
 pub use end_transaction::EndTransaction;
+pub use find_result::TransactionResult;
 pub use init_producer_id::InitProducerId;
 pub use markers::MarkerJob;
 pub use metadata::{TransactionMetadata, TransactionState};

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use types::{ErrorCode, ProducerId, ProducerIdAndEpoch, TopicPartition};
 
 use super::{
-    AddPartitions, EndTransaction, InitProducerId, ListTransactions, MarkerJob, TransactionListing, TransactionMetadata,
+    AddPartitions, EndTransaction, InitProducerId, ListTransactions, MarkerJob, TransactionListing,
+    TransactionMetadata, TransactionResult,
 };
 use crate::CoordinatorResponse;
 
@@ -16,6 +17,8 @@ pub enum TransactionRequest {
     Producer(ProducerRequest),
     /// The marker of a job is committed in a partition.
     MarkerWritten(Arc<MarkerJob>, TopicPartition),
+    /// A leader asks about a transaction that is open in its partition after an unclean election.
+    FindResult(ProducerIdAndEpoch, TopicPartition),
     /// DescribeTransactions of one transactional id.
     Describe(String),
     /// ListTransactions of one shard.
@@ -61,6 +64,8 @@ pub enum TransactionResponse {
     Described(Box<TransactionMetadata>),
     /// The transactional ids that pass the filters.
     Listed(Vec<TransactionListing>),
+    /// The result of an open transaction. `None` if this shard doesn't have the producer id.
+    Found(Option<TransactionResult>),
     /// The request failed.
     Refused(ErrorCode),
 }

@@ -59,6 +59,23 @@ pub(super) struct Entry {
     pub(super) due: Option<TimestampMs>,
 }
 
+impl Entry {
+    /// Whether an operation waits behind markers and earlier requests (TXCO-4).
+    fn delays(&self, operation: &ProducerOperation) -> bool {
+        match operation {
+            // A verification that waited could pass a late batch into the next transaction.
+            ProducerOperation::Verify(_) => false,
+            // As in Kafka, the first protocol refuses a fenced producer in every state.
+            ProducerOperation::End(end)
+                if end.version == TransactionVersion::V1 && self.metadata.check_owner(end.producer).is_err() =>
+            {
+                false
+            }
+            _ => self.metadata.state.is_prepared() || !self.waiting.is_empty(),
+        }
+    }
+}
+
 /// A request without a decision.
 #[derive(Debug, Clone)]
 pub(super) struct Waiting {
@@ -88,6 +105,11 @@ impl Step {
         TransactionVersion::v2_if(self.feature_level >= 2)
     }
 
+    /// Writes a record, so that a deposed coordinator can't respond. The empty id doesn't exist, so its removal changes nothing.
+    fn confirm_leadership(&mut self) {
+        self.effects.records.push(record("", None));
+    }
+
     pub(super) fn write(&mut self, id: &str, mut metadata: TransactionMetadata) {
         metadata.updated = self.now;
         self.effects
@@ -115,15 +137,12 @@ impl TransactionShard {
     /// Decides a request, or lets it wait behind markers and earlier requests (TXCO-4).
     fn admit(&mut self, token: ReplyToken, request: ProducerRequest, step: &mut Step) {
         let id = Arc::clone(&request.transactional_id);
-        // A verification that waited could pass a late batch into the next transaction.
-        let may_wait = !matches!(request.operation, ProducerOperation::Verify(_));
         let waiting = Waiting {
             token,
             until: step.now.plus_ms(WAIT_MS),
             request,
         };
-        let is_busy =
-            |entry: &&mut Entry| may_wait && (entry.metadata.state.is_prepared() || !entry.waiting.is_empty());
+        let is_busy = |entry: &&mut Entry| entry.delays(&waiting.request.operation);
         match self.entries.get_mut(&id).filter(is_busy) {
             Some(entry) if entry.waiting.len() < WAITING_MAX => entry.waiting.push_back(waiting),
             Some(_) => step
@@ -143,8 +162,7 @@ impl TransactionShard {
         {
             Decision::Respond(response) => {
                 if request.confirm_leadership {
-                    // The empty id doesn't exist, so its removal changes nothing.
-                    step.effects.records.push(record("", None));
+                    step.confirm_leadership();
                 }
                 step.effects.reply_committed(*token, response);
             }
@@ -257,6 +275,11 @@ impl CoordinatorShard for TransactionShard {
                 self.on_marker_written(&job, &partition);
                 step.effects
                     .reply(token, TransactionResponse::Done(job.marker.producer));
+            }
+            TransactionRequest::FindResult(producer, partition) => {
+                step.confirm_leadership();
+                step.effects
+                    .reply_committed(token, self.find_result(producer, &partition));
             }
             TransactionRequest::Describe(id) => step.effects.reply_committed(token, self.describe(&id)),
             TransactionRequest::List(filters) => step.effects.reply_committed(token, self.list(&filters, now)),

@@ -9,7 +9,7 @@ use types::{
     TransactionVersion,
 };
 
-use super::TransactionResponse::{Done, Refused};
+use super::TransactionResponse::{Done, Found, Refused};
 use super::TransactionState::*;
 use super::*;
 use crate::{CoordinatorRecord, CoordinatorShard, ReplyToken, ShardEffects};
@@ -181,6 +181,41 @@ fn the_next_transaction_waits_for_the_markers_but_not_for_ever() {
     assert_eq!((driver.add(at(4)), driver.add(at(5))), (vec![], vec![]));
     assert_eq!(driver.write_markers(), [Refused(ProducerFenced), Done(at(5))]);
     assert_eq!(driver.state(), Some(Ongoing));
+}
+
+#[test]
+fn a_fenced_producer_of_the_first_protocol_does_not_wait_for_markers() {
+    for state in [PrepareCommit, PrepareAbort] {
+        let mut driver = Driver::with(state, 5);
+        assert_eq!((driver.end(V1, 5, true), driver.end(V2, 4, true)), (vec![], vec![]));
+        assert_eq!(driver.end(V1, 4, true), [Refused(ProducerFenced)]);
+    }
+}
+
+#[test]
+fn an_open_transaction_counts_as_committed_only_if_its_epoch_proves_it() {
+    use TransactionResult::{Committed, Ended, Undecided};
+    for (state, version, open, expected) in [
+        (Ongoing, V2, at(5), Found(Some(Undecided))),
+        (Ongoing, V2, at(4), Found(Some(Ended))),
+        (Ongoing, V2, ROTATED, Found(None)),
+        (PrepareCommit, V2, at(4), Refused(ConcurrentTransactions)),
+        (CompleteCommit, V2, at(4), Found(Some(Committed))),
+        (CompleteCommit, V2, at(3), Found(Some(Ended))),
+        (CompleteCommit, V1, at(4), Found(Some(Ended))),
+        (CompleteCommit, V1, at(5), Found(Some(Ended))),
+        (CompleteAbort, V2, at(4), Found(Some(Ended))),
+    ] {
+        let metadata = TransactionMetadata {
+            version,
+            ..stored(state, 5)
+        };
+        let mut driver = Driver::load(vec![record::record("id", Some(metadata.encode(2)))]);
+        let request = TransactionRequest::FindResult(open, partition());
+        let effects = driver.shard.decide(driver.now, ReplyToken(0), request, &Newest);
+        assert_eq!(effects.records.len(), 1, "a record proves the leadership");
+        assert_eq!(driver.execute(effects), [expected], "{state:?} {version:?} {open:?}");
+    }
 }
 
 #[test]

@@ -1,5 +1,6 @@
-//! `kafka-transactions` ends transactions that block `read_committed` consumers.
+//! Transactions that could block `read_committed` consumers, and `kafka-transactions`, which shows and ends them.
 
+use std::fs;
 use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::ensure;
@@ -66,6 +67,10 @@ fn read(cluster: &Cluster, level: &str) -> Vec<String> {
 /// Commits a transaction, and waits for its marker.
 fn commit(cluster: &Cluster, id: &str) {
     open_transaction(cluster, id).commit_transaction(PATIENCE).unwrap();
+    wait_for_commit(cluster, id);
+}
+
+fn wait_for_commit(cluster: &Cluster, id: &str) {
     wait_until("the marker", 60, || {
         let rows = transactions(cluster, &format!("describe --transactional-id {id}"))?;
         Ok(rows[0].contains("CompleteCommit").then_some(()))
@@ -119,4 +124,64 @@ fn a_terminated_transaction_is_aborted_and_its_producer_is_fenced() {
     transactions(&cluster, "forceTerminateTransaction --transactionalId stuck").unwrap();
     stuck.commit_transaction(PATIENCE).unwrap_err();
     assert_eq!(read(&cluster, "read_committed"), ["after"]);
+}
+
+#[test]
+fn a_transaction_whose_marker_an_unclean_election_has_lost_does_not_hang() {
+    let mut cluster = ClusterBuilder::separate(1, 3)
+        .property("transaction.state.log.num.partitions", "3")
+        .property("transaction.state.log.min.isr", "1")
+        .start()
+        .unwrap();
+    cluster
+        .create_topic(&TopicSpec::new(TOPIC, 1, 2).config("min.insync.replicas", "1"))
+        .unwrap();
+    let replicas = cluster.partitions(TOPIC).unwrap().remove(0).replicas;
+    let (last, behind) = (replicas[0], replicas[1]);
+    let (_aborted, ongoing) = (
+        open_transaction(&cluster, "aborted"),
+        open_transaction(&cluster, "ongoing"),
+    );
+    cluster.terminate(behind).unwrap();
+    transactions(&cluster, "forceTerminateTransaction --transactionalId aborted").unwrap();
+    cluster.terminate(last).unwrap();
+    cluster.node(behind).unwrap().start().unwrap();
+    cluster.node(behind).unwrap().wait_until_ready(60).unwrap();
+    run(&cluster, "cluster elect --type unclean held/0").unwrap();
+
+    cluster
+        .node(behind)
+        .unwrap()
+        .wait_for_log("whose marker was lost", 60)
+        .unwrap();
+    ongoing.commit_transaction(PATIENCE).unwrap();
+    wait_for_commit(&cluster, "ongoing");
+    assert_eq!(read(&cluster, "read_committed"), ["ongoing"]);
+}
+
+#[test]
+fn a_log_from_another_cluster_is_read_right_and_its_producers_fence_no_new_ones() {
+    let directory = |cluster: &Cluster| cluster.nodes()[0].replica_directory("held-0");
+    let mut old = one_node();
+    // The second instance aborts the first one's transaction, and raises the epoch of the cluster's first producer id.
+    drop(open_transaction(&old, "old"));
+    commit(&old, "old");
+    old.terminate(1).unwrap();
+    let files: Vec<_> = fs::read_dir(directory(&old))
+        .unwrap()
+        .map(Result::unwrap)
+        .filter(|file| file.file_name() != "partition.metadata")
+        .map(|file| (file.file_name(), fs::read(file.path()).unwrap()))
+        .collect();
+    drop(old);
+
+    let mut new = one_node();
+    new.terminate(1).unwrap();
+    for (name, bytes) in files {
+        fs::write(directory(&new).join(name), bytes).unwrap();
+    }
+    new.start_all().unwrap();
+    commit(&new, "new");
+    assert_eq!(read(&new, "read_committed"), ["old", "new"]);
+    assert_eq!(read(&new, "read_uncommitted"), ["old", "old", "new"]);
 }

@@ -36,7 +36,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
                     partition: PartitionIndex(index),
                 };
                 let written = match permitted {
-                    Ok(()) => broker.transaction_calls.write_marker(&to, marker, None).await,
+                    Ok(()) => broker.transaction_calls.write_marker(&to, marker).await,
                     refused => refused,
                 };
                 let code = written.err().unwrap_or(ErrorCode::None).code();

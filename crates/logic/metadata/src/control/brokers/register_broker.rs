@@ -13,7 +13,7 @@ use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuil
 use crate::control::{ControlContext, Decision};
 use crate::image::{BrokerRegistration, MetadataImage};
 use crate::levels::{LevelMismatch, Release};
-use crate::proto::{MetadataRecord, RegisterBroker, RegisterBrokerRequest, RegisterBrokerResponse};
+use crate::proto::{MetadataRecord, ProducerIds, RegisterBroker, RegisterBrokerRequest, RegisterBrokerResponse};
 
 /// Why a registration is refused.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -82,6 +82,18 @@ pub fn register_broker(
         .to_record()
         .into(),
     );
+    // A log from another cluster has ids that this one hasn't allocated. A new producer with such an id would inherit
+    // the old one's sequences, producer epoch and coordinator epoch.
+    if let Some(highest) = request.highest_producer_id
+        && highest >= image.next_producer_id().0
+    {
+        let skipped = ProducerIds {
+            broker_id: id.0,
+            broker_epoch: epoch,
+            next_producer_id: highest.saturating_add(1),
+        };
+        records.push(skipped.into());
+    }
     Ok(Decision {
         records,
         response: RegisterBrokerResponse {

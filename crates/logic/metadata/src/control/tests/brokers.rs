@@ -214,3 +214,16 @@ fn an_unregistered_broker_leads_nothing() {
     }));
     assert_eq!(code(again.error_code), ErrorCode::BrokerIdNotRegistered);
 }
+
+#[test]
+fn producer_ids_in_a_brokers_logs_are_skipped() {
+    let mut cluster = Cluster::new(1);
+    for (highest_producer_id, next) in [(None, 0), (Some(0), 1), (Some(5_000), 5_001), (Some(7), 5_001)] {
+        let request = proto::RegisterBrokerRequest {
+            highest_producer_id,
+            ..cluster.registration(1)
+        };
+        assert_eq!(cluster.request(Request::RegisterBroker(request)).error_code, 0);
+        assert_eq!(cluster.image.next_producer_id().0, next);
+    }
+}

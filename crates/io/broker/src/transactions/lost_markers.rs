@@ -1,0 +1,131 @@
+//! Ends transactions whose marker an unclean election has lost. They would block `read_committed` consumers for ever.
+//!
+//! - LOST-1: the leader reads the producer's state, then asks the coordinators, and appends a marker only if the state is unchanged.
+//!   A transaction is complete only after its markers (TXCO-2), so a transaction that is still open has lost its marker.
+//! - LOST-2: the marker is an abort, unless the coordinator knows that this transaction is committed.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use metadata::{ImageDelta, LeaderRecovery, MetadataImage};
+use parking_lot::Mutex;
+use partition::producer_state::ProducerEntry;
+use rpc::proto::transaction_call::Call;
+use rpc::proto::{FindResult, FoundResult};
+use tokio::time::timeout;
+use types::{
+    BrokerId, ErrorCode, PartitionIndex, ProducerIdAndEpoch, TopicIdPartition, TopicPartition, TransactionVersion,
+};
+
+use super::TransactionCalls;
+use crate::apis::KafkaError;
+use crate::coordinator::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
+use crate::partition::Partition;
+
+/// The pause after a failed check. New metadata ends it.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// The partitions that this broker leads after an unclean election, until their open transactions are checked.
+#[derive(Debug, Default)]
+pub(super) struct UncleanPartitions(Mutex<BTreeSet<TopicIdPartition>>);
+
+impl UncleanPartitions {
+    pub(super) fn on_image(&self, image: &MetadataImage, delta: &ImageDelta, local: BrokerId) {
+        if image.topic(TRANSACTIONS_TOPIC).is_none() {
+            return;
+        }
+        let elected = delta.partitions_changed.iter().filter(|id| {
+            image.partition(**id).is_some_and(|partition| {
+                partition.leader == Some(local) && partition.recovery == LeaderRecovery::Recovering
+            })
+        });
+        self.0.lock().extend(elected);
+    }
+}
+
+impl TransactionCalls {
+    /// Checks one transaction at a time. The task ends with the runtime.
+    pub(crate) async fn replace_lost_markers(self: Arc<Self>) {
+        let mut images = self.image_changes.subscribe();
+        loop {
+            let due = std::mem::take(&mut *self.unclean.0.lock());
+            for partition in due.into_iter().filter_map(|id| self.replicas.partition(id)) {
+                if let Err(error) = self.check_partition(&partition).await {
+                    tracing::debug!(partition = %partition.id(), %error, "open transactions aren't checked yet, retrying");
+                    self.unclean.0.lock().insert(partition.id());
+                }
+            }
+            if self.unclean.0.lock().is_empty() {
+                let _ = images.changed().await;
+            } else {
+                let _ = timeout(PAUSE, images.changed()).await;
+            }
+        }
+    }
+
+    async fn check_partition(&self, partition: &Partition) -> Result<(), ErrorCode> {
+        // Only the group coordinator may append there, because its state must follow the log.
+        if partition.topic().as_str() == OFFSETS_TOPIC {
+            return Ok(());
+        }
+        let mut result = Ok(());
+        for open in partition.inherited_transactions()? {
+            result = result.and(self.check_transaction(partition, &open).await);
+        }
+        result
+    }
+
+    async fn check_transaction(&self, partition: &Partition, open: &ProducerEntry) -> Result<(), ErrorCode> {
+        let name = TopicPartition {
+            topic: partition.topic().clone(),
+            partition: partition.id().partition,
+        };
+        let producer = ProducerIdAndEpoch {
+            id: open.producer_id,
+            epoch: open.producer_epoch,
+        };
+        let FoundResult { ended, committed } = self.ask_coordinators(producer, &name).await?;
+        if ended {
+            partition
+                .append_lost_marker(open, committed)
+                .map_err(|error| error.code())?;
+            tracing::warn!(topic = %name.topic, partition = %name.partition, producer_id = producer.id.0,
+                first_offset = open.current_txn_first_offset.map(|offset| offset.0), committed,
+                "ended a transaction whose marker was lost in an unclean election");
+        }
+        Ok(())
+    }
+
+    /// Asks all shards, because a partition doesn't know the transactional id.
+    async fn ask_coordinators(
+        &self,
+        producer: ProducerIdAndEpoch,
+        name: &TopicPartition,
+    ) -> Result<FoundResult, ErrorCode> {
+        let image = self.replicas.host().image.load_full();
+        let topic = image.topic(TRANSACTIONS_TOPIC).ok_or(ErrorCode::NotCoordinator)?;
+        let calls = (0..).take(topic.partitions.len()).map(|shard| async move {
+            let coordinator = self
+                .leadership(TRANSACTIONS_TOPIC, PartitionIndex(shard))
+                .ok_or(ErrorCode::NotCoordinator)?;
+            let find = FindResult {
+                partition: Some(self.to_message(name)),
+                shard,
+            };
+            self.call(coordinator, producer, TransactionVersion::V1, Call::FindResult(find))
+                .await
+        });
+        let replies = join_all(calls).await;
+        if let Some(found) = replies.iter().flatten().find_map(|reply| reply.found) {
+            return Ok(found);
+        }
+        // The producer id is unknown only if every shard has answered.
+        replies.into_iter().try_for_each(|reply| reply.map(drop))?;
+        Ok(FoundResult {
+            ended: true,
+            committed: false,
+        })
+    }
+}

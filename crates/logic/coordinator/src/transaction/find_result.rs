@@ -1,0 +1,39 @@
+//! Tells a partition's leader whether an open transaction still gets a marker. An unclean election may have lost it.
+
+use types::{ErrorCode, ProducerIdAndEpoch, TopicPartition, TransactionVersion};
+
+use super::TransactionState::{CompleteCommit, Ongoing, PrepareAbort, PrepareCommit};
+use super::{TransactionResponse, TransactionShard};
+
+/// The coordinator's knowledge of a transaction that is open in a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TransactionResult {
+    /// The transaction is ongoing, so the partition will get a marker.
+    Undecided,
+    /// The transaction is committed, and no marker follows.
+    Committed,
+    /// No marker follows. The transaction is aborted, or its result isn't stored any more.
+    Ended,
+}
+
+impl TransactionShard {
+    /// Searches all ids, because a partition knows only the producer id. Unclean elections are too rare for an index.
+    pub(super) fn find_result(&self, producer: ProducerIdAndEpoch, partition: &TopicPartition) -> TransactionResponse {
+        let mut all = self.entries.values().map(|entry| &entry.metadata);
+        let Some(present) = all.find(|metadata| metadata.producer.id == producer.id) else {
+            return TransactionResponse::Found(None);
+        };
+        // Only the second protocol gives each transaction an epoch of its own.
+        let is_last = present.version == TransactionVersion::V2
+            && producer.epoch.0.checked_add(1) == Some(present.producer.epoch.0);
+        TransactionResponse::Found(Some(match present.state {
+            // The previous leader may have acknowledged the marker already.
+            PrepareCommit | PrepareAbort => return TransactionResponse::Refused(ErrorCode::ConcurrentTransactions),
+            Ongoing if present.producer == producer && present.partitions.contains(partition) => {
+                TransactionResult::Undecided
+            }
+            CompleteCommit if is_last => TransactionResult::Committed,
+            _ => TransactionResult::Ended,
+        }))
+    }
+}
