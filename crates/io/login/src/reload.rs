@@ -84,14 +84,15 @@ impl NodeSecurity {
 
 impl Stores {
     fn reload(&self, settings: &TlsConfig) -> Result<bool, SecurityError> {
-        let mut changed = self
-            .server
-            .as_ref()
-            .map_or(Ok(false), |server| server.refresh(settings))?;
+        // The clients come first, because they refuse stores that other nodes wouldn't trust.
+        let mut changed = false;
         for client in &self.clients {
             changed |= client.refresh(settings)?;
         }
-        Ok(changed)
+        Ok(self
+            .server
+            .as_ref()
+            .map_or(Ok(changed), |server| server.refresh(settings))?)
     }
 }
 

@@ -33,7 +33,7 @@ impl Client {
     /// Loads the stores of a client that announces itself as a node. It blocks.
     pub fn for_node(config: &TlsConfig) -> Result<Arc<Self>, TlsError> {
         Ok(Arc::new(Self {
-            setup: Reloadable::new(config)?,
+            setup: Reloadable::new(config)?.between_nodes(),
             is_node: true,
         }))
     }

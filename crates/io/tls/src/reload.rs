@@ -18,6 +18,7 @@ pub(crate) struct Reloadable {
     current: Mutex<Arc<Setup>>,
     /// The files' fingerprint at the last refresh. Its lock also lets only one refresh run.
     last_seen: Mutex<u64>,
+    is_between_nodes: bool,
 }
 
 impl Reloadable {
@@ -26,7 +27,16 @@ impl Reloadable {
         Ok(Self {
             last_seen: Mutex::new(setup.fingerprint),
             current: Mutex::new(Arc::new(setup)),
+            is_between_nodes: false,
         })
+    }
+
+    /// The peers have the same stores. So a keystore of a new authority must wait for the truststore that has it.
+    pub(crate) fn between_nodes(self) -> Self {
+        Self {
+            is_between_nodes: true,
+            ..self
+        }
     }
 
     pub(crate) fn current(&self) -> Arc<Setup> {
@@ -59,6 +69,9 @@ impl Reloadable {
         }
         check_succession(&current.keystore.leaves(), &next.keystore.leaves(), config)
             .map_err(|problem| TlsError::new(&next.keystore.name, problem))?;
+        if self.is_between_nodes && current.check_trusts_itself().is_ok() {
+            next.check_trusts_itself()?;
+        }
         Ok(next)
     }
 }

@@ -48,6 +48,20 @@ impl Setup {
         self.truststore.as_ref().unwrap_or_else(|| Truststore::system())
     }
 
+    /// See [`check_trusts_itself`].
+    pub(crate) fn check_trusts_itself(&self) -> Result<(), TlsError> {
+        let verdicts = self
+            .keystore
+            .chains()
+            .map(|chain| self.truststore().verify(chain, Purpose::Server, UnixTime::now()));
+        verdicts.reduce(Result::or).unwrap_or(Ok(())).map_err(|distrust| {
+            TlsError::new(
+                &self.keystore.name,
+                format!("nodes with these settings would refuse each other: {}", distrust.reason),
+            )
+        })
+    }
+
     /// The keys for session tickets (TLS-1). The first handshake creates them, because the first random number is slow.
     pub(crate) fn ticketer(&self) -> Option<Arc<dyn ProducesTickets>> {
         self.ticketer.get_or_init(|| Ticketer::new().ok()).clone()
@@ -57,15 +71,5 @@ impl Setup {
 /// Checks that a node with these settings accepts the certificate of another node with the same settings. Host names
 /// aren't checked, as in Kafka.
 pub fn check_trusts_itself(config: &TlsConfig) -> Result<(), TlsError> {
-    let setup = Setup::load(config, &Sources::read(config)?)?;
-    let verdicts = setup
-        .keystore
-        .chains()
-        .map(|chain| setup.truststore().verify(chain, Purpose::Server, UnixTime::now()));
-    verdicts.reduce(Result::or).unwrap_or(Ok(())).map_err(|distrust| {
-        TlsError::new(
-            &setup.keystore.name,
-            format!("nodes with these settings would refuse each other: {}", distrust.reason),
-        )
-    })
+    Setup::load(config, &Sources::read(config)?)?.check_trusts_itself()
 }

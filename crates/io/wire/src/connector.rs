@@ -59,8 +59,9 @@ impl ConnectError {
     #[must_use]
     pub fn is_refusal(&self) -> bool {
         match self {
-            Self::Stores(_) | Self::Token(_) | Self::Sasl(_) | Self::Refused(_) => true,
+            Self::Stores(_) | Self::Sasl(_) | Self::Refused(_) => true,
             Self::Tls(error) => error.is_refusal(),
+            Self::Token(error) => error.is_refusal(),
             Self::Interrupted(error) => matches!(error, FrameError::NotKafka(_)),
             Self::Io(_) => false,
         }

@@ -28,9 +28,15 @@ impl Secured {
             .property("ssl.truststore.type", "PEM")
             .property("sasl.enabled.mechanisms", "SCRAM-SHA-256")
             .property("sasl.mechanism.inter.broker.protocol", "SCRAM-SHA-256")
-            .property("listener.name.plaintext.scram-sha-256.sasl.jaas.config", &format!("{SCRAM} username=node password=sesame;"))
+            .property(
+                "listener.name.plaintext.scram-sha-256.sasl.jaas.config",
+                &format!("{SCRAM} username=node password=sesame;"),
+            )
             .property("klamm.bootstrap.scram", "SCRAM-SHA-256=[name=alice,password=first]");
-        let mut secured = Self { cluster: cluster.prepare_only().unwrap(), files: tempfile::tempdir().unwrap() };
+        let mut secured = Self {
+            cluster: cluster.prepare_only().unwrap(),
+            files: tempfile::tempdir().unwrap(),
+        };
         let keystore = secured.write("keystore", &keystore(authority));
         let truststore = secured.write("truststore", &authority.certificate_pem());
         secured.use_password("first");
@@ -54,12 +60,23 @@ impl Secured {
 
     fn use_password(&self, password: &str) {
         let fixed = "security.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-256\nssl.truststore.type=PEM\nssl.truststore.location=truststore";
-        self.write("client", &format!("{fixed}\nsasl.jaas.config={SCRAM} username=alice password={password};"));
+        self.write(
+            "client",
+            &format!("{fixed}\nsasl.jaas.config={SCRAM} username=alice password={password};"),
+        );
     }
 
     fn command(&self, line: &str) -> Command {
         let mut command = Command::new(klamm_binary().unwrap());
-        command.args(line.split(' ')).args(["--bootstrap-server", &self.cluster.bootstrap(), "--command-config", "client"]).current_dir(&self.files);
+        command
+            .args(line.split(' '))
+            .args([
+                "--bootstrap-server",
+                &self.cluster.bootstrap(),
+                "--command-config",
+                "client",
+            ])
+            .current_dir(&self.files);
         command
     }
 
@@ -84,21 +101,25 @@ fn authority_key_and_password_change_without_a_failed_send() {
             secured.run("produce load new").unwrap();
             sent += 2;
             let mut nodes = secured.cluster.nodes().iter();
-            Ok(nodes.all(|node| node.log().matches(event).count() >= 2 * times).then_some(()))
+            Ok(nodes
+                .all(|node| node.log().matches(event).count() >= 2 * times)
+                .then_some(()))
         });
         done.unwrap();
     };
-    secured.write("truststore", &(old.certificate_pem() + &new.certificate_pem()));
-    send_until(&secured, "reloaded the keystore", 1);
     let next = keystore(&new);
     secured.write("keystore", &next[..next.len() / 2]);
     send_until(&secured, "keeping the old keystore", 1);
     secured.write("keystore", &next);
-    send_until(&secured, "reloaded the keystore", 2);
-    secured.run("kafka-configs --alter --user alice --add-config SCRAM-SHA-256=[password=second]").unwrap();
+    send_until(&secured, "would refuse each other", 1);
+    secured.write("truststore", &(old.certificate_pem() + &new.certificate_pem()));
+    send_until(&secured, "reloaded the keystore", 1);
+    secured
+        .run("kafka-configs --alter --user alice --add-config SCRAM-SHA-256=[password=second]")
+        .unwrap();
     secured.use_password("second");
     secured.write("truststore", &new.certificate_pem());
-    send_until(&secured, "reloaded the keystore", 3);
+    send_until(&secured, "reloaded the keystore", 2);
     assert!(producer.wait().unwrap().success());
 
     // A restarted node needs new connections to the others.
@@ -106,7 +127,10 @@ fn authority_key_and_password_change_without_a_failed_send() {
     secured.cluster.node(1).unwrap().start().unwrap();
     secured.cluster.nodes()[0].wait_until_ready(60).unwrap();
     let end = format!("load:0:{sent}\n");
-    wait_until(&end, 60, || Ok((secured.run("kafka-get-offsets --topic load").as_ref() == Ok(&end)).then_some(()))).unwrap();
+    wait_until(&end, 60, || {
+        Ok((secured.run("kafka-get-offsets --topic load").as_ref() == Ok(&end)).then_some(()))
+    })
+    .unwrap();
 }
 
 #[test]
@@ -114,11 +138,17 @@ fn a_certificate_of_another_cluster_is_refused_as_a_setting_and_from_a_node() {
     let (ours, theirs) = (Authority::new("ours").unwrap(), Authority::new("theirs").unwrap());
     let mut secured = Secured::start(&ours);
     let foreign = secured.write("foreign", &keystore(&theirs));
-    let set = |file: &str| secured.run(&format!("kafka-configs --alter --broker 1 --add-config listener.name.plaintext.ssl.keystore.location={file}"));
+    let set = |file: &str| {
+        secured.run(&format!(
+            "kafka-configs --alter --broker 1 --add-config listener.name.plaintext.ssl.keystore.location={file}"
+        ))
+    };
     let refusal = set(&foreign).unwrap_err();
     assert!(refusal.contains("CN=theirs"), "{refusal}");
     set(&secured.write("renewed", &keystore(&ours))).unwrap();
-    secured.cluster.nodes()[0].wait_for_log("reloaded the keystore", 30).unwrap();
+    secured.cluster.nodes()[0]
+        .wait_for_log("reloaded the keystore", 30)
+        .unwrap();
 
     // The stranger trusts this cluster, and knows its id and its passwords.
     let both = secured.write("both", &(ours.certificate_pem() + &theirs.certificate_pem()));
@@ -129,5 +159,7 @@ fn a_certificate_of_another_cluster_is_refused_as_a_setting_and_from_a_node() {
     stranger.start().unwrap();
     stranger.wait_for_log("failed to log in to another node", 60).unwrap();
     assert_eq!(stranger.http_get("readyz").unwrap().0, 503);
-    secured.cluster.nodes()[0].wait_for_log("refused a call to the internal services", 60).unwrap();
+    secured.cluster.nodes()[0]
+        .wait_for_log("refused a call to the internal services", 60)
+        .unwrap();
 }

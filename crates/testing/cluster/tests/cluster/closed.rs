@@ -70,13 +70,19 @@ impl Peer {
 
 fn secured_node() -> Cluster {
     let mut cluster = ClusterBuilder::new(1)
-        .property("listener.security.protocol.map", "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT")
+        .property(
+            "listener.security.protocol.map",
+            "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
+        )
         .property("sasl.enabled.mechanisms", "PLAIN")
         .property("sasl.mechanism.inter.broker.protocol", "PLAIN")
         .property("sasl.mechanism.controller.protocol", "PLAIN")
         .property("listener.name.plaintext.plain.sasl.jaas.config", JAAS)
         .property("listener.name.controller.plain.sasl.jaas.config", JAAS)
-        .property("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+        .property(
+            "authorizer.class.name",
+            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        )
         .property("super.users", "User:node")
         .prepare_only()
         .unwrap();
@@ -92,7 +98,11 @@ fn nothing_is_served_before_the_login_and_only_nodes_reach_grpc() {
     let ports = node.ports();
     for port in [ports.client, ports.controller] {
         let sizes = [0, -1, 512 * 1024 + 1, i32::MAX].map(i32::to_be_bytes);
-        for early in sizes.iter().map(|size| &size[..]).chain([&metadata, GRPC, b"NODE\0\0\0\x01+"]) {
+        for early in sizes
+            .iter()
+            .map(|size| &size[..])
+            .chain([&metadata, GRPC, b"NODE\0\0\0\x01+"])
+        {
             assert!(!Peer::to(port).gets_answer(early), "{early:?}");
         }
         let mut halfway = Peer::to(port);
@@ -109,13 +119,20 @@ fn nothing_is_served_before_the_login_and_only_nodes_reach_grpc() {
     // After version 0 of the handshake, messages are bare. The first request may follow in the same write.
     let mut old = Peer::to(ports.client);
     assert_eq!(old.call(SASL_HANDSHAKE, 0, PLAIN), 0);
-    assert_eq!(old.exchange(&[frame(b"\0alice\0sesame"), metadata.clone()].concat()), b"");
+    assert_eq!(
+        old.exchange(&[frame(b"\0alice\0sesame"), metadata.clone()].concat()),
+        b""
+    );
     assert!(old.gets_answer(b""));
     let mut again = Peer::logged_in(ports.client, "alice");
     assert_eq!(again.call(SASL_HANDSHAKE, 1, PLAIN), 34);
     assert!(again.gets_answer(&metadata));
 
-    for reason in ["wrong password", "sasl.server.max.receive.size", "User:alice has no ClusterAction"] {
+    for reason in [
+        "wrong password",
+        "sasl.server.max.receive.size",
+        "User:alice has no ClusterAction",
+    ] {
         node.wait_for_log(reason, 30).unwrap();
     }
     let metrics = node.http_get("metrics").unwrap().1;
