@@ -41,8 +41,8 @@ class ChartTest(unittest.TestCase):
         for value, message in {
             "listeners.client.protocol=SASL_PLAINTEXT": "Only PLAINTEXT works",
             "listeners.external.protocol=SSL": "Only PLAINTEXT works",
-            "sasl.client.users={app}": "doesn't serve TLS, SASL or ACLs",
-            "extraConfig=authorizer.class.name=StandardAuthorizer": "doesn't serve TLS, SASL or ACLs",
+            "sasl.client.users={app}": "doesn't set up TLS, SASL or ACLs",
+            "extraConfig=authorizer.class.name=StandardAuthorizer": "doesn't set up TLS, SASL or ACLs",
             "networkPolicy.allowExternal=false": "put a NetworkPolicy",
             "externalAccess.autoDiscovery.enabled=true": "autoDiscovery.enabled isn't supported",
             "controller.replicaCount=5": "needs 5 nodePorts",

@@ -1,7 +1,7 @@
 {{/* Refuses values that the chart can't honour, if ignoring them would expose data or break clients. */}}
 {{- define "klamm.checks" -}}
 {{- $values := .Values -}}
-{{- $insecure := "Klamm doesn't serve TLS, SASL or ACLs yet" -}}
+{{- $insecure := "this chart doesn't set up TLS, SASL or ACLs" -}}
 {{- range list "client" "controller" "interbroker" (ternary "external" "" $values.externalAccess.enabled) | compact -}}
   {{- $protocol := (index $values.listeners .).protocol | default "" | upper -}}
   {{- if not (has $protocol (list "" "PLAINTEXT")) -}}
