@@ -7,8 +7,8 @@ use admin::program::{is_broken_pipe, runtime};
 use bench::BenchCommand;
 use clap::Subcommand;
 use commands::{
-    ClusterCommand, CompletionArgs, ConfigCommand, ConsumeArgs, GroupCommand, HealthcheckArgs, ProduceArgs,
-    TopicCommand,
+    AclCommand, ClusterCommand, CompletionArgs, ConfigCommand, ConsumeArgs, GroupCommand, HealthcheckArgs, ProduceArgs,
+    TopicCommand, UserCommand,
 };
 use verify::VerifyArgs;
 
@@ -34,6 +34,12 @@ pub(crate) enum Command {
     /// Describe the metadata quorum, change its voters, recover it.
     #[command(subcommand)]
     Quorum(QuorumCommand),
+    /// List, add and remove ACLs, and check what they allow.
+    #[command(subcommand)]
+    Acl(AclCommand),
+    /// List, create and delete SCRAM users, and change their passwords.
+    #[command(subcommand)]
+    User(UserCommand),
     /// Write records from the arguments or from standard input.
     Produce(ProduceArgs),
     /// Read records and print them.
@@ -59,7 +65,7 @@ pub(crate) enum Command {
 /// all its commands.
 #[must_use]
 pub(crate) fn run(command: Command, whole: clap::Command) -> ExitCode {
-    match execute(command, whole) {
+    match execute(command, whole).and(admin::relay::finish()) {
         Ok(()) => ExitCode::SUCCESS,
         // `klamm consume … | head` closes the pipe early, which isn't an error.
         Err(error) if is_broken_pipe(&error) => ExitCode::SUCCESS,
@@ -77,6 +83,8 @@ fn execute(command: Command, whole: clap::Command) -> anyhow::Result<()> {
         Command::Config(command) => runtime()?.block_on(command.run()),
         Command::Cluster(command) => runtime()?.block_on(command.run()),
         Command::Quorum(command) => runtime()?.block_on(command.run()),
+        Command::Acl(command) => runtime()?.block_on(command.run()),
+        Command::User(command) => runtime()?.block_on(command.run()),
         Command::Produce(args) => args.run(&runtime()?),
         Command::Consume(args) => runtime()?.block_on(args.run()),
         Command::Verify(args) => args.run(),

@@ -118,6 +118,9 @@ fn arguments(run: &PlannedRun) -> Vec<String> {
     .to_vec();
     arguments.extend(["--faults".to_owned(), run.faults.to_string()]);
     arguments.extend(["--seed".to_owned(), run.seed.to_string()]);
+    if run.secure {
+        arguments.push("--secure".to_owned());
+    }
     if run.overlap {
         arguments.push("--overlap".to_owned());
     }

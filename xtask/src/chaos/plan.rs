@@ -3,6 +3,8 @@
 /// A power cut of all nodes loses unsynced data on every replica. So its runs need `flush.messages=1` and contain no
 /// other faults.
 const POWER_ALL: &str = "power-all";
+/// The short run with most kinds of faults. Its nodes are secured.
+const EACH: &str = "each";
 /// The number of faults of each kind in the long campaign. There are more kills.
 const FULL: u32 = 20;
 const FULL_KILLS: u32 = 200;
@@ -16,6 +18,8 @@ pub(super) struct PlannedRun {
     pub(super) kinds: Vec<String>,
     pub(super) faults: u32,
     pub(super) overlap: bool,
+    /// Whether the nodes use TLS, SCRAM and ACLs.
+    pub(super) secure: bool,
     pub(super) seed: u64,
 }
 
@@ -30,7 +34,7 @@ pub(super) fn short(can: &[String]) -> Vec<PlannedRun> {
         .filter(|kind| can.iter().any(|own| own == kind))
         .collect();
     let runs = [
-        ("each", together, once, false),
+        (EACH, together, once, false),
         (POWER_ALL, vec![POWER_ALL], 1, false),
         (long[0], vec![long[0]], 1, false),
         (long[1], vec![long[1]], 1, false),
@@ -59,6 +63,7 @@ fn numbered<'a>(runs: impl IntoIterator<Item = (&'a str, Vec<&'a str>, u32, bool
             kinds: kinds.into_iter().map(str::to_owned).collect(),
             faults,
             overlap,
+            secure: name == EACH,
             seed,
         })
         .collect()

@@ -6,13 +6,16 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use admin::connection::Connection;
 use admin::explain::explain;
+use admin::local_security::{self, ADMIN, LocalSecurity};
 use admin::stop_signal::StopSignal;
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use clap::Args;
 use processes::{Layout, LocalCluster, NodeOptions, PortChoice};
 
-use super::supervisor::Supervisor;
+use super::secure_clients;
+use super::supervisor::{ANSWER_WITHIN, Supervisor};
 
 /// The preferred first port.
 const DEFAULT_PORT: u16 = 9092;
@@ -33,6 +36,9 @@ pub(crate) struct DevArguments {
     /// Use a temporary directory and delete it at the end.
     #[arg(long)]
     ephemeral: bool,
+    /// Use TLS, SCRAM and ACLs on all listeners; certificates and passwords are made in DIR/security.
+    #[arg(long)]
+    secure: bool,
     /// Number of nodes.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: u16,
@@ -77,6 +83,11 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
         None => PortChoice::Preferred(DEFAULT_PORT),
     };
     let layout = Layout::of(&data, arguments.nodes, choice)?;
+    let security = security(arguments, &layout, &data)?;
+    let mut connection = Connection::to(layout.servers().join(","), ANSWER_WITHIN);
+    if let Some(security) = &security {
+        connection = security.secure(connection, ADMIN)?;
+    }
     // The signal handler must exist before the nodes start. Otherwise an early Ctrl-C could leave nodes running.
     let stop = StopSignal::listen()?;
     if arguments.stop_with_stdin {
@@ -88,11 +99,14 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
         arguments.ephemeral,
         layout,
         &arguments.overrides,
-        NodeOptions::default(),
+        NodeOptions {
+            security: security.as_ref().map(LocalSecurity::node_properties),
+            ..NodeOptions::default()
+        },
     )?;
     cluster.wait_until_ready(|| stop.requested())?;
-    announce(arguments, &cluster, &data, began.elapsed())?;
-    let mut supervisor = Supervisor::new()?;
+    announce(arguments, &cluster, security.as_ref(), &data, began.elapsed())?;
+    let mut supervisor = Supervisor::new(connection)?;
     while !stop.requested() {
         supervisor.check(&mut cluster)?;
         stop.wait(CHECK_INTERVAL);
@@ -101,6 +115,22 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
         let _ = writeln!(io::stderr(), "stopping …");
     }
     cluster.stop()
+}
+
+/// The files for `--secure`. A cluster keeps its choice, because only a new cluster takes its first users.
+fn security(arguments: &DevArguments, layout: &Layout, data: &Path) -> anyhow::Result<Option<LocalSecurity>> {
+    let is_secured = data.join(local_security::FOLDER).exists();
+    let is_new = !is_secured && !data.join("node1.properties").exists();
+    let with = if is_secured { "with" } else { "without" };
+    ensure!(
+        is_new || is_secured == arguments.secure,
+        "the cluster in {} was created {with} --secure: start it {with} --secure, or choose another --data",
+        data.display()
+    );
+    arguments
+        .secure
+        .then(|| LocalSecurity::prepare(data, &layout.servers()))
+        .transpose()
 }
 
 /// Clients with a fixed address wouldn't find the cluster, or would find another one.
@@ -116,7 +146,13 @@ fn note_other_port(arguments: &DevArguments, layout: &Layout, data: &Path) {
     }
 }
 
-fn announce(arguments: &DevArguments, cluster: &LocalCluster, data: &Path, took: Duration) -> io::Result<()> {
+fn announce(
+    arguments: &DevArguments,
+    cluster: &LocalCluster,
+    security: Option<&LocalSecurity>,
+    data: &Path,
+    took: Duration,
+) -> io::Result<()> {
     let layout = cluster.layout();
     let pids: Vec<String> = cluster
         .nodes()
@@ -130,6 +166,9 @@ fn announce(arguments: &DevArguments, cluster: &LocalCluster, data: &Path, took:
     if arguments.quiet {
         writeln!(out, "bootstrap.servers={bootstrap}")?;
         writeln!(out, "metrics=http://127.0.0.1:{metrics}/metrics")?;
+        if let Some(security) = security {
+            writeln!(out, "command.config={}", security.client_properties(ADMIN).display())?;
+        }
         return out.flush();
     }
     let kept = if arguments.ephemeral { "not kept" } else { "kept" };
@@ -146,10 +185,15 @@ fn announce(arguments: &DevArguments, cluster: &LocalCluster, data: &Path, took:
     writeln!(out, "  metrics            http://127.0.0.1:{metrics}/metrics")?;
     writeln!(out, "  process ids        {}", pids.join(" "))?;
     writeln!(out)?;
-    writeln!(out, "Try:")?;
-    writeln!(out, "  klamm topic create orders --partitions 3 -b {first}")?;
-    writeln!(out, "  echo hello | klamm produce orders -b {first}")?;
-    writeln!(out, "  klamm consume orders --from-beginning -b {first}")?;
+    if let Some(security) = security {
+        writeln!(out, "{}", secure_clients::settings(security, first))?;
+        writeln!(out, "Try:\n{}", secure_clients::commands(security))?;
+    } else {
+        writeln!(out, "Try:")?;
+        writeln!(out, "  klamm topic create orders --partitions 3 -b {first}")?;
+        writeln!(out, "  echo hello | klamm produce orders -b {first}")?;
+        writeln!(out, "  klamm consume orders --from-beginning -b {first}")?;
+    }
     if let [_, _, .., last] = pids.as_slice() {
         writeln!(out, "  kill -9 {last}    # a failover; the node is started again")?;
     }

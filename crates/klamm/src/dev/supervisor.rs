@@ -15,7 +15,7 @@ use tokio::runtime::Runtime;
 /// A node is started again after this time, even if the others haven't taken over.
 const FAILOVER_WITHIN: Duration = Duration::from_secs(10);
 /// The time limit for one Metadata request.
-const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
 /// The state of a node that has exited and isn't ready again.
 #[derive(Debug, Clone, Copy)]
@@ -31,13 +31,15 @@ enum Outage {
 pub(super) struct Supervisor {
     outages: BTreeMap<i32, Outage>,
     runtime: Runtime,
+    connection: Connection,
 }
 
 impl Supervisor {
-    pub(super) fn new() -> Result<Self> {
+    pub(super) fn new(connection: Connection) -> Result<Self> {
         Ok(Self {
             outages: BTreeMap::new(),
             runtime: admin::program::runtime()?,
+            connection,
         })
     }
 
@@ -93,7 +95,7 @@ impl Supervisor {
         }
         let mut leaderless = 0;
         for server in servers {
-            let connection = Connection::to(server, ANSWER_WITHIN);
+            let connection = self.connection.redirected(server, ANSWER_WITHIN);
             let (_, metadata) = self.runtime.block_on(Brokers::of(&connection)).ok()?;
             let partitions = metadata.topics.iter().flat_map(|topic| &topic.partitions);
             let leaders: Vec<i32> = partitions.map(|partition| partition.leader_id.0).collect();

@@ -32,6 +32,8 @@ pub struct NodeOptions {
     pub clocks: bool,
     /// The binary with which the nodes start, if it isn't this program.
     pub other_binary: Option<PathBuf>,
+    /// A file of properties that secure the listeners `SASL_SSL` and `CONTROLLER`. Without it, the nodes use PLAINTEXT.
+    pub security: Option<PathBuf>,
     /// The list of the mounts, processes and networks of these nodes.
     pub trail: Trail,
 }
@@ -67,7 +69,15 @@ impl LocalCluster {
                 .then(|| NodeDisks::create(data, id, apart, &node_options.trail))
                 .transpose()?;
             let clock = node_options.clocks.then(|| Clock::create(data, id)).transpose()?;
-            let mut node = NodeProcess::prepare(data, id, &cluster.layout, overrides, disks, clock)?;
+            let mut node = NodeProcess::prepare(
+                data,
+                id,
+                &cluster.layout,
+                overrides,
+                node_options.security.as_deref(),
+                disks,
+                clock,
+            )?;
             node.trail = node_options.trail.clone();
             node.other_binary.clone_from(&node_options.other_binary);
             node.start()?;

@@ -3,6 +3,7 @@
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
@@ -48,6 +49,7 @@ impl NodeProcess {
         id: usize,
         layout: &Layout,
         overrides: &[String],
+        security: Option<&Path>,
         disks: Option<NodeDisks>,
         clock: Option<Clock>,
     ) -> anyhow::Result<Self> {
@@ -64,7 +66,15 @@ impl NodeProcess {
                 metadata: None,
             },
         };
-        fs::write(&path, properties(id, &place, layout, &directories))
+        let listener = if security.is_some() { "SASL_SSL" } else { "PLAINTEXT" };
+        let mut text = properties(id, &place, layout, &directories, listener);
+        let mut options = fs::File::options();
+        if let Some(file) = security {
+            text += &fs::read_to_string(file).with_context(|| format!("can't read {}", file.display()))?;
+            options.mode(0o600);
+        }
+        let file = options.write(true).create(true).truncate(true).open(&path);
+        file.and_then(|mut file| file.write_all(text.as_bytes()))
             .with_context(|| format!("can't write {}", path.display()))?;
         Ok(Self {
             id,
@@ -232,7 +242,7 @@ impl NodeProcess {
     }
 }
 
-fn properties(id: usize, place: &NodePlace, layout: &Layout, directories: &Directories) -> String {
+fn properties(id: usize, place: &NodePlace, layout: &Layout, directories: &Directories, listener: &str) -> String {
     let voters: Vec<String> = layout
         .nodes
         .iter()
@@ -256,9 +266,9 @@ fn properties(id: usize, place: &NodePlace, layout: &Layout, directories: &Direc
     } = place;
     format!(
         "process.roles=broker,controller\nnode.id={id}\ncontroller.quorum.voters={}\n\
-         listeners=PLAINTEXT://{host}:{client},CONTROLLER://{host}:{controller}\n\
-         advertised.listeners=PLAINTEXT://{host}:{client}\n\
-         controller.listener.names=CONTROLLER\ninter.broker.listener.name=PLAINTEXT\nlog.dirs={}\n\
+         listeners={listener}://{host}:{client},CONTROLLER://{host}:{controller}\n\
+         advertised.listeners={listener}://{host}:{client}\n\
+         controller.listener.names=CONTROLLER\ninter.broker.listener.name={listener}\nlog.dirs={}\n\
          default.replication.factor={replication}\nmin.insync.replicas={min_isr}\n\
          offsets.topic.replication.factor={replication}\ntransaction.state.log.replication.factor={replication}\n\
          transaction.state.log.min.isr={min_isr}\nshare.coordinator.state.topic.replication.factor={replication}\n\

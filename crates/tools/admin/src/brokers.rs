@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, anyhow};
 use wire::messages::metadata_request::MetadataRequestTopic;
 use wire::messages::{DescribeClusterRequest, MetadataRequest, MetadataResponse};
 use wire::protocol::Request;
-use wire::{ApiRange, Client};
+use wire::{ApiRange, Client, Connector};
 
 use super::connection::{CLIENT_ID, Connection, host_port};
 use super::error_advice::refusal;
@@ -18,6 +18,7 @@ pub struct Brokers {
     addresses: BTreeMap<i32, String>,
     clients: BTreeMap<i32, Client>,
     timeout: Duration,
+    connector: Connector,
 }
 
 impl Brokers {
@@ -41,6 +42,7 @@ impl Brokers {
             addresses: addresses(&metadata)?,
             clients: BTreeMap::new(),
             timeout: connection.timeout(),
+            connector: connection.connector(),
         };
         Ok((brokers, metadata))
     }
@@ -138,7 +140,7 @@ impl Brokers {
         if !self.clients.contains_key(&broker) {
             let address = self.addresses.get(&broker);
             let address = address.with_context(|| format!("broker {broker} is not in the cluster"))?;
-            let client = Client::connect(address, CLIENT_ID, self.timeout).await?;
+            let client = Client::connect_with(&self.connector, address, CLIENT_ID, self.timeout).await?;
             self.clients.insert(broker, client);
         }
         Ok(())

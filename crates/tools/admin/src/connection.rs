@@ -1,14 +1,19 @@
 //! Connects to the first bootstrap server that responds.
 
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
 use clap::Args;
+use config::Properties;
+use rdkafka::{ClientConfig, ClientContext};
 use tokio::task::JoinSet;
-use wire::Client;
 use wire::protocol::Request;
+use wire::{Client, ClientError, Connector};
 
+use super::command_config::{self, CommandConfig};
 use super::error_advice::CONNECT_ADVICE;
+use super::relay::{self, LibrdkafkaClient, OnRefusal};
 use super::size::parse_milliseconds;
 
 /// The bootstrap server without any option.
@@ -23,24 +28,73 @@ pub const CLIENT_ID: &str = "klamm-cli";
 /// The broker's time limit is shorter than the client's by this time, so that its response arrives.
 const ANSWER_MARGIN_MS: u32 = 1_000;
 
-/// The bootstrap servers and the timeout of a command.
-#[derive(Debug, Args)]
+/// The bootstrap servers, the timeout and the security of a command.
+#[derive(Debug, Clone, Args)]
 pub struct Connection {
-    /// Brokers to ask, separated by commas [default: $KLAMM_BOOTSTRAP, or 127.0.0.1:9092]
+    /// Brokers to ask, separated by commas [default: $KLAMM_BOOTSTRAP, those in --command-config, or 127.0.0.1:9092]
     #[arg(short = 'b', long = "bootstrap-server", value_name = "HOST:PORT,…")]
     bootstrap_server: Option<String>,
     /// How long to wait for an answer: milliseconds, or with a unit as in 5s
     #[arg(long, value_name = "TIME", default_value = "10000", value_parser = parse_milliseconds)]
     timeout: u32,
+    /// Properties of a Kafka client, with its settings for TLS and SASL
+    #[arg(long, value_name = "FILE", env = command_config::VARIABLE, hide_env_values = true, value_parser = CommandConfig::parse)]
+    command_config: Option<CommandConfig>,
+    #[arg(skip)]
+    on_refusal: OnRefusal,
 }
 
 impl Connection {
-    /// Uses these brokers instead of those from the command line.
+    /// A PLAINTEXT connection to these brokers.
     pub fn to(bootstrap: String, timeout: Duration) -> Self {
         Self {
             bootstrap_server: Some(bootstrap),
             timeout: u32::try_from(timeout.as_millis()).unwrap_or(u32::MAX),
+            command_config: None,
+            on_refusal: OnRefusal::default(),
         }
+    }
+
+    /// The same security with other brokers or another timeout.
+    pub fn redirected(&self, bootstrap: String, timeout: Duration) -> Self {
+        Self {
+            command_config: self.command_config.clone(),
+            on_refusal: self.on_refusal,
+            ..Self::to(bootstrap, timeout)
+        }
+    }
+
+    /// Takes TLS and SASL from this file, or else from that in `KLAMM_COMMAND_CONFIG`.
+    pub fn with_command_config(self, file: Option<&Path>) -> Result<Self> {
+        self.with_security(&command_config::read(file)?)
+    }
+
+    /// Takes TLS and SASL from the properties of a Kafka client.
+    pub fn with_security(mut self, properties: &Properties) -> Result<Self> {
+        self.command_config = Some(CommandConfig::of(properties)?);
+        Ok(self)
+    }
+
+    /// Sets the reaction to a refusal for the clients of [`Self::create`].
+    pub fn on_refusal(self, on_refusal: OnRefusal) -> Self {
+        Self { on_refusal, ..self }
+    }
+
+    /// Opens connections with the command's TLS and SASL.
+    pub fn connector(&self) -> Connector {
+        self.command_config
+            .as_ref()
+            .map(|config| config.connector.clone())
+            .unwrap_or_default()
+    }
+
+    /// Creates a client of librdkafka with the command's TLS and SASL.
+    pub fn create<C: ClientContext + 'static, T: LibrdkafkaClient<C>>(
+        &self,
+        config: &ClientConfig,
+        context: C,
+    ) -> Result<T> {
+        relay::create(&self.connector(), self.on_refusal, config, context)
     }
 
     /// Whether bootstrap servers were given.
@@ -51,7 +105,9 @@ impl Connection {
     /// A separate connection for each bootstrap server.
     pub fn each(&self) -> Vec<Self> {
         let addresses = addresses(&self.bootstrap()).into_iter();
-        addresses.map(|address| Self::to(address, self.timeout())).collect()
+        addresses
+            .map(|address| self.redirected(address, self.timeout()))
+            .collect()
     }
 
     /// The addresses in the form that librdkafka expects.
@@ -60,9 +116,13 @@ impl Connection {
             .bootstrap_server
             .clone()
             .or_else(|| std::env::var_os(BOOTSTRAP_VARIABLE)?.into_string().ok());
-        given
+        let servers = given
             .filter(|text| !text.trim().is_empty())
-            .unwrap_or_else(|| DEFAULT_BOOTSTRAP.to_owned())
+            .or_else(|| self.command_config.as_ref()?.bootstrap.clone())
+            .unwrap_or_else(|| DEFAULT_BOOTSTRAP.to_owned());
+        // Java's clients ignore a prefix such as `SASL_SSL://`.
+        let bare = servers.split(',').filter_map(|server| server.rsplit("://").next());
+        bare.collect::<Vec<_>>().join(",")
     }
 
     /// The time limit for one response.
@@ -85,12 +145,15 @@ impl Connection {
         let timeout = self.timeout();
         let mut attempts = JoinSet::new();
         for address in addresses {
-            attempts.spawn(async move { Client::connect(&address, CLIENT_ID, timeout).await });
+            let connector = self.connector();
+            attempts.spawn(async move { Client::connect_with(&connector, &address, CLIENT_ID, timeout).await });
         }
         let mut failures = Vec::new();
         while let Some(attempt) = attempts.join_next().await {
             match attempt {
                 Ok(Ok(client)) => return Ok(Cluster { client, timeout }),
+                // As in Java, the first refusal ends the command.
+                Ok(Err(ClientError::Security(error))) if error.is_refusal() => bail!("{error}"),
                 Ok(Err(error)) => failures.push(error.to_string()),
                 Err(error) => failures.push(error.to_string()),
             }

@@ -59,6 +59,11 @@ pub fn refusal(what: &str, code: i16, message: Option<&str>) -> Option<Error> {
     }))
 }
 
+/// Fails with the [`refusal`] in a response, if it has one.
+pub fn accepted(what: &str, code: i16, message: Option<&str>) -> Result<(), Error> {
+    refusal(what, code, message).map_or(Ok(()), Err)
+}
+
 fn advice(error: ErrorCode) -> Option<&'static str> {
     #[expect(
         clippy::wildcard_enum_match_arm,
@@ -87,9 +92,13 @@ fn advice(error: ErrorCode) -> Option<&'static str> {
              that don't answer; when most of them are lost for good, `klamm quorum recover` makes a survivor the only voter"
         }
         ErrorCode::TopicDeletionDisabled => "the brokers run with delete.topic.enable=false",
-        ErrorCode::TopicAuthorizationFailed | ErrorCode::ClusterAuthorizationFailed => {
-            "the cluster's access rules don't allow this operation for this client"
+        ErrorCode::TopicAuthorizationFailed
+        | ErrorCode::GroupAuthorizationFailed
+        | ErrorCode::TransactionalIdAuthorizationFailed
+        | ErrorCode::ClusterAuthorizationFailed => {
+            "the cluster's ACLs don't allow this operation for this user: an administrator sees why with `klamm acl check`"
         }
+        ErrorCode::SecurityDisabled => "without authorizer.class.name on the nodes, every client may do everything",
         ErrorCode::NoReassignmentInProgress => "list the current reassignments with `klamm cluster reassign --list`",
         ErrorCode::PreferredLeaderNotAvailable => {
             "the preferred replica isn't in sync or not alive: see `klamm topic describe`"

@@ -1,18 +1,21 @@
 //! The admin client of all tools. It sends admin requests to any Kafka cluster and prints results.
 //!
 //! * `connection`, `brokers`, `error_advice`: connect through bootstrap servers, send requests, explain errors.
-//! * `topics`, `groups`, `configs`, `quorum`, `partitions`, `cluster_state`: requests by subject.
+//! * `topics`, `groups`, `configs`, `quorum`, `partitions`, `cluster_state`, `acls`, `users`: requests by subject.
 //! * `clients`: librdkafka's producers and consumers.
+//! * `command_config`, `relay`, `local_security`: TLS and SASL for the commands, for librdkafka, and for local clusters.
 //! * `output`, `progress`, `explain`: tables, JSON, notes and errors.
 //! * `duration`, `size`, `pair`, `text_files`, `client_properties`: the formats of values that users give.
 //! * `program`, `stop_signal`, `file_limit`: the process itself.
 //!
 //! Nodes are reached by Kafka's protocol only.
 
+pub mod acls;
 pub mod brokers;
 pub mod client_properties;
 pub mod clients;
 pub mod cluster_state;
+pub mod command_config;
 pub mod configs;
 pub mod connection;
 pub mod duration;
@@ -20,13 +23,16 @@ pub mod error_advice;
 pub mod explain;
 pub mod file_limit;
 pub mod groups;
+pub mod local_security;
 pub mod output;
 pub mod pair;
 pub mod partitions;
 pub mod program;
 pub mod progress;
 pub mod quorum;
+pub mod relay;
 pub mod size;
 pub mod stop_signal;
 pub mod text_files;
 pub mod topics;
+pub mod users;

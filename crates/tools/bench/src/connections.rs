@@ -151,9 +151,9 @@ impl ConnectionsArgs {
             }
             let request = request(&session.topic.name, i32::try_from(partition)?, &batch);
             let first = self.every.mul_f64(f64::from(number) / f64::from(self.connections));
-            let leader = leader.clone();
+            let (leader, connector) = (leader.clone(), session.connection.connector());
             opening.spawn(async move {
-                let client = Client::connect(&leader, CLIENT_ID, GIVE_UP_AFTER).await?;
+                let client = Client::connect_with(&connector, &leader, CLIENT_ID, GIVE_UP_AFTER).await?;
                 Ok(LoadClient { client, request, first })
             });
         }

@@ -38,9 +38,8 @@ pub(super) enum Begin {
 /// A consumer that knows the leaders. It starts to read after [`assign`].
 pub(super) fn reader(session: &Session) -> Result<BaseConsumer<Quiet>> {
     let consumer: BaseConsumer<Quiet> = session
-        .config(&SETTINGS)
-        .create_with_context(Quiet::default())
-        .context("librdkafka rejected the configuration")?;
+        .connection
+        .create(&session.config(&SETTINGS), Quiet::default())?;
     let topic = &session.topic.name;
     // If the leader of an assigned partition is unknown, librdkafka waits for half a second.
     consumer

@@ -143,9 +143,7 @@ impl Sender {
             unreachable: UnreachableNote::default(),
         };
         Ok(Self {
-            client: config
-                .create_with_context(context)
-                .context("librdkafka rejected the configuration")?,
+            client: session.connection.create(config, context)?,
             deliveries: state,
             topic: session.topic.name.clone(),
         })

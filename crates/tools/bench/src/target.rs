@@ -22,6 +22,8 @@ const KNOWN_WITHIN: Duration = Duration::from_secs(3);
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// The default replication factor, if there are enough brokers.
 const REPLICAS: usize = 3;
+const RELAY_NOTE: &str = "note: librdkafka's TLS and SASL go through a relay in this process. \
+Its extra copy of each byte costs this client CPU time and latency.";
 
 /// The options of all benchmarks.
 #[derive(Debug, Args)]
@@ -52,7 +54,7 @@ pub(super) struct Session {
     pub(super) topic: Topic,
     pub(super) stop: StopSignal,
     pub(super) progress: Progress,
-    bootstrap: String,
+    pub(super) connection: Connection,
     properties: Vec<(String, String)>,
 }
 
@@ -70,7 +72,7 @@ impl Target {
     /// Finds or creates the topic, without waiting for its replicas. `partitions` is the default for a new topic.
     pub(super) fn open(&self, partitions: u32) -> Result<Session> {
         let stop = StopSignal::listen()?;
-        let state = ClusterState::new(Connection::to(self.connection.bootstrap(), self.connection.timeout()))?;
+        let state = ClusterState::new(self.connection.clone())?;
         let topic = match &self.topic {
             Some(name) => Topic {
                 name: name.clone(),
@@ -81,11 +83,14 @@ impl Target {
             },
             None => self.create(state, self.partitions.unwrap_or(partitions))?,
         };
+        if !self.connection.connector().is_plaintext() {
+            note(RELAY_NOTE);
+        }
         Ok(Session {
             topic,
             stop,
             progress: Progress::begin(),
-            bootstrap: self.connection.bootstrap(),
+            connection: self.connection.clone(),
             properties: self.properties.clone(),
         })
     }
@@ -171,7 +176,7 @@ impl Session {
     pub(super) fn config(&self, settings: &[(&str, &str)]) -> ClientConfig {
         let mut config = ClientConfig::new();
         config
-            .set("bootstrap.servers", &self.bootstrap)
+            .set("bootstrap.servers", self.connection.bootstrap())
             .set("client.id", CLIENT_ID)
             .set("log_level", "0");
         for (key, value) in settings {

@@ -95,10 +95,7 @@ impl ConsumeArgs {
             note_missing_coordinator(&mut cluster, group).await;
         }
         drop(cluster);
-        let consumer: StreamConsumer<Quiet> = self
-            .config()
-            .create_with_context(Quiet::default())
-            .context("librdkafka refuses this configuration")?;
+        let consumer: StreamConsumer<Quiet> = self.connection.create(&self.config(), Quiet::default())?;
         // librdkafka pauses for half a second when a partition is assigned before its leader is known.
         consumer
             .fetch_metadata(Some(&self.topic), self.connection.timeout())

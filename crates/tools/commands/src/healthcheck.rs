@@ -1,11 +1,16 @@
 //! `klamm healthcheck`: one HTTP request to a node's health page, for containers without curl.
 //!
-//! It uses blocking sockets to stay cheap, because it runs every few seconds in every container.
+//! It uses blocking sockets to stay cheap, because it runs every few seconds in every container. The page needs no login,
+//! also on a secured node.
 
 use std::io::{Read as _, Write as _};
 use std::net::{TcpStream, ToSocketAddrs as _};
+use std::path::PathBuf;
 use std::time::Duration;
 
+use admin::brokers::Brokers;
+use admin::connection::Connection;
+use admin::program::runtime;
 use admin::size::parse_milliseconds;
 use anyhow::{Context as _, Result, anyhow, bail};
 use clap::Args;
@@ -22,6 +27,12 @@ pub struct HealthcheckArgs {
     /// How long to wait for an answer: milliseconds, or with a unit as in 5s
     #[arg(long, value_name = "TIME", default_value = "3000", value_parser = parse_milliseconds)]
     timeout: u32,
+    /// Also connect to this listener as a client, with its TLS and SASL
+    #[arg(short = 'b', long, value_name = "HOST:PORT")]
+    bootstrap_server: Option<String>,
+    /// Properties of that client [default: $KLAMM_COMMAND_CONFIG]
+    #[arg(long, value_name = "FILE", requires = "bootstrap_server")]
+    command_config: Option<PathBuf>,
 }
 
 impl HealthcheckArgs {
@@ -35,10 +46,14 @@ impl HealthcheckArgs {
                 self.url
             )
         })?;
-        if status == 200 {
-            return Ok(());
+        if status != 200 {
+            bail!("not ready (HTTP status {status}): {}", body.trim());
         }
-        bail!("not ready (HTTP status {status}): {}", body.trim())
+        if let Some(server) = self.bootstrap_server {
+            let connection = Connection::to(server, timeout).with_command_config(self.command_config.as_deref())?;
+            runtime()?.block_on(Brokers::reach(&connection))?;
+        }
+        Ok(())
     }
 }
 
@@ -157,7 +172,13 @@ mod tests {
                 assert!(request.starts_with(b"GET /readyz HTTP/1.1\r\n"));
                 stream.write_all(answer.as_bytes()).unwrap();
             });
-            assert_eq!(HealthcheckArgs { url, timeout: 5_000 }.run().is_ok(), is_ready);
+            let args = HealthcheckArgs {
+                url,
+                timeout: 5_000,
+                bootstrap_server: None,
+                command_config: None,
+            };
+            assert_eq!(args.run().is_ok(), is_ready);
             server.join().unwrap();
         }
     }

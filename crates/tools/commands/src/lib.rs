@@ -1,9 +1,10 @@
-//! The operator's commands: topics, groups, configurations, the cluster, the quorum, producing and consuming, the health
-//! check.
+//! The operator's commands: topics, groups, configurations, the cluster, the quorum, producing and consuming, ACLs,
+//! users, the health check.
 //!
 //! Each file holds one command: its arguments and its output. The requests are in `admin` and use only Kafka's protocol, so
 //! every command also works with Apache Kafka. The binary lists the commands.
 
+mod acl;
 mod cluster;
 mod completion;
 mod config;
@@ -15,7 +16,9 @@ mod produce;
 mod quorum;
 mod record_format;
 mod topic;
+mod user;
 
+pub use acl::AclCommand;
 pub use cluster::ClusterCommand;
 pub use completion::CompletionArgs;
 pub use config::ConfigCommand;
@@ -25,3 +28,4 @@ pub use healthcheck::HealthcheckArgs;
 pub use produce::ProduceArgs;
 pub use quorum::QuorumCommand;
 pub use topic::TopicCommand;
+pub use user::UserCommand;

@@ -83,10 +83,7 @@ impl ProduceArgs {
     pub fn run(self, runtime: &Runtime) -> Result<()> {
         drop(runtime.block_on(self.connection.connect())?);
         let context = Deliveries::new(self.verbose);
-        let producer: ThreadedProducer<Deliveries> = self
-            .config()
-            .create_with_context(context)
-            .context("librdkafka refuses this configuration")?;
+        let producer: ThreadedProducer<Deliveries> = self.connection.create(&self.config(), context)?;
         let sent = self.send_all(&producer);
         // Each record is acknowledged or fails within its own timeout. The margin is for the callbacks.
         let patience = self.connection.timeout().saturating_mul(2) + Duration::from_secs(1);

@@ -1,25 +1,34 @@
 //! Passes Java's client properties from a file and the command line to librdkafka, where most have the same names.
 
 use std::path::Path;
+use std::time::Duration;
 
-use admin::client_properties::read_client_properties;
+use admin::command_config;
+use admin::connection::Connection;
 use admin::output::note;
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
 use rdkafka::config::ClientConfig;
 
 use super::options::Options;
 
+/// The names of the option for a file of properties, and for a single property.
+const FILE_OPTIONS: [&str; 3] = ["command-config", "producer.config", "consumer.config"];
+const PROPERTY_OPTIONS: [&str; 4] = [
+    "producer-props",
+    "producer-property",
+    "consumer-property",
+    "command-property",
+];
+
 /// Reads the properties. Those on the command line override those in the file.
-pub(super) fn read(options: &Options, file_option: &str, property_option: &str) -> Result<Vec<(String, String)>> {
-    let mut properties = Vec::new();
-    if let Some(file) = options.value(file_option)? {
-        let file = read_client_properties(Path::new(file))?;
-        properties.extend(
-            file.iter()
-                .map(|(key, value)| (key.to_owned(), value.trim().to_owned())),
-        );
-    }
-    for text in options.values(property_option) {
+pub(super) fn read(options: &Options) -> Result<Vec<(String, String)>> {
+    let file = options.value(options.given(&FILE_OPTIONS).next().unwrap_or_default())?;
+    let file = command_config::read(file.map(Path::new))?;
+    let mut properties: Vec<_> = file
+        .iter()
+        .map(|(key, value)| (key.to_owned(), value.trim().to_owned()))
+        .collect();
+    for text in PROPERTY_OPTIONS.iter().flat_map(|name| options.values(name)) {
         let (key, value) = text.split_once('=').unwrap_or((text, ""));
         properties.retain(|(held, _)| held != key);
         properties.push((key.to_owned(), value.to_owned()));
@@ -27,10 +36,15 @@ pub(super) fn read(options: &Options, file_option: &str, property_option: &str) 
     Ok(properties)
 }
 
-/// Sets the properties that librdkafka knows and names ignored ones on standard error. Unsupported TLS and SASL are errors.
+/// A connection with the TLS and SASL of these properties.
+pub(super) fn connection(bootstrap: &str, timeout: Duration, properties: &[(String, String)]) -> Result<Connection> {
+    Connection::to(bootstrap.to_owned(), timeout).with_security(&properties.iter().cloned().collect())
+}
+
+/// Sets the properties that librdkafka knows, except those of [`connection`]. Names ignored ones on standard error.
 pub(super) fn apply(config: &mut ClientConfig, properties: &[(String, String)]) -> Result<()> {
     for (key, value) in properties {
-        if key == "bootstrap.servers" {
+        if command_config::reads(key) {
             continue;
         }
         let mut alone = ClientConfig::new();
@@ -39,9 +53,6 @@ pub(super) fn apply(config: &mut ClientConfig, properties: &[(String, String)]) 
             Ok(_) => {
                 config.set(key, value);
             }
-            Err(error) if is_about_security(key) => {
-                bail!("{key}={value} is not supported by klamm's tools: {error}");
-            }
             Err(_) if is_known_to_java(key) => {
                 note(&format!("warning: {key} has no effect in this tool and is ignored"));
             }
@@ -49,12 +60,6 @@ pub(super) fn apply(config: &mut ClientConfig, properties: &[(String, String)]) 
         }
     }
     Ok(())
-}
-
-fn is_about_security(key: &str) -> bool {
-    ["security.", "sasl.", "ssl."]
-        .iter()
-        .any(|prefix| key.starts_with(prefix))
 }
 
 /// Properties of Java's clients without an equivalent in librdkafka. Other unknown properties may be typing errors.
@@ -104,6 +109,6 @@ mod tests {
         assert_eq!(applied("max.poll.records", "7").unwrap(), None);
         applied("linger.ms", "soon").unwrap_err();
         applied("no.such.thing", "1").unwrap_err();
-        applied("sasl.jaas.config", "x").unwrap_err();
+        assert_eq!(applied("sasl.jaas.config", "x").unwrap(), None);
     }
 }

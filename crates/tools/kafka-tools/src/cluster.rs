@@ -10,7 +10,7 @@ use wire::messages::describe_cluster_response::DescribeClusterBroker;
 use wire::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse, UnregisterBrokerRequest};
 
 use super::columns::{padded, width};
-use super::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
+use super::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection_with};
 use super::options::{OptionSpec, Options, UsageError, flag, value};
 
 pub(super) const OPTIONS: &[OptionSpec] = &[
@@ -33,12 +33,12 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode> {
     };
     match command.as_str() {
         "cluster-id" => {
-            let cluster = describe(&connection(options)?, false).await?;
+            let cluster = describe(&connection_with(options, &["config"])?, false).await?;
             write_line(&format!("Cluster ID: {}", cluster.cluster_id.as_str()))?;
         }
         "list-endpoints" => {
             let fenced = options.has("include-fenced-brokers");
-            let cluster = describe(&connection(options)?, fenced).await?;
+            let cluster = describe(&connection_with(options, &["config"])?, fenced).await?;
             write_line(&table(&cluster.brokers))?;
         }
         "unregister" => unregister(options).await?,
@@ -100,7 +100,7 @@ async fn unregister(options: &Options) -> Result<()> {
     let Some(id) = options.number::<i32>("id")? else {
         return Err(UsageError::of("argument --id/-i is required"));
     };
-    let mut cluster = connection(options)?.connect().await?;
+    let mut cluster = connection_with(options, &["config"])?.connect().await?;
     if cluster.version_of::<UnregisterBrokerRequest>().is_none() {
         return write_line("The target cluster does not support the broker unregistration API.");
     }

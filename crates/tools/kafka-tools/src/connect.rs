@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use admin::client_properties::read_client_properties;
+use admin::command_config;
 use admin::connection::Connection;
 use admin::output::note;
 use anyhow::{Context as _, Result, bail};
@@ -32,11 +32,16 @@ pub(super) const BOOTSTRAP_CONTROLLER: OptionSpec = value(
 pub(super) const COMMAND_CONFIG: OptionSpec = value(
     "command-config",
     "property file",
-    "A file of client properties. Only timeouts have an effect; ignored properties are named.",
+    "A file of client properties. TLS, SASL and request.timeout.ms have an effect. Default: $KLAMM_COMMAND_CONFIG.",
 );
 
 /// The connection for these options.
 pub(super) fn connection(options: &Options) -> Result<Connection> {
+    connection_with(options, &[])
+}
+
+/// The connection for a tool that has older names for `--command-config`.
+pub(super) fn connection_with(options: &Options, old_names: &[&str]) -> Result<Connection> {
     if options.has(BOOTSTRAP_CONTROLLER.name) {
         bail!(
             "--bootstrap-controller is not supported by klamm: give --bootstrap-server, because brokers forward requests to the controllers"
@@ -47,15 +52,12 @@ pub(super) fn connection(options: &Options) -> Result<Connection> {
     if bootstrap.trim().is_empty() {
         return Err(UsageError::of("Missing required argument \"[bootstrap-server]\""));
     }
-    let timeout = match options.value(COMMAND_CONFIG.name)? {
-        Some(file) => timeout_of(&read_client_properties(Path::new(file))?)?,
-        None => REQUEST_TIMEOUT,
-    };
-    Ok(Connection::to(bootstrap.to_owned(), timeout))
+    let file = options.value(options.given(old_names).next().unwrap_or(COMMAND_CONFIG.name))?;
+    let properties = command_config::read(file.map(Path::new))?;
+    Connection::to(bootstrap.to_owned(), timeout_of(&properties)?).with_security(&properties)
 }
 
-/// The request timeout, the only supported property of Kafka's admin client. TLS and SASL are refused instead of ignored,
-/// because the errors of a plain connection to such a listener don't show the cause.
+/// The request timeout. Beside TLS and SASL, it is the only supported property of Kafka's admin client.
 fn timeout_of(properties: &Properties) -> Result<Duration> {
     let mut timeout = REQUEST_TIMEOUT;
     for (key, value) in properties.iter() {
@@ -67,10 +69,7 @@ fn timeout_of(properties: &Properties) -> Result<Duration> {
                     .with_context(|| format!("{key}={value} isn't a number"))?;
                 timeout = Duration::from_millis(millis);
             }
-            "security.protocol" if !value.trim().eq_ignore_ascii_case("PLAINTEXT") => {
-                bail!("security.protocol={value} is not supported by klamm's tools: they speak to PLAINTEXT listeners")
-            }
-            "security.protocol" | "bootstrap.servers" => {}
+            _ if command_config::reads(key) => {}
             _ => note(&format!("warning: {key} has no effect in this tool and is ignored")),
         }
     }
@@ -86,13 +85,12 @@ mod tests {
     }
 
     #[test]
-    fn only_the_timeout_has_an_effect_and_security_is_refused() {
+    fn the_timeout_must_be_a_number() {
         assert_eq!(
             timeout("client.id=a\nrequest.timeout.ms=500\n").unwrap(),
             Duration::from_millis(500)
         );
         assert_eq!(timeout("security.protocol=PLAINTEXT").unwrap(), REQUEST_TIMEOUT);
-        timeout("security.protocol=SASL_SSL").unwrap_err();
         timeout("request.timeout.ms=soon").unwrap_err();
     }
 }

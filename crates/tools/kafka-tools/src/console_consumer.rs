@@ -110,17 +110,13 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode> {
     check(options)?;
     let start = start(options)?;
     let formatter = MessageFormatter::new(options.value("formatter")?, &formatter_properties(options)?)?;
-    let mut properties = client_properties::read(options, "consumer.config", "consumer-property")?;
-    properties.extend(client_properties::read(options, "command-config", "command-property")?);
+    let properties = client_properties::read(options)?;
     let group = group(options, &properties)?;
-    let config = config(options, &properties, group.as_deref())?;
-    let consumer: StreamConsumer<Quiet> = config
-        .create_with_context(Quiet::default())
-        .context("librdkafka refuses this configuration")?;
-    let connection = Connection::to(
-        options.value("bootstrap-server")?.unwrap_or_default().to_owned(),
-        CONNECT_TIMEOUT,
-    );
+    let bootstrap = options.value("bootstrap-server")?.unwrap_or_default();
+    let connection = client_properties::connection(bootstrap, CONNECT_TIMEOUT, &properties)?;
+    let mut config = config(options, &properties, group.as_deref())?;
+    config.set("bootstrap.servers", connection.bootstrap());
+    let consumer: StreamConsumer<Quiet> = connection.create(&config, Quiet::default())?;
     match (options.value("topic")?, options.value("include")?) {
         (Some(topic), _) if group.is_none() => {
             if !assign(options, topic, start, &connection, &consumer).await? {
@@ -274,10 +270,6 @@ fn config(options: &Options, properties: &[(String, String)], group: Option<&str
         );
     client_properties::apply(&mut config, properties)?;
     config
-        .set(
-            "bootstrap.servers",
-            options.value("bootstrap-server")?.unwrap_or_default(),
-        )
         .set("group.id", group.unwrap_or(NO_GROUP))
         // Only the offsets of printed records are committed.
         .set("enable.auto.offset.store", "false");

@@ -128,17 +128,17 @@ pub(super) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
         bail!("--line-reader is not supported by klamm but for {READER}");
     }
     options.require(&["bootstrap-server"])?;
-    let bootstrap = options.value("bootstrap-server")?.unwrap_or_default().to_owned();
+    let bootstrap = options.value("bootstrap-server")?.unwrap_or_default();
     let reader = LineReader::new(&reader_properties(options)?)?;
     // Klamm's own client reports an unreachable cluster at once, librdkafka only after retries.
     let patience = options
         .number::<u64>("max-block-ms")?
         .map_or(CONNECT_TIMEOUT, Duration::from_millis);
-    let connection = Connection::to(bootstrap, patience);
+    let properties = client_properties::read(options)?;
+    let connection = client_properties::connection(bootstrap, patience, &properties)?;
     drop(runtime.block_on(connection.connect())?);
-    let producer: ThreadedProducer<Deliveries> = config(options, &connection)?
-        .create_with_context(Deliveries::new(false))
-        .context("librdkafka refuses this configuration")?;
+    let config = config(options, &connection, properties)?;
+    let producer: ThreadedProducer<Deliveries> = connection.create(&config, Deliveries::new(false))?;
     let sent = send_all(options, &reader, &producer);
     // The records before an invalid line are still written.
     let flushed = producer.flush(DELIVERY_TIMEOUT);
@@ -160,15 +160,13 @@ fn reader_properties(options: &Options) -> Result<BTreeMap<String, String>> {
     Ok(properties)
 }
 
-fn config(options: &Options, connection: &Connection) -> Result<ClientConfig> {
+fn config(options: &Options, connection: &Connection, mut properties: Vec<(String, String)>) -> Result<ClientConfig> {
     let mut config = ClientConfig::new();
     config
         .set("bootstrap.servers", connection.bootstrap())
         .set("client.id", "console-producer")
         .set("partitioner", "murmur2_random")
         .set("message.timeout.ms", DELIVERY_TIMEOUT.as_millis().to_string());
-    let mut properties = client_properties::read(options, "producer.config", "producer-property")?;
-    properties.extend(client_properties::read(options, "command-config", "command-property")?);
     for (option, property) in NAMED {
         if let Some(value) = options.value(option)? {
             properties.push((property.to_owned(), value.to_owned()));

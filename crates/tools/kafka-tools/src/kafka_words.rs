@@ -94,6 +94,40 @@ fn words(code: i16) -> (&'static str, &'static str) {
         ErrorCode::TopicAuthorizationFailed => ("TopicAuthorizationException", "Topic authorization failed."),
         ErrorCode::GroupAuthorizationFailed => ("GroupAuthorizationException", "Group authorization failed."),
         ErrorCode::ClusterAuthorizationFailed => ("ClusterAuthorizationException", "Cluster authorization failed."),
+        ErrorCode::TransactionalIdAuthorizationFailed => (
+            "TransactionalIdAuthorizationException",
+            "Transactional Id authorization failed.",
+        ),
+        ErrorCode::SecurityDisabled => ("SecurityDisabledException", "Security features are disabled."),
+        ErrorCode::DelegationTokenAuthDisabled => (
+            "DelegationTokenDisabledException",
+            "Delegation Token feature is not enabled.",
+        ),
+        ErrorCode::DelegationTokenNotFound => (
+            "DelegationTokenNotFoundException",
+            "Delegation Token is not found on server.",
+        ),
+        ErrorCode::DelegationTokenOwnerMismatch => (
+            "DelegationTokenOwnerMismatchException",
+            "Specified Principal is not valid Owner/Renewer.",
+        ),
+        ErrorCode::DelegationTokenRequestNotAllowed => (
+            "UnsupportedByAuthenticationException",
+            "Delegation Token requests are not allowed on PLAINTEXT/1-way SSL channels and on delegation token authenticated channels.",
+        ),
+        ErrorCode::DelegationTokenAuthorizationFailed => (
+            "DelegationTokenAuthorizationException",
+            "Delegation Token authorization failed.",
+        ),
+        ErrorCode::DelegationTokenExpired => ("DelegationTokenExpiredException", "Delegation Token is expired."),
+        ErrorCode::InvalidPrincipalType => (
+            "InvalidPrincipalTypeException",
+            "Supplied principalType is not supported.",
+        ),
+        ErrorCode::UnacceptableCredential => (
+            "UnacceptableCredentialException",
+            "Requested credential would not meet criteria for acceptability.",
+        ),
         ErrorCode::UnsupportedVersion => ("UnsupportedVersionException", "The version of API is not supported."),
         ErrorCode::TopicAlreadyExists => ("TopicExistsException", "Topic with this name already exists."),
         ErrorCode::InvalidPartitions => ("InvalidPartitionsException", "Number of partitions is below 1."),

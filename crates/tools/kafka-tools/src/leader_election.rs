@@ -12,7 +12,7 @@ use admin::text_files::{parse_json, read_text};
 use anyhow::{Context as _, Result, bail};
 use serde::Deserialize;
 
-use super::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
+use super::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection_with};
 use super::kafka_words::exception_of;
 use super::options::{OptionSpec, Options, UsageError, flag, value};
 
@@ -57,7 +57,7 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode> {
             "Option --admin.config has been deprecated and will be removed in a future version. Use --command-config instead.",
         )?;
     }
-    let connection = connection(options)?;
+    let connection = connection_with(options, &["admin.config"])?;
     let mut brokers = Brokers::reach(&connection).await?;
     let elections = elect_leaders(&mut brokers, kind, places.as_deref(), connection.timeout_ms()).await?;
     let name = match kind {

@@ -8,6 +8,7 @@
 //! - TOOL-2: everything on standard output is part of the interface. Klamm's own notes go to standard error.
 //! - TOOL-3: where Kafka's tools print in the order of a Java hash map, these print in sorted order.
 
+mod acls;
 mod api_names;
 mod broker_api_versions;
 mod client_metrics;
@@ -19,6 +20,7 @@ mod connect;
 mod console_consumer;
 mod console_producer;
 mod consumer_groups;
+mod delegation_tokens;
 mod delete_records;
 mod dump_log;
 mod features;
@@ -31,6 +33,7 @@ mod log_dirs;
 mod message_formatter;
 mod metadata_quorum;
 mod options;
+mod principals;
 mod reassign_partitions;
 mod record_lines;
 mod tool;

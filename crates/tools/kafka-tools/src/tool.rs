@@ -14,8 +14,8 @@ use super::tool_table::{LIKE_ARGPARSE, TOOLS, Tool, UNSERVED};
 
 /// The text for `klamm --help`, because clap doesn't know these tools.
 pub const HELP: &str = "Kafka's own tools are included, with Kafka's options and output: `klamm kafka-topics …`, or a link of that \
-name to this program.\nThey are kafka-broker-api-versions, -client-metrics, -cluster, -configs, -console-consumer, -console-producer, \
--consumer-groups, -consumer-perf-test, -delete-records, -dump-log, -e2e-latency, -features, -get-offsets, -groups, -leader-election, \
+name to this program.\nThey are kafka-acls, -broker-api-versions, -client-metrics, -cluster, -configs, -console-consumer, -console-producer, \
+-consumer-groups, -consumer-perf-test, -delegation-tokens, -delete-records, -dump-log, -e2e-latency, -features, -get-offsets, -groups, -leader-election, \
 -log-dirs, -metadata-quorum, -producer-perf-test, -reassign-partitions, -run-class, -topics, -transactions, \
 -verifiable-consumer and -verifiable-producer.";
 
@@ -142,7 +142,8 @@ fn execute(tool: &Tool, arguments: Vec<String>) -> Result<ExitCode> {
     if is_like_argparse && let Some(word) = options.words().first() {
         return Err(UsageError::of(format!("unrecognized arguments: '{word}'")));
     }
-    (tool.run)(&options, &runtime()?)
+    let ended = (tool.run)(&options, &runtime()?);
+    admin::relay::finish().and(ended)
 }
 
 #[cfg(test)]
@@ -164,7 +165,7 @@ mod tests {
         assert_eq!(tool("klamm kafka-groups.sh --list").unwrap(), "kafka-groups(--list)");
         assert_eq!(tool("klamm topic list"), None);
         assert_eq!(tool("klamm"), None);
-        assert!(tool("kafka-acls.sh --list").unwrap().contains("no ACLs"));
+        assert!(tool("kafka-jmx.sh").unwrap().contains("no JMX"));
     }
 
     #[test]

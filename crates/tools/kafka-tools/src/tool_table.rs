@@ -8,9 +8,9 @@ use tokio::runtime::Runtime;
 use super::options::{OptionSpec, Options};
 use super::workloads::{consumer_perf_test, e2e_latency, producer_perf_test, verifiable_consumer, verifiable_producer};
 use super::{
-    broker_api_versions, client_metrics, cluster, configs, console_consumer, console_producer, consumer_groups,
-    delete_records, dump_log, features, get_offsets, groups, leader_election, log_dirs, metadata_quorum,
-    reassign_partitions, topics, transactions,
+    acls, broker_api_versions, client_metrics, cluster, configs, console_consumer, console_producer, consumer_groups,
+    delegation_tokens, delete_records, dump_log, features, get_offsets, groups, leader_election, log_dirs,
+    metadata_quorum, reassign_partitions, topics, transactions,
 };
 
 /// A tool that Klamm has.
@@ -25,6 +25,13 @@ pub(super) struct Tool {
 }
 
 pub(super) const TOOLS: &[Tool] = &[
+    Tool {
+        name: "kafka-acls",
+        class: "AclCommand",
+        about: "Lists, adds and removes ACLs.",
+        options: acls::OPTIONS,
+        run: |options, runtime| runtime.block_on(acls::run(options)),
+    },
     Tool {
         name: "kafka-broker-api-versions",
         class: "BrokerApiVersionsCommand",
@@ -49,7 +56,7 @@ pub(super) const TOOLS: &[Tool] = &[
     Tool {
         name: "kafka-configs",
         class: "ConfigCommand",
-        about: "Shows and changes the configurations of topics, brokers, groups, client metrics and quotas.",
+        about: "Shows and changes the configurations of topics, brokers, groups, client metrics, quotas and users.",
         options: configs::OPTIONS,
         run: |options, runtime| runtime.block_on(configs::run(options)),
     },
@@ -80,6 +87,13 @@ pub(super) const TOOLS: &[Tool] = &[
         about: "Measures the throughput of a consumer.",
         options: consumer_perf_test::OPTIONS,
         run: consumer_perf_test::run,
+    },
+    Tool {
+        name: "kafka-delegation-tokens",
+        class: "DelegationTokenCommand",
+        about: "Creates, renews, expires and describes delegation tokens.",
+        options: delegation_tokens::OPTIONS,
+        run: |options, runtime| runtime.block_on(delegation_tokens::run(options)),
     },
     Tool {
         name: "kafka-delete-records",
@@ -204,9 +218,7 @@ pub(super) const UNSERVED: &[(&str, &str)] = &[
     ("connect-mirror-maker", JAVA_CLIENT),
     ("connect-plugin-path", JAVA_CLIENT),
     ("connect-standalone", JAVA_CLIENT),
-    ("kafka-acls", "Klamm has no ACLs yet"),
     ("kafka-console-share-consumer", SHARE_GROUPS),
-    ("kafka-delegation-tokens", "Klamm has no delegation tokens yet"),
     (
         "kafka-jmx",
         "Klamm has no JMX, and serves its metrics over HTTP at /metrics",

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, anyhow};
+use anyhow::{Result, anyhow};
 use history::Event;
 use rdkafka::client::ClientContext;
 use rdkafka::config::RDKafkaLogLevel;
@@ -132,9 +132,7 @@ pub(super) fn note_refusal(recorder: &Recorder, reader: u16, error: &KafkaError)
 pub(super) fn assigned_consumer(plan: &Plan) -> Result<BaseConsumer<Quiet>> {
     let mut config = plan.consumer("klamm-verify-without-group");
     config.set("auto.offset.reset", "error");
-    let consumer: BaseConsumer<Quiet> = config
-        .create_with_context(Quiet)
-        .context("librdkafka rejected the configuration")?;
+    let consumer: BaseConsumer<Quiet> = plan.connection.create(&config, Quiet)?;
     let mut assignment = TopicPartitionList::new();
     for partition in 0..plan.partitions {
         let partition = i32::try_from(partition)?;

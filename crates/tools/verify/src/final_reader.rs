@@ -23,7 +23,7 @@ const POLL: Duration = Duration::from_millis(100);
 
 /// Reads the end offsets of all partitions and adds them to the history.
 pub(super) fn note_ends(plan: &Plan, recorder: &Recorder) -> Result<Vec<u64>> {
-    let consumer: BaseConsumer<Quiet> = plan.consumer("klamm-verify-ends").create_with_context(Quiet)?;
+    let consumer: BaseConsumer<Quiet> = plan.connection.create(&plan.consumer("klamm-verify-ends"), Quiet)?;
     let deadline = Instant::now() + ENDS_WITHIN;
     let mut ends = Vec::new();
     for partition in 0..plan.partitions {

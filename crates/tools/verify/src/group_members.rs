@@ -108,7 +108,7 @@ impl GroupMembers {
 /// position to the start. It also makes the check simple, because every position reset is a violation.
 fn commit_beginnings(plan: &Plan) -> Result<()> {
     for group in 0..plan.groups {
-        let consumer: BaseConsumer<Quiet> = plan.consumer(&plan.group(group)).create_with_context(Quiet)?;
+        let consumer: BaseConsumer<Quiet> = plan.connection.create(&plan.consumer(&plan.group(group)), Quiet)?;
         let mut beginnings = TopicPartitionList::new();
         for partition in 0..plan.partitions {
             beginnings.add_partition_offset(&plan.topic, i32::try_from(partition)?, Offset::Offset(0))?;
@@ -128,7 +128,7 @@ fn commit_beginnings(plan: &Plan) -> Result<()> {
 /// Adds the committed offsets of all groups to the history. An unavailable coordinator is no violation.
 pub(super) fn note_committed(plan: &Plan, recorder: &Recorder) -> Result<()> {
     for group in 0..plan.groups {
-        let consumer: BaseConsumer<Quiet> = plan.consumer(&plan.group(group)).create_with_context(Quiet)?;
+        let consumer: BaseConsumer<Quiet> = plan.connection.create(&plan.consumer(&plan.group(group)), Quiet)?;
         let mut asked = TopicPartitionList::new();
         for partition in 0..plan.partitions {
             asked.add_partition(&plan.topic, i32::try_from(partition)?);
@@ -223,8 +223,7 @@ impl Identity {
             moved: Mutex::default(),
         };
         let config = self.plan.member(self.group);
-        let client = config.create_with_context(context);
-        client.context("librdkafka rejected the configuration")
+        self.plan.connection.create(&config, context)
     }
 }
 

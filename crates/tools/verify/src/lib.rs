@@ -25,6 +25,7 @@ mod report;
 mod run;
 mod stored;
 mod summary;
+mod test_cluster;
 mod transactions;
 mod verify_command;
 

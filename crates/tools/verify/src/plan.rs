@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use admin::cluster_state::ClusterState;
-use admin::connection::CLIENT_ID;
+use admin::connection::{CLIENT_ID, Connection};
 use anyhow::Result;
 use rdkafka::ClientConfig;
 use rdkafka::config::RDKafkaLogLevel;
@@ -22,7 +22,8 @@ const TRANSACTION_STATE_TOPIC: &str = "__transaction_state";
 pub(super) struct Plan {
     /// The id of the run. It is in every record and in the names of groups.
     pub(super) run: u64,
-    pub(super) bootstrap: String,
+    /// The connection of the producers and consumers.
+    pub(super) connection: Connection,
     pub(super) topic: String,
     pub(super) partitions: u32,
     /// Additional configs of the topic.
@@ -48,7 +49,7 @@ impl Plan {
     fn client(&self) -> ClientConfig {
         let mut config = ClientConfig::new();
         config
-            .set("bootstrap.servers", &self.bootstrap)
+            .set("bootstrap.servers", self.connection.bootstrap())
             .set("client.id", CLIENT_ID)
             .set("topic.metadata.refresh.interval.ms", "1000")
             .set("topic.metadata.refresh.fast.interval.ms", "50")

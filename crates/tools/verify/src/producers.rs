@@ -87,9 +87,7 @@ impl Producers {
 
 fn client(plan: &Plan, answers: &Arc<Answers>) -> Result<ThreadedProducer<Context>> {
     let context = Context(Arc::clone(answers));
-    plan.producer(answers.producer)
-        .create_with_context(context)
-        .context("librdkafka rejected the configuration")
+    plan.connection.create(&plan.producer(answers.producer), context)
 }
 
 /// The delivery reports of a producer.

@@ -1,20 +1,22 @@
 //! `klamm verify`: the options, and the run that they describe.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use admin::cluster_state::ClusterState;
 use admin::connection::Connection;
 use admin::duration::parse_duration;
+use admin::local_security::{ADMIN, APP, LocalSecurity};
 use admin::output::{Output, note};
 use admin::pair::parse_pair;
 use admin::progress::Progress;
+use admin::relay::OnRefusal;
 use admin::stop_signal::StopSignal;
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use history::Timeline;
-use processes::{Layout, LocalCluster, NodeOptions, NodeProcess, PortChoice, Trail};
+use processes::{Layout, LocalCluster, NodeOptions, PortChoice, Trail};
 
 use super::chaos::{
     CommandNodes, Commands, ComposeNodes, FaultKind, FaultSupport, Injector, Network, Nodes, OwnNodes, Schedule,
@@ -25,6 +27,7 @@ use super::report::{REPORT_FILE, write_report};
 use super::run::{EndConditions, Run, check_plan};
 use super::stored;
 use super::summary::{RunSettings, SUMMARY_FILE, Summary};
+use super::test_cluster::{TestCluster, lock};
 use super::transactions::check_support;
 
 /// The default duration of a run.
@@ -108,6 +111,9 @@ struct ChaosArgs {
     /// Number of nodes of the test cluster [default: 3]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=9), conflicts_with = "bootstrap_server")]
     nodes: Option<u16>,
+    /// Start a test cluster with TLS, SCRAM and ACLs on all listeners
+    #[arg(long, conflicts_with = "other_binary")]
+    secure: bool,
     /// Binary of the release before, for --chaos swap; all nodes of the test cluster start with it
     #[arg(long, value_name = "PATH", value_parser = parse_other_binary)]
     other_binary: Option<PathBuf>,
@@ -143,37 +149,15 @@ struct ChaosArgs {
 
 impl ChaosArgs {
     /// The disks, clocks and binaries that the nodes need for these faults.
-    fn node_options(&self, trail: Trail) -> NodeOptions {
+    fn node_options(&self, trail: Trail, security: Option<&LocalSecurity>) -> NodeOptions {
         let any = |kinds: &[FaultKind]| self.chaos.iter().any(|kind| kinds.contains(kind));
         NodeOptions {
             disks: any(&[FaultKind::Power, FaultKind::PowerAll, FaultKind::DiskFull]),
             metadata_disks: any(&[FaultKind::DiskFull]),
             clocks: any(&[FaultKind::Clock]),
             other_binary: self.other_binary.clone(),
+            security: security.map(LocalSecurity::node_properties),
             trail,
-        }
-    }
-}
-
-/// The test cluster and its network, if this command has started them.
-#[derive(Default)]
-struct TestCluster {
-    cluster: Option<Arc<Mutex<LocalCluster>>>,
-    network: Option<Arc<Network>>,
-}
-
-impl TestCluster {
-    /// Whether any node has changed its binary.
-    fn has_swapped(&self) -> bool {
-        self.cluster
-            .as_ref()
-            .is_some_and(|cluster| lock(cluster).nodes().iter().any(NodeProcess::has_swapped))
-    }
-
-    /// Keeps the nodes' files for an analysis.
-    fn keep(&self) {
-        if let Some(cluster) = &self.cluster {
-            lock(cluster).keep();
         }
     }
 }
@@ -204,19 +188,19 @@ impl VerifyArgs {
         let stop = StopSignal::listen()?;
         let mut progress = Progress::begin();
         let own = self.start_test_cluster(&out, &stop, &mut progress)?;
-        let bootstrap = match &own.cluster {
-            Some(cluster) => lock(cluster).layout().servers().join(","),
-            None => self.connection.bootstrap(),
-        };
-        let mut plan = self.plan(run, bootstrap.clone());
+        let admin = own.connection(&self.connection, ADMIN)?;
+        // An exit during the run would leave its faults in place. Wrong credentials already fail the first request.
+        let clients = own.connection(&self.connection, APP)?.on_refusal(OnRefusal::Warn);
+        let mut plan = self.plan(run, clients);
         check_plan(&plan)?;
-        let state = || ClusterState::new(Connection::to(bootstrap.clone(), self.connection.timeout()));
+        let state = || ClusterState::new(admin.clone());
         if let Some(cluster) = &own.cluster {
             // A node can be ready before the others know it. If the topic were created now, it could get fewer
             // replicas than the run needs.
             let nodes = lock(cluster).layout().servers().len();
             state()?.wait_until_whole(&[], nodes, self.chaos.whole_within, || stop.requested())?;
         }
+        own.allow_clients(&admin, &plan.topic)?;
         let brokers = state()?.brokers()?.len();
         let seed = self.chaos.seed.unwrap_or_else(|| rand::random::<u64>() >> 32);
         progress.say(&format!(
@@ -304,14 +288,14 @@ impl VerifyArgs {
             .map(|error| format!("{error:#}"))
     }
 
-    fn plan(&self, run: u64, bootstrap: String) -> Plan {
+    fn plan(&self, run: u64, connection: Connection) -> Plan {
         let mut topic_configs = self.topic_config.clone();
         if self.needs_synced_acknowledgements() {
             topic_configs.push((TOPIC_FLUSH.to_owned(), "1".to_owned()));
         }
         Plan {
             run,
-            bootstrap,
+            connection,
             topic: self.topic.clone().unwrap_or_else(|| format!("klamm-verify-{run:x}")),
             partitions: self.partitions,
             topic_configs,
@@ -360,7 +344,11 @@ impl VerifyArgs {
     fn start_test_cluster(&self, out: &Path, stop: &StopSignal, progress: &mut Progress) -> Result<TestCluster> {
         let chaos = &self.chaos;
         let elsewhere = self.connection.is_given() || chaos.compose.is_some() || chaos.commands.any();
-        if elsewhere || (chaos.nodes.is_none() && chaos.chaos.is_empty()) {
+        ensure!(
+            !(elsewhere && chaos.secure),
+            "--secure starts a test cluster: for the cluster that you have named, give --command-config instead"
+        );
+        if elsewhere || (chaos.nodes.is_none() && !chaos.secure && chaos.chaos.is_empty()) {
             return Ok(TestCluster::default());
         }
         let count = chaos.nodes.unwrap_or(OWN_NODES);
@@ -383,6 +371,10 @@ impl VerifyArgs {
             None => Layout::of(&data, count, PortChoice::Free)?,
         };
         progress.say(&format!("starting {count} nodes …"));
+        let security = chaos
+            .secure
+            .then(|| LocalSecurity::prepare(&data, &layout.servers()))
+            .transpose()?;
         let mut overrides = chaos.overrides.clone();
         if self.needs_synced_acknowledgements() {
             overrides.push(BROKER_FLUSH.to_owned());
@@ -392,7 +384,7 @@ impl VerifyArgs {
             chaos.data.is_none(),
             layout,
             &overrides,
-            chaos.node_options(trail),
+            chaos.node_options(trail, security.as_ref()),
         )?;
         cluster
             .wait_until_ready(|| stop.requested())
@@ -400,6 +392,7 @@ impl VerifyArgs {
         Ok(TestCluster {
             cluster: Some(Arc::new(Mutex::new(cluster))),
             network,
+            security,
         })
     }
 
@@ -472,10 +465,6 @@ fn write_files(out: &Path, summary: &Summary, timeline: &Timeline) -> Result<()>
     std::fs::write(out.join(SUMMARY_FILE), serde_json::to_string_pretty(summary)?)
         .with_context(|| format!("can't write to {}", out.display()))?;
     write_report(&out.join(REPORT_FILE), summary, timeline)
-}
-
-fn lock(cluster: &Arc<Mutex<LocalCluster>>) -> std::sync::MutexGuard<'_, LocalCluster> {
-    cluster.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Starts the list of mounts, processes and networks of this run. Without the list, the run continues with a warning.

@@ -25,6 +25,7 @@ mod released_data;
 mod released_interface;
 mod restored;
 mod roles;
+mod secure_commands;
 mod securing;
 mod shutdown;
 mod throttles;

@@ -98,10 +98,12 @@ impl TransactionsArgs {
         let load = Load {
             name: StrBytes::from_string(format!("klamm-bench-{:x}", rand::random::<u64>() >> 16)),
             topic: TopicName(StrBytes::from_string(session.topic.name.clone())),
-            version: runtime.block_on(self.version(leaders.first().context("the topic has no partitions")?))?,
+            version: runtime
+                .block_on(self.version(&session, leaders.first().context("the topic has no partitions")?))?,
             leaders,
             batches: templates(self.records, self.size)?,
             with_offsets: self.offsets,
+            connector: session.connection.connector(),
         };
         let (tally, took) = runtime.block_on(self.measure(&mut session, &load))?;
         session.progress.clear();
@@ -132,11 +134,12 @@ impl TransactionsArgs {
     }
 
     /// Chooses the protocol by the feature `transaction.version`, as Kafka's Java client does.
-    async fn version(&self, broker: &str) -> Result<TransactionVersion> {
+    async fn version(&self, session: &Session, broker: &str) -> Result<TransactionVersion> {
         let request = ApiVersionsRequest::default()
             .with_client_software_name(StrBytes::from_static_str("klamm"))
             .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")));
-        let mut client = Client::connect(broker, CLIENT_ID, GIVE_UP_AFTER).await?;
+        let mut client =
+            Client::connect_with(&session.connection.connector(), broker, CLIENT_ID, GIVE_UP_AFTER).await?;
         let features = client.call(&request, GIVE_UP_AFTER).await?.finalized_features;
         let has_v2 = features
             .iter()

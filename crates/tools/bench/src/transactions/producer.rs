@@ -7,7 +7,6 @@ use admin::connection::{CLIENT_ID, host_port};
 use anyhow::{Context as _, Result};
 use futures::future::try_join_all;
 use types::{ProducerIdAndEpoch, TimestampMs, TransactionVersion};
-use wire::Client;
 use wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use wire::messages::txn_offset_commit_request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic};
@@ -16,6 +15,7 @@ use wire::messages::{
     InitProducerIdRequest, ProduceRequest, TopicName, TransactionalId, TxnOffsetCommitRequest,
 };
 use wire::protocol::StrBytes;
+use wire::{Client, Connector};
 
 use super::batches::Template;
 use super::retry::{GIVE_UP_AFTER, call, first_error};
@@ -45,6 +45,7 @@ pub(super) struct Load {
     pub(super) batches: Vec<Template>,
     pub(super) version: TransactionVersion,
     pub(super) with_offsets: bool,
+    pub(super) connector: Connector,
 }
 
 impl Load {
@@ -80,15 +81,15 @@ impl<'a> Producer<'a> {
             if !leaders.contains_key(address.as_str()) {
                 leaders.insert(
                     address.as_str(),
-                    Client::connect(address, CLIENT_ID, GIVE_UP_AFTER).await?,
+                    Client::connect_with(&load.connector, address, CLIENT_ID, GIVE_UP_AFTER).await?,
                 );
             }
         }
         let any = leaders.values_mut().next().context("the topic has no partitions")?;
         let id = TransactionalId(StrBytes::from_string(format!("{}-{number}", load.name)));
-        let mut coordinator = connect_to_coordinator(any, TRANSACTION, &id.0).await?;
+        let mut coordinator = connect_to_coordinator(load, any, TRANSACTION, &id.0).await?;
         let group_coordinator = if load.with_offsets {
-            Some(connect_to_coordinator(any, GROUP, &load.name).await?)
+            Some(connect_to_coordinator(load, any, GROUP, &load.name).await?)
         } else {
             None
         };
@@ -252,7 +253,7 @@ impl<'a> Producer<'a> {
     }
 }
 
-async fn connect_to_coordinator(broker: &mut Client, key_type: i8, key: &StrBytes) -> Result<Client> {
+async fn connect_to_coordinator(load: &Load, broker: &mut Client, key_type: i8, key: &StrBytes) -> Result<Client> {
     let request = FindCoordinatorRequest::default()
         .with_key_type(key_type)
         .with_key(key.clone());
@@ -264,5 +265,11 @@ async fn connect_to_coordinator(broker: &mut Client, key_type: i8, key: &StrByte
         |response| response.error_code,
     )
     .await?;
-    Ok(Client::connect(&host_port(&found.host, found.port), CLIENT_ID, GIVE_UP_AFTER).await?)
+    Ok(Client::connect_with(
+        &load.connector,
+        &host_port(&found.host, found.port),
+        CLIENT_ID,
+        GIVE_UP_AFTER,
+    )
+    .await?)
 }

@@ -195,9 +195,10 @@ impl ClusterDescription {
         let mut answers = JoinSet::new();
         for node in self.nodes.iter().filter(|node| node.fenced == Some(false)) {
             let (id, address, timeout) = (node.id, node.address.clone().unwrap_or_default(), connection.timeout());
+            let connector = connection.connector();
             answers.spawn(async move {
                 let answer = async {
-                    let mut client = Client::connect(&address, CLIENT_ID, timeout).await?;
+                    let mut client = Client::connect_with(&connector, &address, CLIENT_ID, timeout).await?;
                     client.call(&all_log_dirs(), timeout).await
                 };
                 (id, answer.await)

@@ -51,9 +51,13 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     match execute(options, &entities).await {
         Ok(()) => Ok(ExitCode::SUCCESS),
         Err(error) if error.is::<Refusal>() => {
+            // The new values can be passwords.
+            let line = options
+                .values("add-config")
+                .fold(options.line(), |line, added| line.replace(added, "[hidden]"));
             note(&format!(
                 "Error while executing config command with args '{}'\n{}",
-                options.line(),
+                line,
                 exception_of(&error)
             ));
             Ok(ExitCode::FAILURE)

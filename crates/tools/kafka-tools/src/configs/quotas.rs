@@ -12,6 +12,7 @@ use wire::messages::{AlterClientQuotasRequest, DescribeClientQuotasRequest, Desc
 use wire::protocol::StrBytes;
 
 use super::entities::{Entities, EntityType};
+use super::scram;
 
 const USER_QUOTAS: [&str; 4] = [
     "producer_byte_rate",
@@ -20,7 +21,6 @@ const USER_QUOTAS: [&str; 4] = [
     "controller_mutation_rate",
 ];
 const IP_QUOTAS: [&str; 1] = ["connection_creation_rate"];
-const SCRAM: [&str; 2] = ["SCRAM-SHA-256", "SCRAM-SHA-512"];
 
 /// Entities with their quotas. An entity maps the types' names in the protocol to names, `None` for the default.
 type Quotas = Vec<(BTreeMap<String, Option<String>>, BTreeMap<String, f64>)>;
@@ -64,33 +64,7 @@ pub(super) async fn describe(entities: &Entities, connection: &Connection) -> Re
     let of_users = entities.types == [EntityType::Users] && !entities.names.iter().any(String::is_empty);
     // A cluster without this request has no SCRAM credentials.
     if of_users && cluster.version_of::<DescribeUserScramCredentialsRequest>().is_some() {
-        describe_scram(&mut cluster, entities).await?;
-    }
-    Ok(())
-}
-
-async fn describe_scram(cluster: &mut Cluster, entities: &Entities) -> Result<()> {
-    use wire::messages::describe_user_scram_credentials_request::UserName;
-    let users = entities
-        .names
-        .iter()
-        .map(|name| UserName::default().with_name(text(name)));
-    let request = DescribeUserScramCredentialsRequest::default().with_users(Some(users.collect()));
-    let response = cluster.call(&request).await?;
-    let what = "describing the credentials of users";
-    if let Some(error) = refusal(what, response.error_code, response.error_message.as_deref()) {
-        return Err(error);
-    }
-    for user in response.results.iter().filter(|user| user.error_code == 0) {
-        let infos = user.credential_infos.iter().map(|info| {
-            let mechanism = if info.mechanism == 1 { SCRAM[0] } else { SCRAM[1] };
-            format!("{mechanism}=iterations={}", info.iterations)
-        });
-        write_line(&format!(
-            "SCRAM credential configs for user-principal '{}' are {}",
-            user.user.as_str(),
-            infos.collect::<Vec<_>>().join(", ")
-        ))?;
+        scram::describe(&mut cluster, entities.name()).await?;
     }
     Ok(())
 }
@@ -139,6 +113,9 @@ pub(super) async fn alter(
     deleted: &[String],
     connection: &Connection,
 ) -> Result<()> {
+    if entities.types == [EntityType::Users] && added.keys().chain(deleted).any(|key| scram::is_mechanism(key)) {
+        return scram::alter(entities.name().unwrap_or_default(), added, deleted, connection).await;
+    }
     check(entities, added, deleted)?;
     let mut cluster = connection.connect().await?;
     let held = quotas(&mut cluster, entities).await?;
@@ -194,12 +171,6 @@ fn check(entities: &Entities, added: &BTreeMap<String, String>, deleted: &[Strin
     }
     let name = kind.name();
     if kind == EntityType::Users && entities.types.len() == 1 {
-        if unknown.iter().all(|key| SCRAM.contains(key)) {
-            bail!(
-                "SCRAM credentials are not supported by klamm's kafka-configs: use Kafka's own tool for {}",
-                unknown.join(", ")
-            );
-        }
         bail!(
             "Only quota and SCRAM credential configs can be added for '{name}' using --bootstrap-server. Unexpected config names: {unknown:?}"
         );

@@ -72,7 +72,7 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     }
     let connection = connection(options)?;
     let connection = match options.number::<u64>("timeout")? {
-        Some(millis) => Connection::to(connection.bootstrap(), std::time::Duration::from_millis(millis)),
+        Some(millis) => connection.redirected(connection.bootstrap(), std::time::Duration::from_millis(millis)),
         None => connection,
     };
     match execute(options, &connection).await {

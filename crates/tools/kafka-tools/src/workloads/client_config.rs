@@ -58,13 +58,7 @@ impl JavaProperties {
 
     /// Adds the user's properties: the file, then the command line, then `--bootstrap-server`.
     pub(super) fn with_given(mut self, options: &Options) -> Result<Self> {
-        let file = options.given(&["producer.config", "consumer.config"]).next();
-        let property = options.given(&["producer-props"]).next();
-        self.0.extend(client_properties::read(
-            options,
-            file.unwrap_or("command-config"),
-            property.unwrap_or("command-property"),
-        )?);
+        self.0.extend(client_properties::read(options)?);
         Ok(self.with("bootstrap.servers", options.value("bootstrap-server")?))
     }
 
@@ -91,16 +85,17 @@ impl JavaProperties {
         self.with("enable.idempotence", is_possible.then_some("true"))
     }
 
-    /// The configuration, if a broker is reachable. librdkafka itself would retry without end.
-    pub(super) fn reach(&self, runtime: &Runtime) -> Result<ClientConfig> {
-        let mut config = self.config()?;
+    /// The connection and the configuration, if a broker is reachable. librdkafka itself would retry without end.
+    pub(super) fn reach(&self, runtime: &Runtime) -> Result<(Connection, ClientConfig)> {
         let bootstrap = self
             .get("bootstrap.servers")
             .filter(|servers| !servers.trim().is_empty());
         let bootstrap = bootstrap.context("give --bootstrap-server or the property bootstrap.servers")?;
-        drop(runtime.block_on(Connection::to(bootstrap.to_owned(), PATIENCE).connect())?);
-        config.set("bootstrap.servers", bootstrap);
-        Ok(config)
+        let connection = client_properties::connection(bootstrap, PATIENCE, &self.0)?;
+        let mut config = self.config()?;
+        drop(runtime.block_on(connection.connect())?);
+        config.set("bootstrap.servers", connection.bootstrap());
+        Ok((connection, config))
     }
 
     fn config(&self) -> Result<ClientConfig> {

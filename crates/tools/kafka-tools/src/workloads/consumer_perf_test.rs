@@ -54,7 +54,7 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
     let dates = DateFormat::parse(options.value("date-format")?.unwrap_or("yyyy-MM-dd HH:mm:ss:SSS"))?;
     let is_detailed = options.has("show-detailed-stats");
     write_head(options, is_detailed)?;
-    let config = properties(options)?.reach(runtime)?;
+    let (connection, config) = properties(options)?.reach(runtime)?;
     let pattern = format!("^({})$", options.value("include")?.unwrap_or_default());
 
     let (start, began) = (SystemTime::now(), Instant::now());
@@ -65,7 +65,7 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
     }));
     let reported = Arc::clone(&joins);
     let topic = options.value("topic")?.unwrap_or(&pattern);
-    let consumer = subscribe(&config, topic, move |_, rebalance| {
+    let consumer = subscribe(&connection, &config, topic, move |_, rebalance| {
         reported.lock().on_rebalance(rebalance)
     })?;
     let (mut now, mut last_report) = (Progress::default(), Progress::default());

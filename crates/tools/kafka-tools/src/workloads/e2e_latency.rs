@@ -165,18 +165,14 @@ impl Shape {
 
 /// A consumer that has fetched from the end of each partition, so that its start isn't measured.
 fn consumer_at_end(options: &Options, topic: &str, runtime: &Runtime) -> Result<BaseConsumer<Quiet>> {
-    let consumer: BaseConsumer<Quiet> = JavaProperties::consumer()
+    let (connection, config) = JavaProperties::consumer()
         .with_given(options)?
         .with("group.id", NO_GROUP)
         .with("enable.auto.commit", "false")
         .with("enable.partition.eof", "true")
         .with("fetch.min.bytes", "1")
-        .reach(runtime)?
-        .create_with_context(Quiet::default())?;
-    let connection = Connection::to(
-        options.value("bootstrap-server")?.unwrap_or_default().to_owned(),
-        PATIENCE,
-    );
+        .reach(runtime)?;
+    let consumer: BaseConsumer<Quiet> = connection.create(&config, Quiet::default())?;
     runtime.block_on(create_if_missing(topic, &connection))?;
     let partitions = runtime.block_on(partitions_of(topic, PATIENCE, &connection))?;
     let mut partitions = partitions.with_context(|| format!("{topic} doesn't exist"))?;

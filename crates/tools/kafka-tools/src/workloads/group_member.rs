@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use admin::clients::{UnreachableNote, is_passing};
+use admin::connection::Connection;
 use anyhow::{Context as _, Result};
 use rdkafka::client::ClientContext;
 use rdkafka::config::ClientConfig;
@@ -37,6 +38,7 @@ impl ConsumerContext for Listener {
 
 /// Subscribes to a topic, or to a pattern that starts with `^`. The consumer leaves its group when it is dropped.
 pub(super) fn subscribe(
+    connection: &Connection,
     config: &ClientConfig,
     topic: &str,
     on_rebalance: impl Fn(&BaseConsumer<Listener>, &Rebalance<'_>) + Send + Sync + 'static,
@@ -45,9 +47,7 @@ pub(super) fn subscribe(
         on_rebalance: Box::new(on_rebalance),
         unreachable: UnreachableNote::default(),
     };
-    let consumer: BaseConsumer<Listener> = config
-        .create_with_context(listener)
-        .context("librdkafka refuses this configuration")?;
+    let consumer: BaseConsumer<Listener> = connection.create(config, listener)?;
     consumer.subscribe(&[topic]).context("subscribing failed")?;
     Ok(consumer)
 }

@@ -78,7 +78,7 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
         .with("client.id", "perf-producer-client")
         .with_given(options)?;
     let mut transactions = Transactions::of(options, &mut properties)?;
-    let mut config = properties.with_default_idempotence().reach(runtime)?;
+    let (connection, mut config) = properties.with_default_idempotence().reach(runtime)?;
     if let Some(transactions) = &transactions {
         transactions.configure(&mut config)?;
     }
@@ -91,7 +91,9 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
         failed: 0,
     }));
     let reported = Arc::clone(&stats);
-    let sender = Sender::with_config(&config, topic, move |sent, outcome| reported.lock().add(&sent, outcome))?;
+    let sender = Sender::with_config(&connection, &config, topic, move |sent, outcome| {
+        reported.lock().add(&sent, outcome)
+    })?;
     if warmup > 0 {
         write_line(&format!(
             "Warmup first {warmup} records. Steady state results will print after the complete test summary."

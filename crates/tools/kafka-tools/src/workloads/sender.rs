@@ -4,7 +4,8 @@ use std::thread::park_timeout;
 use std::time::{Duration, Instant};
 
 use admin::clients::UnreachableNote;
-use anyhow::{Context as _, Result};
+use admin::connection::Connection;
+use anyhow::Result;
 use rdkafka::client::ClientContext;
 use rdkafka::config::ClientConfig;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
@@ -55,11 +56,13 @@ impl<T: Send + Sync> Sender<T> {
         runtime: &Runtime,
         report: impl Fn(T, Outcome) + Send + Sync + 'static,
     ) -> Result<Self> {
-        Self::with_config(&properties.with_default_idempotence().reach(runtime)?, topic, report)
+        let (connection, config) = properties.with_default_idempotence().reach(runtime)?;
+        Self::with_config(&connection, &config, topic, report)
     }
 
     /// Like [`Self::new`], with librdkafka's configuration, which may have a transactional id.
     pub(super) fn with_config(
+        connection: &Connection,
         config: &ClientConfig,
         topic: &str,
         report: impl Fn(T, Outcome) + Send + Sync + 'static,
@@ -68,11 +71,7 @@ impl<T: Send + Sync> Sender<T> {
             report: Box::new(report),
             unreachable: UnreachableNote::default(),
         };
-        let sender = Self(
-            config
-                .create_with_context(reports)
-                .context("librdkafka refuses this configuration")?,
-        );
+        let sender = Self(connection.create(config, reports)?);
         // librdkafka closes its bootstrap connection after the first response. A second response makes it request its
         // producer id at once. Otherwise the first records wait up to 500 ms for a timer.
         for _ in 0..2 {

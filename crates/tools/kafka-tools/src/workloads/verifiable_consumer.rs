@@ -45,7 +45,7 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
     let topic = options.value("topic")?.unwrap_or_default();
     let mut left = u64::try_from(options.number::<i32>("max-messages")?.unwrap_or(-1)).unwrap_or(u64::MAX);
     deprecated(options, "consumer.config", "command-config")?;
-    let config = properties(options)?.reach(runtime)?;
+    let (connection, config) = properties(options)?.reach(runtime)?;
     let signal = StopSignal::listen()?;
     let pending = Arc::new(Mutex::new(Pending {
         topic: topic.to_owned(),
@@ -54,7 +54,7 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
         partitions: BTreeMap::new(),
     }));
     let reported = Arc::clone(&pending);
-    let consumer = subscribe(&config, topic, move |consumer, rebalance| {
+    let consumer = subscribe(&connection, &config, topic, move |consumer, rebalance| {
         // Records are committed before their partitions are revoked. The next record notices a closed standard output.
         let _ = reported
             .lock()

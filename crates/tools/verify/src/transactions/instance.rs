@@ -44,7 +44,9 @@ impl Instance {
             failed: Arc::clone(&delivery_failed),
         };
         Ok(Self {
-            producer: setup::producer(plan, client, timeout).create_with_context(deliveries)?,
+            producer: plan
+                .connection
+                .create(&setup::producer(plan, client, timeout), deliveries)?,
             recorder: recorder.clone(),
             run: plan.run,
             topic: plan.transactions_topic(),

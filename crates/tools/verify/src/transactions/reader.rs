@@ -61,7 +61,7 @@ impl Reader {
             .set("isolation.level", level)
             .set("auto.offset.reset", "error");
         let reader = Self {
-            consumer: config.create_with_context(Quiet)?,
+            consumer: plan.connection.create(&config, Quiet)?,
             recorder: recorder.clone(),
             run: plan.run,
             topic: plan.transactions_topic(),

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use history::{Event, Isolation, TransactionEvent};
-use rdkafka::producer::{BaseProducer, BaseRecord, Producer as _};
+use rdkafka::producer::{BaseProducer, BaseRecord, DefaultProducerContext, Producer as _};
 
 use super::client::{Client, Signals};
 use super::reader::Reader;
@@ -54,7 +54,7 @@ impl Workload {
     /// Waits for the writers, then for the copy jobs, and reads all records.
     pub(crate) fn finish(self, plan: &Plan, recorder: &Recorder) -> Result<()> {
         self.wind_down();
-        let producer: BaseProducer = plan.producer(0).create()?;
+        let producer: BaseProducer = plan.connection.create(&plan.producer(0), DefaultProducerContext)?;
         let stages = [
             ("transactional writer", self.writers, INPUTS),
             ("copy job", self.copy_jobs, OUTPUTS),

@@ -1,0 +1,74 @@
+//! `--command-config`: the properties of a Kafka client, from which every command takes its TLS and SASL.
+
+use std::path::Path;
+
+use anyhow::{Context as _, Result};
+use config::Properties;
+use config::security::ClientSecurity;
+use wire::Connector;
+
+use crate::client_properties::{Machine, read_client_properties};
+use crate::explain::explain;
+use crate::output::note;
+
+/// The environment variable with the file for commands without the option.
+pub(crate) const VARIABLE: &str = "KLAMM_COMMAND_CONFIG";
+const BOOTSTRAP_SERVERS: &str = "bootstrap.servers";
+
+/// The properties that have an effect on a connection.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct CommandConfig {
+    pub(crate) connector: Connector,
+    pub(crate) bootstrap: Option<String>,
+}
+
+/// The properties in this file, or else in that of `KLAMM_COMMAND_CONFIG`. Without both, there are none.
+pub fn read(file: Option<&Path>) -> Result<Properties> {
+    match (file, std::env::var_os(VARIABLE).filter(|path| !path.is_empty())) {
+        (Some(file), _) => read_client_properties(file),
+        (None, Some(file)) => read_client_properties(Path::new(&file)).context(VARIABLE),
+        (None, None) => Ok(Properties::new()),
+    }
+}
+
+/// Whether the key belongs to the connection.
+pub fn reads(key: &str) -> bool {
+    key == BOOTSTRAP_SERVERS || ClientSecurity::reads(key)
+}
+
+impl CommandConfig {
+    /// Checks the properties, and loads the stores and the JAAS file of `KAFKA_OPTS`.
+    pub(crate) fn of(properties: &Properties) -> Result<Self> {
+        let (security, warnings) = ClientSecurity::with_sources(properties, &Machine)?;
+        for warning in warnings {
+            note(&format!("warning: {warning}"));
+        }
+        Ok(Self {
+            connector: Connector::new(&security)?,
+            bootstrap: properties
+                .get(BOOTSTRAP_SERVERS)
+                .map(|servers| servers.trim().to_owned()),
+        })
+    }
+
+    /// Reads the option of Klamm's own commands. An empty name means PLAINTEXT.
+    pub(crate) fn parse(file: &str) -> Result<Self, String> {
+        if file.is_empty() {
+            return Ok(Self::default());
+        }
+        let properties = read(Some(Path::new(file))).map_err(|error| explain(&error))?;
+        let config = Self::of(&properties).map_err(|error| explain(&error))?;
+        let ignored: Vec<&str> = properties
+            .iter()
+            .map(|(key, _)| key)
+            .filter(|key| !reads(key))
+            .collect();
+        if !ignored.is_empty() {
+            note(&format!(
+                "warning: this command ignores {} in {file}",
+                ignored.join(", ")
+            ));
+        }
+        Ok(config)
+    }
+}

@@ -1,0 +1,88 @@
+//! Replaces each socket of a librdkafka client by one end of a socket pair, in its `connect_cb`.
+//!
+//! The `rdkafka` crate has no way to set this callback. So the client is created without brokers, and gets them after
+//! the callback. Check the SAFETY notes against librdkafka's source when its version changes.
+
+#![expect(unsafe_code, reason = "only librdkafka's C interface has the callback")]
+
+use std::ffi::{CStr, CString, c_char, c_int, c_void};
+use std::io;
+use std::os::fd::AsRawFd as _;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use parking_lot::Mutex;
+use rdkafka::bindings::{rd_kafka_brokers_add, rd_kafka_conf, rd_kafka_conf_set_connect_cb};
+use rdkafka::{ClientConfig, ClientContext};
+
+use super::client::LibrdkafkaClient;
+use super::route::Route;
+
+/// The properties that give a client brokers while it is created.
+const BROKER_KEYS: [&str; 3] = ["bootstrap.servers", "metadata.broker.list", "test.mock.num.brokers"];
+
+/// The route of each client by its context, whose address is all that the callback gets.
+static ROUTES: Mutex<Vec<(Weak<dyn Send + Sync>, Route)>> = Mutex::new(Vec::new());
+
+/// Creates a client whose connections all take this route.
+pub(super) fn create_relayed<C: ClientContext + 'static, T: LibrdkafkaClient<C>>(
+    config: &ClientConfig,
+    context: C,
+    route: Route,
+) -> Result<T> {
+    let brokers = CString::new(config.get("bootstrap.servers").unwrap_or_default())?;
+    let mut config = config.clone();
+    for key in BROKER_KEYS {
+        config.remove(key);
+    }
+    let client: T = config.create_with_context(context)?;
+    let context: Weak<C> = Arc::downgrade(client.common().context());
+    {
+        let mut routes = ROUTES.lock();
+        routes.retain(|(context, _)| context.strong_count() > 0);
+        routes.push((context, route));
+    }
+    let native = client.common().native_ptr();
+    // SAFETY: `client` keeps `native` alive, and its configuration is writable memory within it. librdkafka reads the
+    // callback only to connect, and the client has no broker's address yet. The call also sets the callback's own bit
+    // in the set of modified properties, which no other thread writes.
+    unsafe { rd_kafka_conf_set_connect_cb(rd_kafka_conf(native).cast_mut(), Some(connect)) };
+    // SAFETY: both pointers are valid, and librdkafka copies the text. The call takes the client's lock, so every
+    // thread that learns an address also sees the callback.
+    let added = unsafe { rd_kafka_brokers_add(native, brokers.as_ptr()) };
+    ensure!(added > 0, "no valid address in {brokers:?}");
+    // The client's first attempt to connect found no broker. This request expires at once, but starts the next attempt.
+    let _ = client.common().fetch_group_list(Some(""), Duration::ZERO);
+    Ok(client)
+}
+
+/// Returns 0 or an `errno`. It must not block, because librdkafka holds the broker's lock.
+unsafe extern "C" fn connect(
+    socket: c_int,
+    _resolved: *const libc::sockaddr,
+    _resolved_bytes: c_int,
+    host_and_port: *const c_char,
+    opaque: *mut c_void,
+) -> c_int {
+    // SAFETY: librdkafka passes the broker's name as a C string, which the broker's lock protects during the call.
+    let host_and_port = unsafe { CStr::from_ptr(host_and_port) }.to_string_lossy();
+    let own = |(context, route): &(Weak<_>, Route)| std::ptr::addr_eq(context.as_ptr(), opaque).then(|| route.clone());
+    let Some(route) = ROUTES.lock().iter().find_map(own) else {
+        return libc::ENOTCONN;
+    };
+    let replaced = route.open(&host_and_port).and_then(|end| {
+        // SAFETY: both descriptors are open. Only the calling thread knows `socket`, and librdkafka still closes it.
+        #[cfg(target_os = "linux")]
+        let result = unsafe { libc::dup3(end.as_raw_fd(), socket, libc::O_CLOEXEC) };
+        // SAFETY: as above. If `dup2` returns -1, `fcntl` fails too.
+        #[cfg(not(target_os = "linux"))]
+        let result = unsafe { libc::fcntl(libc::dup2(end.as_raw_fd(), socket), libc::F_SETFD, libc::FD_CLOEXEC) };
+        if result < 0 {
+            Err(io::Error::last_os_error())
+        } else {
+            Ok(())
+        }
+    });
+    replaced.map_or_else(|error| error.raw_os_error().unwrap_or(libc::EIO), |()| 0)
+}

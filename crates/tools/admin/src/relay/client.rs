@@ -1,0 +1,64 @@
+//! Creates a client of librdkafka, with a relay unless its connections are PLAINTEXT.
+
+use anyhow::{Context as _, Result, bail};
+use rdkafka::client::{Client, ClientContext};
+use rdkafka::config::{ClientConfig, FromClientConfigAndContext};
+use rdkafka::consumer::{BaseConsumer, Consumer as _, ConsumerContext, StreamConsumer};
+use rdkafka::producer::{BaseProducer, Producer as _, ProducerContext, ThreadedProducer};
+use wire::Connector;
+
+use super::callback::create_relayed;
+use super::route::{OnRefusal, Route};
+
+const REFUSED: &str = "librdkafka refuses this configuration";
+
+/// A producer or a consumer of librdkafka.
+pub trait LibrdkafkaClient<C: ClientContext>: FromClientConfigAndContext<C> {
+    /// The part that producers and consumers have in common.
+    fn common(&self) -> &Client<C>;
+}
+
+macro_rules! librdkafka_client {
+    ($client:ident, $context:ident) => {
+        impl<C: $context + 'static> LibrdkafkaClient<C> for $client<C> {
+            fn common(&self) -> &Client<C> {
+                self.client()
+            }
+        }
+    };
+}
+
+librdkafka_client!(BaseProducer, ProducerContext);
+librdkafka_client!(ThreadedProducer, ProducerContext);
+librdkafka_client!(BaseConsumer, ConsumerContext);
+librdkafka_client!(StreamConsumer, ConsumerContext);
+
+pub(crate) fn create<C: ClientContext + 'static, T: LibrdkafkaClient<C>>(
+    connector: &Connector,
+    on_refusal: OnRefusal,
+    config: &ClientConfig,
+    context: C,
+) -> Result<T> {
+    let is_security = |key: &&str| {
+        ["security.", "sasl.", "ssl."]
+            .iter()
+            .any(|start| key.starts_with(start))
+    };
+    // Checked first, because librdkafka's error would contain the value.
+    if let Some(key) = config.config_map().into_keys().find(is_security)
+        && (!connector.is_plaintext() || config.create_native_config().is_err())
+    {
+        bail!("{key} can't be passed to librdkafka: set TLS and SASL in the file of --command-config");
+    }
+    if connector.is_plaintext() {
+        return config.create_with_context(context).context(REFUSED);
+    }
+    let native = config.create_native_config().context(REFUSED)?;
+    let route = Route {
+        connector: connector.clone(),
+        client_id: native.get("client.id")?,
+        has_acks: !native.get("request.required.acks").is_ok_and(|acks| acks == "0"),
+        on_refusal,
+    };
+    create_relayed(config, context, route).context(REFUSED)
+}

@@ -1,0 +1,18 @@
+//! TLS and SASL for librdkafka, which is built without OpenSSL.
+//!
+//! ```text
+//! librdkafka ── socket pair ── relay ── TLS, SASL ── broker
+//! ```
+//!
+//! RELAY-1: the relay has no port and no path, so no other process can use its login.
+//!
+//! `client` creates a client, `callback` takes over its sockets, `route` connects them, and `forward` copies the bytes.
+
+mod callback;
+mod client;
+mod forward;
+mod route;
+
+pub use client::LibrdkafkaClient;
+pub(crate) use client::create;
+pub use route::{OnRefusal, finish};

@@ -1,0 +1,159 @@
+//! Opens the secured connection for a socket of librdkafka, and runs its relay.
+
+use std::io;
+use std::os::unix::net;
+use std::sync::{LazyLock, Once};
+use std::time::Duration;
+
+use anyhow::{Error, Result, ensure};
+use parking_lot::{Condvar, Mutex};
+use socket2::SockRef;
+use tokio::net::UnixStream;
+use tokio::runtime::{Builder, Runtime};
+use tokio::time::timeout;
+use wire::{ConnectError, Connector};
+
+use super::forward::{BUFFER_BYTES, Requests, forward_bytes};
+use crate::output::{note, report_error};
+
+/// The time limit for a connection with its login. librdkafka waits as long for its first response.
+const LOGIN_WITHIN: Duration = Duration::from_secs(10);
+/// The time limit of [`finish`].
+const FINISH_WITHIN: Duration = Duration::from_secs(30);
+
+/// The relays have their own threads, because commands block theirs in calls of librdkafka.
+static RUNTIME: LazyLock<io::Result<Runtime>> =
+    LazyLock::new(|| Builder::new_multi_thread().thread_name("relay").enable_all().build());
+
+/// The number of connected relays for producers with acks=0.
+static UNACKNOWLEDGED: Mutex<usize> = Mutex::new(0);
+static RELAY_ENDED: Condvar = Condvar::new();
+
+/// The reaction to a refused login or certificate. librdkafka sees only a closed connection, and would retry forever.
+#[derive(Debug, Clone, Copy, Default)]
+pub enum OnRefusal {
+    /// Print the error and end the process with exit code 1.
+    #[default]
+    Exit,
+    /// Print the first error as a warning.
+    Warn,
+}
+
+/// How the connections of one client are opened.
+#[derive(Debug, Clone)]
+pub(super) struct Route {
+    pub(super) connector: Connector,
+    pub(super) client_id: String,
+    /// Whether Produce requests get a response.
+    pub(super) has_acks: bool,
+    pub(super) on_refusal: OnRefusal,
+}
+
+impl Route {
+    /// Starts a relay to the broker, and returns librdkafka's end at once. Any failure closes the other end.
+    pub(super) fn open(self, host_and_port: &str) -> io::Result<net::UnixStream> {
+        let runtime = RUNTIME.as_ref().map_err(io::Error::kind)?;
+        let (theirs, ours) = net::UnixStream::pair()?;
+        for end in [&theirs, &ours] {
+            end.set_nonblocking(true)?;
+            SockRef::from(end).set_send_buffer_size(BUFFER_BYTES)?;
+            // librdkafka reads at most this size at once.
+            SockRef::from(end).set_recv_buffer_size(BUFFER_BYTES)?;
+        }
+        let address = with_brackets(host_and_port);
+        runtime.spawn(async move {
+            if let Err(error) = self.relay(ours, &address).await
+                && error.downcast_ref().is_some_and(ConnectError::is_refusal)
+            {
+                self.on_refusal
+                    .react(&error.context(format!("cannot connect to {address}")));
+            }
+        });
+        Ok(theirs)
+    }
+
+    async fn relay(&self, client: net::UnixStream, address: &str) -> Result<()> {
+        let mut client = UnixStream::from_std(client)?;
+        let opened = timeout(LOGIN_WITHIN, self.connector.open(address, &self.client_id)).await??;
+        let _counted = (!self.has_acks).then(Unacknowledged::count);
+        let (mut broker, mut due) = (opened.stream, opened.reauthenticate_at);
+        if due.is_none() {
+            // With TLS 1.3, the refusal of a client's certificate arrives in place of the first response.
+            return Ok(forward_bytes(&mut client, &mut broker)
+                .await
+                .map_err(ConnectError::from)?);
+        }
+        let mut requests = Requests::new(self.has_acks);
+        while requests.forward_until(due, &mut client, &mut broker).await? {
+            due = timeout(
+                LOGIN_WITHIN,
+                self.connector.reauthenticate(&mut broker, &self.client_id),
+            )
+            .await??;
+        }
+        Ok(())
+    }
+}
+
+impl OnRefusal {
+    fn react(self, error: &Error) {
+        static FIRST: Once = Once::new();
+        FIRST.call_once(|| match self {
+            Self::Exit => {
+                report_error(error);
+                std::process::exit(1);
+            }
+            Self::Warn => note(&format!("warning: {error:#}")),
+        });
+    }
+}
+
+/// Counts a relay in [`UNACKNOWLEDGED`] until it is dropped.
+struct Unacknowledged;
+
+impl Unacknowledged {
+    fn count() -> Self {
+        *UNACKNOWLEDGED.lock() += 1;
+        Self
+    }
+}
+
+impl Drop for Unacknowledged {
+    fn drop(&mut self) {
+        *UNACKNOWLEDGED.lock() -= 1;
+        RELAY_ENDED.notify_all();
+    }
+}
+
+/// Waits until the records of all dropped producers have left this process. With acks=0, librdkafka reports a record
+/// as delivered when it is in the socket pair.
+pub fn finish() -> Result<()> {
+    let mut relays = UNACKNOWLEDGED.lock();
+    RELAY_ENDED.wait_while_for(&mut relays, |relays| *relays > 0, FINISH_WITHIN);
+    ensure!(
+        *relays == 0,
+        "records with acks=0 were not sent, because a broker doesn't read them"
+    );
+    Ok(())
+}
+
+/// librdkafka joins a host from Metadata with its port, and adds no brackets to an IPv6 address.
+fn with_brackets(host_and_port: &str) -> String {
+    match host_and_port.rsplit_once(':') {
+        Some((host, port)) if host.contains(':') && !host.starts_with('[') => format!("[{host}]:{port}"),
+        Some(_) | None => host_and_port.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_bare_ipv6_addresses_get_brackets() {
+        assert_eq!(
+            ["a:1", "::1:2", "[::1]:2"].map(with_brackets),
+            ["a:1", "[::1]:2", "[::1]:2"]
+        );
+    }
+}

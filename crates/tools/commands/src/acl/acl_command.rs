@@ -1,0 +1,37 @@
+//! The commands of `klamm acl`.
+
+use access::Permission;
+use anyhow::Result;
+use clap::Subcommand;
+
+use super::add::AddArgs;
+use super::check::CheckArgs;
+use super::select::Selection;
+
+/// Commands for ACLs.
+#[derive(Debug, Subcommand)]
+pub enum AclCommand {
+    /// List all ACLs, or those that have the given values.
+    List(Selection),
+    /// Allow operations, as in: klamm acl allow alice read --topic orders --group billing
+    Allow(AddArgs),
+    /// Deny operations, even if another ACL allows them.
+    Deny(AddArgs),
+    /// Remove the ACLs that `list` shows for the same arguments.
+    Remove(Selection),
+    /// Show whether a user may perform an operation, and the rule that decides; exit code 0 if it is allowed.
+    Check(CheckArgs),
+}
+
+impl AclCommand {
+    /// Runs the command and writes its result to standard output.
+    pub async fn run(self) -> Result<()> {
+        match self {
+            Self::List(selection) => selection.list().await,
+            Self::Allow(args) => args.run(Permission::Allow).await,
+            Self::Deny(args) => args.run(Permission::Deny).await,
+            Self::Remove(selection) => selection.remove().await,
+            Self::Check(args) => args.run().await,
+        }
+    }
+}

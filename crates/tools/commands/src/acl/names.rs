@@ -1,0 +1,63 @@
+//! The users and resources on a command line.
+
+use access::{PatternType, Resource, ResourceType};
+use clap::Args;
+
+/// The options of [`Resources`], for messages.
+pub(super) const OPTIONS: &str = "--topic, --group, --cluster, --transactional-id, --token or --token-owner";
+
+/// The options that name resources.
+#[derive(Debug, Args)]
+pub(super) struct Resources {
+    /// A topic; as for all resources, 'orders-*' is a prefix and '*' is every name
+    #[arg(short, long, value_name = "NAME")]
+    topic: Vec<String>,
+    /// A group
+    #[arg(short, long, value_name = "NAME")]
+    group: Vec<String>,
+    /// The cluster
+    #[arg(long)]
+    cluster: bool,
+    /// A transactional id
+    #[arg(long, value_name = "ID")]
+    transactional_id: Vec<String>,
+    /// A delegation token
+    #[arg(long, value_name = "ID")]
+    token: Vec<String>,
+    /// A user for whom others create or describe delegation tokens
+    #[arg(long, value_name = "USER")]
+    token_owner: Vec<String>,
+}
+
+impl Resources {
+    /// The given resources, each with its name or prefix.
+    pub(super) fn patterns(&self) -> Vec<(ResourceType, String, PatternType)> {
+        let cluster = Vec::from_iter(self.cluster.then(|| Resource::CLUSTER.name.to_owned()));
+        let owners = self.token_owner.iter().map(|user| principal(user)).collect();
+        let named = [
+            (ResourceType::Topic, &self.topic),
+            (ResourceType::Group, &self.group),
+            (ResourceType::Cluster, &cluster),
+            (ResourceType::TransactionalId, &self.transactional_id),
+            (ResourceType::DelegationToken, &self.token),
+            (ResourceType::User, &owners),
+        ];
+        let patterns = named.into_iter().flat_map(|(kind, names)| {
+            names.iter().map(move |name| match name.strip_suffix('*') {
+                Some("") | None => (kind, name.clone(), PatternType::Literal),
+                Some(prefix) => (kind, prefix.to_owned(), PatternType::Prefixed),
+            })
+        });
+        patterns.collect()
+    }
+}
+
+/// The name without `User:`.
+pub(super) fn user_name(user: &str) -> &str {
+    user.strip_prefix("User:").unwrap_or(user)
+}
+
+/// The name with `User:`.
+pub(super) fn principal(user: &str) -> String {
+    format!("User:{}", user_name(user))
+}

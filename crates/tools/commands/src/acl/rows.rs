@@ -1,0 +1,52 @@
+//! ACLs as rows of a table, and as JSON.
+
+use access::{Acl, PatternType};
+use admin::output::{Output, table};
+use anyhow::Result;
+use serde_json::{Value, json};
+
+/// Writes the ACLs in the chosen format.
+pub(super) fn write_acls(output: &Output, acls: &[Acl]) -> Result<()> {
+    let header = ["permission", "principal", "operation", "resource", "name", "host"];
+    output.write(&Vec::from_iter(acls.iter().map(json_of)), |_| {
+        table(&header, acls.iter().map(cells))
+    })
+}
+
+/// The ACL in one line.
+pub(super) fn sentence(acl: &Acl) -> String {
+    let [permission, principal, operation, resource, name, host] = cells(acl);
+    format!("{permission} {principal} {operation} on {resource} {name} from host {host}")
+}
+
+/// The ACL with Kafka's names.
+pub(super) fn json_of(acl: &Acl) -> Value {
+    json!({
+        "permission": acl.permission.name(),
+        "principal": acl.principal,
+        "operation": acl.operation.name(),
+        "resourceType": acl.resource_type.name(),
+        "resourceName": acl.resource_name,
+        "patternType": acl.pattern_type.name(),
+        "host": acl.host,
+    })
+}
+
+fn cells(acl: &Acl) -> [String; 6] {
+    let name = &acl.resource_name;
+    let name = match acl.pattern_type {
+        PatternType::Prefixed => format!("{name}*"),
+        // Other tools can create such a name. It isn't a prefix.
+        PatternType::Literal if name.len() > 1 && name.ends_with('*') => format!("{name} (literal)"),
+        PatternType::Literal => name.clone(),
+    };
+    [
+        acl.permission.name(),
+        &acl.principal,
+        acl.operation.name(),
+        acl.resource_type.name(),
+        &name,
+        &acl.host,
+    ]
+    .map(str::to_owned)
+}

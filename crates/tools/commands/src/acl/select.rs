@@ -1,0 +1,85 @@
+//! `klamm acl list` and `klamm acl remove`. The same arguments select the same ACLs.
+
+use access::{AclFilter, Operation, PatternFilter, Permission};
+use admin::acls::{delete_acls, describe_acls, parse_operation};
+use admin::connection::Connection;
+use admin::output::{Output, note};
+use anyhow::{Result, ensure};
+use clap::Args;
+
+use super::names::{OPTIONS, Resources, principal};
+use super::rows::write_acls;
+
+/// `klamm acl list` and `klamm acl remove`.
+#[derive(Debug, Args)]
+pub struct Selection {
+    /// Only ACLs of this user; '*' selects only those for every user
+    user: Option<String>,
+    /// Only ACLs with one of these operations
+    #[arg(value_delimiter = ',', value_parser = parse_operation)]
+    operations: Vec<Operation>,
+    #[command(flatten)]
+    resources: Resources,
+    /// Only ACLs with this host
+    #[arg(long)]
+    host: Option<String>,
+    /// Only ACLs that allow
+    #[arg(long, conflicts_with = "deny")]
+    allow: bool,
+    /// Only ACLs that deny
+    #[arg(long)]
+    deny: bool,
+    #[command(flatten)]
+    connection: Connection,
+    #[command(flatten)]
+    output: Output,
+}
+
+impl Selection {
+    pub(super) async fn list(self) -> Result<()> {
+        let acls = describe_acls(&mut self.connection.connect().await?, &self.filters()).await?;
+        write_acls(&self.output, &acls)
+    }
+
+    pub(super) async fn remove(self) -> Result<()> {
+        ensure!(
+            self.user.is_some() || !self.resources.patterns().is_empty(),
+            "name a user, or a resource with {OPTIONS}"
+        );
+        let acls = delete_acls(&mut self.connection.connect().await?, &self.filters()).await?;
+        ensure!(!acls.is_empty(), "no ACL has these values: see `klamm acl list`");
+        note(&format!("removed {} ACL(s)", acls.len()));
+        write_acls(&self.output, &acls)
+    }
+
+    fn filters(&self) -> Vec<AclFilter> {
+        let mut filter = AclFilter {
+            principal: self.user.as_deref().map(principal),
+            host: self.host.clone(),
+            permission: self
+                .allow
+                .then_some(Permission::Allow)
+                .or(self.deny.then_some(Permission::Deny)),
+            ..AclFilter::default()
+        };
+        let mut filters = Vec::new();
+        for resource in each_or_any(self.resources.patterns()) {
+            if let Some((kind, name, pattern)) = resource {
+                filter.resource_type = Some(kind);
+                filter.resource_name = Some(name);
+                filter.pattern = PatternFilter::Only(pattern);
+            }
+            filters.extend(each_or_any(self.operations.clone()).map(|operation| AclFilter {
+                operation,
+                ..filter.clone()
+            }));
+        }
+        filters
+    }
+}
+
+/// The values, or a single `None` if there are none.
+fn each_or_any<T>(values: Vec<T>) -> impl Iterator<Item = Option<T>> {
+    let any = values.is_empty().then_some(None);
+    values.into_iter().map(Some).chain(any)
+}

@@ -1,0 +1,176 @@
+//! The commands of `klamm user`.
+
+use admin::connection::{Cluster, Connection};
+use admin::output::{Output, table};
+use admin::users::{Change, Credentials, DEFAULT_ITERATIONS, alter_user, describe_users};
+use anyhow::{Context as _, Result, ensure};
+use clap::{Args, Subcommand};
+use sasl::scram::ScramMechanism;
+use serde::Serialize;
+use serde_json::json;
+
+use super::password::read_password;
+
+/// Commands for SCRAM users.
+#[derive(Debug, Subcommand)]
+pub enum UserCommand {
+    /// List the SCRAM users.
+    List(Common),
+    /// Create a user. The password is read from the terminal or from standard input.
+    Create(PasswordArgs),
+    /// Change a user's password. It is read from the terminal or from standard input.
+    Passwd(PasswordArgs),
+    /// Delete a user's credentials. The user's ACLs, quotas and delegation tokens stay.
+    Delete(DeleteArgs),
+}
+
+/// The options of every `klamm user` command.
+#[derive(Debug, Args)]
+pub struct Common {
+    #[command(flatten)]
+    connection: Connection,
+    #[command(flatten)]
+    output: Output,
+}
+
+/// `klamm user create` and `klamm user passwd`.
+#[derive(Debug, Args)]
+pub struct PasswordArgs {
+    /// The user's name, without "User:"
+    name: String,
+    /// Only SCRAM-SHA-256 or SCRAM-SHA-512 [default: both for a new user, else those that the user has]
+    #[arg(long, value_parser = parse_mechanism)]
+    mechanism: Option<ScramMechanism>,
+    /// Iterations of the hash function, 4096 to 16384 [default: as before, or 4096]
+    #[arg(long)]
+    iterations: Option<u32>,
+    #[command(flatten)]
+    common: Common,
+}
+
+/// `klamm user delete`.
+#[derive(Debug, Args)]
+pub struct DeleteArgs {
+    /// The user's name, without "User:"
+    name: String,
+    #[command(flatten)]
+    common: Common,
+}
+
+#[derive(Debug, Serialize)]
+struct User {
+    name: String,
+    credentials: Vec<Credential>,
+}
+
+#[derive(Debug, Serialize)]
+struct Credential {
+    mechanism: &'static str,
+    iterations: u32,
+}
+
+impl UserCommand {
+    /// Runs the command and writes its result to standard output.
+    pub async fn run(self) -> Result<()> {
+        match self {
+            Self::List(common) => list(&common).await,
+            Self::Create(args) => args.create().await,
+            Self::Passwd(args) => args.passwd().await,
+            Self::Delete(args) => args.run().await,
+        }
+    }
+}
+
+async fn list(common: &Common) -> Result<()> {
+    let users = describe_users(&mut common.connection.connect().await?, None).await?;
+    let users: Vec<User> = users.into_iter().map(|(name, held)| User::new(name, held)).collect();
+    common.output.write(&users, |users| {
+        table(
+            &["user", "mechanisms"],
+            users.iter().map(|user| [user.name.clone(), user.mechanisms()]),
+        )
+    })
+}
+
+impl PasswordArgs {
+    async fn create(self) -> Result<()> {
+        ensure!(
+            !self.name.starts_with("User:"),
+            "give the user's name without \"User:\""
+        );
+        let mut cluster = self.common.connection.connect().await?;
+        let found = describe_users(&mut cluster, Some(&self.name)).await?;
+        ensure!(
+            found.is_empty(),
+            "user {} exists already: change the password with `klamm user passwd`",
+            self.name
+        );
+        let both = ScramMechanism::ALL.map(|mechanism| (mechanism, DEFAULT_ITERATIONS));
+        self.set(&mut cluster, both.into(), "created user").await
+    }
+
+    async fn passwd(self) -> Result<()> {
+        let mut cluster = self.common.connection.connect().await?;
+        let held = credentials(&mut cluster, &self.name).await?;
+        self.set(&mut cluster, held, "changed the password of user").await
+    }
+
+    /// Sets the password for these credentials, unless the options name others.
+    async fn set(self, cluster: &mut Cluster, mut credentials: Credentials, done: &str) -> Result<()> {
+        if let Some(only) = self.mechanism {
+            credentials = [(only, credentials.remove(&only).unwrap_or(DEFAULT_ITERATIONS))].into();
+        }
+        let password = read_password(&self.name)?;
+        let mut changes = Vec::new();
+        for (mechanism, iterations) in &mut credentials {
+            *iterations = self.iterations.unwrap_or(*iterations);
+            let (password, iterations) = (password.clone(), *iterations);
+            changes.push((*mechanism, Change::Set { password, iterations }));
+        }
+        alter_user(cluster, &self.name, &changes).await?;
+        let user = User::new(self.name, credentials);
+        self.common
+            .output
+            .write(&user, |user| format!("{done} {} for {}", user.name, user.mechanisms()))
+    }
+}
+
+impl DeleteArgs {
+    async fn run(self) -> Result<()> {
+        let mut cluster = self.common.connection.connect().await?;
+        let held = credentials(&mut cluster, &self.name).await?;
+        let changes: Vec<_> = held.into_keys().map(|mechanism| (mechanism, Change::Delete)).collect();
+        alter_user(&mut cluster, &self.name, &changes).await?;
+        let result = json!({ "deleted": [self.name] });
+        self.common
+            .output
+            .write(&result, |_| format!("deleted user {}", self.name))
+    }
+}
+
+impl User {
+    fn new(name: String, held: Credentials) -> Self {
+        let credentials = held.into_iter().map(|(mechanism, iterations)| Credential {
+            mechanism: mechanism.name(),
+            iterations,
+        });
+        Self {
+            name,
+            credentials: credentials.collect(),
+        }
+    }
+
+    fn mechanisms(&self) -> String {
+        let names: Vec<&str> = self.credentials.iter().map(|credential| credential.mechanism).collect();
+        names.join(",")
+    }
+}
+
+async fn credentials(cluster: &mut Cluster, name: &str) -> Result<Credentials> {
+    let found = describe_users(cluster, Some(name)).await?.remove(name);
+    found.with_context(|| format!("there is no SCRAM user {name}: list the users with `klamm user list`"))
+}
+
+fn parse_mechanism(text: &str) -> Result<ScramMechanism> {
+    ScramMechanism::named(&text.to_ascii_uppercase()).context("give SCRAM-SHA-256 or SCRAM-SHA-512")
+}

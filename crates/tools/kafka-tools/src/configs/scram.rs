@@ -1,0 +1,90 @@
+//! The SCRAM credentials of users, as in `--add-config 'SCRAM-SHA-512=[iterations=8192,password=secret]'`.
+
+use std::collections::BTreeMap;
+
+use admin::connection::{Cluster, Connection};
+use admin::output::write_line;
+use admin::users::{Change, DEFAULT_ITERATIONS, alter_user, describe_users};
+use anyhow::{Context as _, Result, ensure};
+use sasl::Secret;
+use sasl::scram::ScramMechanism;
+
+pub(super) fn is_mechanism(key: &str) -> bool {
+    ScramMechanism::named(key).is_some()
+}
+
+pub(super) async fn describe(cluster: &mut Cluster, name: Option<&str>) -> Result<()> {
+    for (user, credentials) in describe_users(cluster, name).await? {
+        let texts: Vec<String> = credentials
+            .iter()
+            .map(|(mechanism, iterations)| format!("{}=iterations={iterations}", mechanism.name()))
+            .collect();
+        write_line(&format!(
+            "SCRAM credential configs for user-principal '{user}' are {}",
+            texts.join(", ")
+        ))?;
+    }
+    Ok(())
+}
+
+pub(super) async fn alter(
+    name: &str,
+    added: &BTreeMap<String, String>,
+    deleted: &[String],
+    connection: &Connection,
+) -> Result<()> {
+    ensure!(
+        !name.is_empty(),
+        "The use of --entity-default or --user-defaults is not allowed with User SCRAM Credentials using --bootstrap-server."
+    );
+    // The key isn't shown. Without brackets around the credential, it can be a part of the password.
+    let mechanism = |key: &str| {
+        ScramMechanism::named(key).context(
+            "Cannot alter both quota and SCRAM credential configs simultaneously for 'users' using --bootstrap-server.",
+        )
+    };
+    let mut changes = Vec::new();
+    for (key, value) in added {
+        let invalid = || format!("Invalid credential property {key}: give [password=…] or [iterations=N,password=…]");
+        changes.push((mechanism(key)?, parse(value).with_context(invalid)?));
+    }
+    for key in deleted {
+        ensure!(!added.contains_key(key), "{key} can't be both added and deleted");
+        changes.push((mechanism(key)?, Change::Delete));
+    }
+    alter_user(&mut connection.connect().await?, name, &changes).await
+}
+
+fn parse(value: &str) -> Option<Change> {
+    let (iterations, rest) = match value.strip_prefix("iterations=") {
+        Some(rest) => rest.split_once(',')?,
+        None => ("-1", value),
+    };
+    Some(Change::Set {
+        password: Secret::new(rest.strip_prefix("password=")?),
+        iterations: if iterations == "-1" {
+            DEFAULT_ITERATIONS
+        } else {
+            iterations.parse().ok()?
+        },
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_password_is_the_whole_rest_of_a_credential() {
+        let set = |password: &str, iterations| {
+            Some(Change::Set {
+                password: Secret::new(password),
+                iterations,
+            })
+        };
+        assert_eq!(parse("iterations=8192,password=a"), set("a", 8_192));
+        assert_eq!(parse("password=a,iterations=8192"), set("a,iterations=8192", 4_096));
+        assert_eq!(parse("iterations=,password=a"), None);
+        assert_eq!(parse("a"), None);
+    }
+}

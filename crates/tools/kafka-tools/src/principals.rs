@@ -1,0 +1,35 @@
+//! Principals in options, as `type:name`.
+
+use std::fmt;
+
+use anyhow::{Context as _, Result};
+use wire::protocol::StrBytes;
+
+use crate::options::Options;
+
+/// Java's `KafkaPrincipal`.
+#[derive(Debug)]
+pub(super) struct KafkaPrincipal {
+    pub(super) kind: StrBytes,
+    pub(super) name: StrBytes,
+}
+
+/// All values of the option.
+pub(super) fn principals(options: &Options, option: &str) -> Result<Vec<KafkaPrincipal>> {
+    let parsed = options.values(option).map(|text| {
+        let halves = text.trim().split_once(':');
+        let (kind, name) = halves
+            .with_context(|| format!("expected a string in format principalType:principalName but got {text}"))?;
+        Ok(KafkaPrincipal {
+            kind: kind.to_owned().into(),
+            name: name.to_owned().into(),
+        })
+    });
+    parsed.collect()
+}
+
+impl fmt::Display for KafkaPrincipal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.kind, self.name)
+    }
+}

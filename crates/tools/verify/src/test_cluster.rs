@@ -1,0 +1,79 @@
+//! The cluster that `klamm verify` starts itself, and the connections to it.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use access::{Acl, Operation, PatternType, Permission, ResourceType};
+use admin::acls::create_acls;
+use admin::connection::Connection;
+use admin::local_security::{APP, LocalSecurity};
+use admin::program::runtime;
+use anyhow::Result;
+use processes::{LocalCluster, NodeProcess};
+
+use crate::chaos::Network;
+
+/// The start of the names of a run's groups, transactional ids and own topics.
+const PREFIX: &str = "klamm-verify-";
+
+/// The test cluster and its network, if this command has started them.
+#[derive(Default)]
+pub(super) struct TestCluster {
+    pub(super) cluster: Option<Arc<Mutex<LocalCluster>>>,
+    pub(super) network: Option<Arc<Network>>,
+    pub(super) security: Option<LocalSecurity>,
+}
+
+impl TestCluster {
+    /// The connection to the test cluster, as `user` if it is secured. Without a test cluster, it is the given one.
+    pub(super) fn connection(&self, given: &Connection, user: &str) -> Result<Connection> {
+        let Some(cluster) = &self.cluster else {
+            return Ok(given.clone());
+        };
+        let plain = Connection::to(lock(cluster).layout().servers().join(","), given.timeout());
+        match &self.security {
+            Some(security) => security.secure(plain, user),
+            None => Ok(plain),
+        }
+    }
+
+    /// Creates the ACLs for the clients of a secured test cluster. They aren't super users, so lost ACLs fail the run.
+    pub(super) fn allow_clients(&self, admin: &Connection, topic: &str) -> Result<()> {
+        if self.security.is_none() {
+            return Ok(());
+        }
+        let prefixes = [
+            (ResourceType::Topic, topic),
+            (ResourceType::Topic, PREFIX),
+            (ResourceType::Group, PREFIX),
+            (ResourceType::TransactionalId, PREFIX),
+        ];
+        let acls = prefixes.map(|(resource_type, prefix)| Acl {
+            resource_type,
+            resource_name: prefix.to_owned(),
+            pattern_type: PatternType::Prefixed,
+            principal: format!("User:{APP}"),
+            host: "*".to_owned(),
+            operation: Operation::All,
+            permission: Permission::Allow,
+        });
+        runtime()?.block_on(async { create_acls(&mut admin.connect().await?, &acls).await })
+    }
+
+    /// Whether any node has changed its binary.
+    pub(super) fn has_swapped(&self) -> bool {
+        self.cluster
+            .as_ref()
+            .is_some_and(|cluster| lock(cluster).nodes().iter().any(NodeProcess::has_swapped))
+    }
+
+    /// Keeps the nodes' files for an analysis.
+    pub(super) fn keep(&self) {
+        if let Some(cluster) = &self.cluster {
+            lock(cluster).keep();
+        }
+    }
+}
+
+pub(super) fn lock(cluster: &Arc<Mutex<LocalCluster>>) -> MutexGuard<'_, LocalCluster> {
+    cluster.lock().unwrap_or_else(PoisonError::into_inner)
+}
