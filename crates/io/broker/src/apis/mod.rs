@@ -28,6 +28,8 @@ mod allocations;
 #[cfg(test)]
 pub(crate) mod fixture;
 #[cfg(test)]
+mod permission_tests;
+#[cfg(test)]
 mod secured_fixture;
 
 pub(crate) use error_codes::KafkaError;

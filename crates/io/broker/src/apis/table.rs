@@ -84,12 +84,13 @@ macro_rules! rows {
 
 static TABLE: &[ApiRow] = rows! {
     Produce => records::produce (Write on Topic, Write on TransactionalId),
-    Fetch => records::fetch (Read on Topic),
+    Fetch => records::fetch (Read on Topic, ClusterAction on Cluster),
     ListOffsets => records::list_offsets (Describe on Topic),
     Metadata => topics::metadata (Describe on Topic, Create on Topic or Create on Cluster),
     OffsetCommit => groups::offset_commit (Read on Group, Read on Topic),
     OffsetFetch => groups::offset_fetch (Describe on Group, Describe on Topic),
-    FindCoordinator => groups::find_coordinator (Describe on Group, Describe on TransactionalId),
+    FindCoordinator => groups::find_coordinator
+        (Describe on Group, Describe on TransactionalId, ClusterAction on Cluster),
     JoinGroup => groups::join_group (Read on Group),
     Heartbeat => groups::heartbeat (Read on Group),
     LeaveGroup => groups::leave_group (Read on Group),
@@ -99,8 +100,7 @@ static TABLE: &[ApiRow] = rows! {
     SaslHandshake => security::sasl_handshake (everyone),
     ApiVersions => node::api_versions (everyone),
     CreateTopics => topics::create_topics (Create on Topic or Create on Cluster, DescribeConfigs on Topic),
-    DeleteTopics => topics::delete_topics
-        (Delete on Topic or Delete on Cluster, Describe on Topic or Delete on Cluster),
+    DeleteTopics => topics::delete_topics (Delete on Cluster, Delete on Topic, Describe on Topic),
     DeleteRecords => records::delete_records (Delete on Topic),
     InitProducerId => transactions::init_producer_id
         (Write on TransactionalId, Write on Topic or IdempotentWrite on Cluster),

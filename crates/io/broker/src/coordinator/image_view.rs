@@ -19,8 +19,8 @@ impl ImageSource for BrokerShared {
     }
 }
 
-/// The newest image, with the metadata offset of the last change of its topics. Most changes concern leaders and ISRs, and
-/// give a group no reason to look at its topics again.
+/// The newest image, with the metadata offset of the last change of its topics or ACLs. Most changes concern leaders
+/// and ISRs, and give a group no reason to look at its topics again.
 #[derive(Debug, Default)]
 pub(super) struct ImageView {
     pub(super) image: Arc<MetadataImage>,
@@ -30,7 +30,7 @@ pub(super) struct ImageView {
 impl ImageView {
     /// Replaces the image by one that is at least as new.
     pub(super) fn update(&mut self, image: Arc<MetadataImage>) {
-        if !image.has_same_topics(&self.image) {
+        if !image.has_same_topics(&self.image) || !image.acls().is_same(self.image.acls()) {
             self.topics_since = image.offset().0;
         }
         self.image = image;

@@ -11,7 +11,7 @@ mod undo;
 
 pub use classic::GroupState;
 pub use config::GroupConfig;
-pub use consumer::{AssignorKind, ClusterView, ConsumerGroupState, GroupOverrides, TopicView};
+pub use consumer::{AssignorKind, ClusterView, ConsumerGroupState, GroupOverrides, TopicFilter, TopicView};
 pub use operations::{GroupEffects, GroupRequest, GroupResponse};
 pub use shard::*;
 pub use undo::Undo as GroupUndo;

@@ -3,6 +3,7 @@
 //!
 //! A broker checks changes of its own configuration first, because only it knows its file and its current values.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use access::Operation;
@@ -32,10 +33,11 @@ pub(crate) async fn alter(
         .iter()
         .map(|item| (item.resource_type, item.resource_name.clone()))
         .collect();
-    let twice = |key: &ResourceKey| keys.iter().filter(|other| *other == key).count() > 1;
+    let mut seen = HashSet::new();
+    let twice: HashSet<_> = keys.iter().filter(|key| !seen.insert(*key)).collect();
     let mut checked = Vec::new();
     for (item, key) in items.iter().zip(&keys) {
-        checked.push(if twice(key) {
+        checked.push(if twice.contains(key) {
             Err(ApiError::new(
                 ErrorCode::InvalidRequest,
                 "Each resource must appear at most once.",

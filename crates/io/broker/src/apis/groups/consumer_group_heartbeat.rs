@@ -4,16 +4,16 @@ use std::sync::Arc;
 
 use access::{Operation, Resource};
 use coordinator::record::Assignment;
-use coordinator::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
+use coordinator::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, TopicFilter};
 use metadata::features::serves_consumer_groups;
-use types::{ErrorCode, PartitionIndex, TopicId};
+use types::{ErrorCode, PartitionIndex, TopicId, TopicName};
 use wire::messages::consumer_group_heartbeat_response::{Assignment as WireAssignment, TopicPartitions};
 use wire::messages::{self};
 
 use super::group_answers::{ask, owned, pick, wire_text};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, topic_name};
-use crate::context::{ApiRequest, BrokerContext};
+use crate::context::{ApiRequest, BrokerContext, ClientConnection};
 use crate::coordinator::GroupRequest;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
@@ -50,6 +50,12 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         }),
         client_id: header.client_id.clone().unwrap_or_default(),
         client_host: format!("/{}", request.client.address),
+        topic_filter: broker.authorizer.is_some().then(|| {
+            Arc::new(DescribableTopics {
+                broker: Arc::clone(&broker),
+                client: Arc::clone(&request.client),
+            }) as _
+        }),
     };
     if group_id.is_empty() {
         // No coordinator accepts an empty group id.
@@ -62,7 +68,25 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &to_response(answer))
 }
 
-/// Checks the group, and the topics that the member names. A pattern may match topics that the client may not describe.
+/// Limits the group's regular expressions to the topics that the client may describe.
+#[derive(Debug)]
+struct DescribableTopics {
+    broker: Arc<BrokerContext>,
+    client: Arc<ClientConnection>,
+}
+
+impl TopicFilter for DescribableTopics {
+    fn is_visible(&self, topic: &TopicName) -> bool {
+        let access = RequestAccess::new(
+            &self.broker,
+            &self.client,
+            messages::ApiKey::ConsumerGroupHeartbeat as i16,
+        );
+        access.may_see(Operation::Describe, Resource::topic(topic.as_str()))
+    }
+}
+
+/// Checks the group, and the topics that the member names.
 fn authorize(access: &RequestAccess<'_>, body: &messages::ConsumerGroupHeartbeatRequest) -> Result<(), ErrorCode> {
     access.check(Operation::Read, Resource::group(&body.group_id.0))?;
     let mut topics = body.subscribed_topic_names.iter().flatten();

@@ -25,9 +25,11 @@ use crate::coordinator::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 
 const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;
+const SHARE: i8 = 2;
 const FIRST_VERSION_WITH_TYPE: i16 = 1;
 const FIRST_VERSION_WITH_MESSAGE: i16 = 1;
 const FIRST_VERSION_WITH_KEYS: i16 = 4;
+const FIRST_VERSION_WITH_SHARE: i16 = 6;
 /// Maximum wait for the creation of the topic. After that, the client has to retry.
 const CREATION_WAIT: Duration = Duration::from_secs(5);
 
@@ -49,12 +51,13 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         GROUP
     };
     let permitted = |key: &str| {
-        let resource = match kind {
-            GROUP => Resource::group(key),
-            TRANSACTION => Resource::transactional_id(key),
+        let (operation, resource) = match kind {
+            GROUP => (Operation::Describe, Resource::group(key)),
+            TRANSACTION => (Operation::Describe, Resource::transactional_id(key)),
+            SHARE if version >= FIRST_VERSION_WITH_SHARE => (Operation::ClusterAction, Resource::CLUSTER),
             _ => return Ok(()),
         };
-        let checked = access.check(Operation::Describe, resource);
+        let checked = access.check(operation, resource);
         checked.map_err(|_| denied(resource.resource_type))
     };
     let keys = if version >= FIRST_VERSION_WITH_KEYS {

@@ -105,6 +105,11 @@ fn to_response(
             }
         }
         Err(error) => {
+            let member_id = if error == ErrorCode::GroupAuthorizationFailed {
+                ""
+            } else {
+                member_id
+            };
             response = response
                 .with_error_code(error.code())
                 .with_protocol_name(None)

@@ -36,11 +36,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         if !matches!(error, ErrorCode::None | ErrorCode::NotCoordinator) {
             return respond(&header, &ListGroupsResponse::default().with_error_code(error.code()));
         }
-        let visible = groups.into_iter().filter(|group| {
-            access
-                .check(Operation::Describe, Resource::group(&group.group_id))
-                .is_ok()
-        });
+        let visible = groups
+            .into_iter()
+            .filter(|group| access.may_see(Operation::Describe, Resource::group(&group.group_id)));
         response.groups.extend(visible.map(|group| {
             let mut listed = ListedGroup::default()
                 .with_group_id(wire_group(&group.group_id))

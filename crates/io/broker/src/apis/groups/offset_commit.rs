@@ -22,7 +22,10 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let mut body: messages::OffsetCommitRequest = decode(&header, request.body)?;
     let mut topics = {
         let image = broker.host.image.load();
-        name_topics(&image, &mut body);
+        // In older versions the response has names, and would reveal the name of an id.
+        if header.api_version >= FIRST_VERSION_WITH_TOPIC_IDS {
+            name_topics(&image, &mut body);
+        }
         skeleton(&image, &access, &body, header.api_version)
     };
     let offsets = offsets(&mut body, &topics);

@@ -40,8 +40,11 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         let known = |group: &OffsetFetchRequestGroup| -> Option<Vec<TopicPartitions>> {
             let known = group.topics.as_ref()?.iter().filter_map(|topic| {
                 let name = match topic_reference(&topic.name) {
-                    TopicReference::Name(_) => topic.name.clone(),
-                    TopicReference::Id(id) => wire_topic(&image.topic_by_id(id)?.name),
+                    // In older versions the response has names, and would reveal the name of an id.
+                    TopicReference::Id(id) if version >= FIRST_VERSION_WITH_TOPIC_IDS => {
+                        wire_topic(&image.topic_by_id(id)?.name)
+                    }
+                    _ => topic.name.clone(),
                 };
                 Some(partitions(&name, &topic.partition_indexes))
             });
@@ -139,11 +142,14 @@ async fn fetch(
 /// Removes the offsets of topics that the client may not describe. Topics that it named get an error.
 fn hide_topics(access: &RequestAccess<'_>, offsets: &mut Vec<FetchedOffset>, all_topics: bool) {
     offsets.retain_mut(|offset| {
-        let permitted = access.check(Operation::Describe, Resource::topic(offset.topic.as_str()));
-        if let Err(error) = permitted {
+        let topic = Resource::topic(offset.topic.as_str());
+        if all_topics {
+            return access.may_see(Operation::Describe, topic);
+        }
+        if let Err(error) = access.check(Operation::Describe, topic) {
             *offset = no_offset(offset.topic.clone(), offset.partition, error);
         }
-        permitted.is_ok() || !all_topics
+        true
     });
 }
 

@@ -3,13 +3,13 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use access::{Operation, Resource};
+use access::{Operation, Resource, ResourceType};
 use partition::producer_state::ProducerEntry;
 use types::{ErrorCode, PartitionIndex, TopicName};
 use wire::messages::describe_producers_response::{PartitionResponse, ProducerState, TopicResponse};
 use wire::messages::{DescribeProducersRequest, DescribeProducersResponse};
 
-use crate::apis::access::RequestAccess;
+use crate::apis::access::{RequestAccess, denied};
 use crate::apis::exchange::{Handled, decode, respond, text, topic_name};
 use crate::context::{ApiRequest, BrokerContext};
 
@@ -26,7 +26,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         let permitted = access.check(Operation::Read, Resource::topic(&topic.name.0));
         let partitions = topic.partition_indexes.iter().map(|index| {
             if let Err(code) = permitted {
-                refused(*index, code)
+                refused(*index, code).with_error_message(denied(ResourceType::Topic).text())
             } else if told.insert((topic.name.clone(), *index)) {
                 partition(&broker, &topic_name(&topic.name), *index)
             } else {

@@ -53,7 +53,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         };
         Ok(Some(response.encode(version, header.correlation_id)?))
     };
-    if is_replica(&body, version) {
+    let claims_replica = is_replica(&body, version);
+    if claims_replica && access.check(Operation::ClusterAction, Resource::CLUSTER).is_ok() {
         return refused(ErrorCode::InvalidRequest);
     }
     let arrived = Instant::now();
@@ -69,7 +70,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let context = match broker
         .apis
         .fetch_sessions
-        .begin(session_request(body, version), arrived)
+        .begin(session_request(body, version, &request.client.principal.name), arrived)
     {
         Ok(context) => context,
         Err(error) => return refused(error),
@@ -78,6 +79,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         broker: &broker,
         access,
         limits,
+        claims_replica,
         isolation,
         from_follower: version >= FOLLOWERS_SINCE,
         rack: (broker.config.replication.rack_aware_reads && version >= FOLLOWERS_SINCE && !rack.is_empty())
@@ -163,7 +165,7 @@ impl Limits {
     }
 }
 
-fn session_request(body: FetchRequest, version: i16) -> SessionRequest {
+fn session_request(body: FetchRequest, version: i16, user: &str) -> SessionRequest<'_> {
     let by_ids = version >= TOPIC_IDS_SINCE;
     let target = |name: &TopicName, id: TopicId, partition: i32| FetchTarget {
         name: name.clone(),
@@ -202,6 +204,7 @@ fn session_request(body: FetchRequest, version: i16) -> SessionRequest {
         (NO_SESSION, -1)
     };
     SessionRequest {
+        user,
         id,
         epoch,
         by_ids,
@@ -217,6 +220,8 @@ struct Reader<'a> {
     broker: &'a BrokerContext,
     access: RequestAccess<'a>,
     limits: Limits,
+    /// The client has sent a replica id without CLUSTER_ACTION. As in Kafka, every partition is refused.
+    claims_replica: bool,
     isolation: IsolationLevel,
     from_follower: bool,
     /// The client's rack and listener, if the response may name a nearer replica.
@@ -333,6 +338,9 @@ impl Reader<'_> {
     }
 
     fn find(&self, target: &FetchTarget) -> Result<(TopicIdPartition, Arc<Partition>), ErrorCode> {
+        if self.claims_replica {
+            return Err(ErrorCode::TopicAuthorizationFailed);
+        }
         let image = self.broker.host.image.load();
         let topic = fetch_response::find_topic(&image, target);
         let name = topic.map_or(&target.name, |topic| &topic.name);

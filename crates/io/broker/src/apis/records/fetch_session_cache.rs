@@ -5,6 +5,7 @@
 //! SESSION-2: each request increments the session's epoch. A request with another epoch is refused.
 //! SESSION-3: a session is evicted only if it is idle, or if the new session has more partitions. A young session is
 //! never evicted, because consumers that start together would evict each other's sessions.
+//! SESSION-4: a session exists only for the user that created it. Others could otherwise see its topics, or end it.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -49,7 +50,8 @@ pub(crate) struct PartitionRequest {
 
 /// The session fields of a request.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct SessionRequest {
+pub(crate) struct SessionRequest<'a> {
+    pub(crate) user: &'a str,
     pub(crate) id: i32,
     pub(crate) epoch: i32,
     /// Whether the request names topics by id.
@@ -81,6 +83,7 @@ enum Kind {
     /// The response has all partitions, and may create a session.
     Full {
         by_ids: bool,
+        user: String,
     },
     /// The response has only partitions with changes.
     Incremental {
@@ -107,6 +110,7 @@ struct Sessions {
 
 #[derive(Debug)]
 struct Entry {
+    user: String,
     session: Arc<Mutex<FetchSession>>,
     created: Instant,
     used: Instant,
@@ -123,26 +127,30 @@ impl FetchSessionCache {
     }
 
     /// Starts a fetch. An incremental request gets the partitions that it doesn't name from its session.
-    pub(crate) fn begin(&self, request: SessionRequest, now: Instant) -> Result<FetchContext, ErrorCode> {
+    pub(crate) fn begin(&self, request: SessionRequest<'_>, now: Instant) -> Result<FetchContext, ErrorCode> {
         let mut sessions = self.sessions.lock();
+        let own = sessions
+            .by_id
+            .get(&request.id)
+            .filter(|entry| entry.user == request.user);
         if matches!(request.epoch, INITIAL_EPOCH | FINAL_EPOCH) {
-            if request.id != NO_SESSION {
+            if own.is_some() {
                 sessions.remove(request.id);
             }
             let kind = if request.epoch == FINAL_EPOCH {
                 Kind::Sessionless
             } else {
-                Kind::Full { by_ids: request.by_ids }
+                Kind::Full {
+                    by_ids: request.by_ids,
+                    user: request.user.to_owned(),
+                }
             };
             return Ok(FetchContext {
                 partitions: request.named,
                 kind,
             });
         }
-        let entry = sessions
-            .by_id
-            .get(&request.id)
-            .ok_or(ErrorCode::FetchSessionIdNotFound)?;
+        let entry = own.ok_or(ErrorCode::FetchSessionIdNotFound)?;
         let shared = Arc::clone(&entry.session);
         let mut session = shared.lock();
         if session.epoch() != request.epoch {
@@ -189,7 +197,7 @@ impl FetchSessionCache {
                 session.lock().keep_changed(answers);
                 id
             }
-            Kind::Full { by_ids } => {
+            Kind::Full { by_ids, user } => {
                 let size = answers.len();
                 let mut sessions = self.sessions.lock();
                 if size == 0 || !sessions.make_room(self.slots, size, now) {
@@ -197,7 +205,7 @@ impl FetchSessionCache {
                 }
                 let wanted = context.partitions;
                 let session = FetchSession::new(by_ids, wanted, answers);
-                sessions.insert(session, new_id, now)
+                sessions.insert(session, user, new_id, now)
             }
         }
     }
@@ -256,7 +264,7 @@ impl Sessions {
         fits(self)
     }
 
-    fn insert(&mut self, session: FetchSession, new_id: &mut dyn FnMut() -> i32, now: Instant) -> i32 {
+    fn insert(&mut self, session: FetchSession, user: String, new_id: &mut dyn FnMut() -> i32, now: Instant) -> i32 {
         let size = session.len();
         let mut id = new_id() & i32::MAX;
         // This loop ends, because there are more ids than slots.
@@ -268,6 +276,7 @@ impl Sessions {
         self.by_id.insert(
             id,
             Entry {
+                user,
                 session: Arc::new(Mutex::new(session)),
                 created: now,
                 used: now,

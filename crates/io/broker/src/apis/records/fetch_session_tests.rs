@@ -36,7 +36,7 @@ fn answer(partition: i32, high_watermark: i64, records: &'static [u8]) -> (Fetch
     (target(partition), answer)
 }
 
-fn request(id: i32, epoch: i32) -> SessionRequest {
+fn request(id: i32, epoch: i32) -> SessionRequest<'static> {
     SessionRequest {
         id,
         epoch,

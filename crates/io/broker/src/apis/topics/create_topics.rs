@@ -114,13 +114,13 @@ fn to_response(
         .with_name(topic.name.clone())
         .with_topic_id(Uuid::from_slice(&created.topic_id).unwrap_or_default())
         .with_error_message(message_of(&created.error_message));
-    if let Err(code) = access.check(Operation::DescribeConfigs, Resource::topic(&topic.name.0)) {
+    if !access.may_see(Operation::DescribeConfigs, Resource::topic(&topic.name.0)) {
         // The topic exists, but the client may not see its configuration.
         return result
-            .with_topic_config_error_code(code.code())
+            .with_topic_config_error_code(types::ErrorCode::TopicAuthorizationFailed.code())
             .with_num_partitions(-1)
             .with_replication_factor(-1)
-            .with_configs(None);
+            .with_configs(Some(Vec::new()));
     }
     let mut result = result
         .with_num_partitions(created.partitions)

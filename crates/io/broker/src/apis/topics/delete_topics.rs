@@ -122,18 +122,29 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 /// The error for a topic that the client may not delete. For a topic requested by id, it has the name only if the
 /// client may describe the topic.
 fn denial(image: &MetadataImage, access: &RequestAccess<'_>, topic: &DeleteTopicState) -> Option<DeletableTopicResult> {
-    let name = match &topic.name {
-        Some(name) => name.0.as_str(),
-        None => image.topic_by_id(TopicId(topic.topic_id))?.name.as_str(),
-    };
-    access.check(Operation::Delete, Resource::topic(name)).err()?;
+    if access.may_see(Operation::Delete, Resource::CLUSTER) {
+        return None;
+    }
     let denial = refused(topic, &denied(ResourceType::Topic));
-    let describable = access.check(Operation::Describe, Resource::topic(name)).is_ok();
-    Some(if describable {
-        denial.with_name(Some(TopicName(text(name))))
-    } else {
-        denial
-    })
+    if let Some(name) = &topic.name {
+        if access.check(Operation::Describe, Resource::topic(name)).is_err() {
+            return Some(denial);
+        }
+        access.check(Operation::Delete, Resource::topic(name)).err()?;
+        let unknown = ApiError::new(ErrorCode::UnknownTopicOrPartition, "no topic of that name");
+        return Some(image.topic(name).map_or_else(|| refused(topic, &unknown), |_| denial));
+    }
+    // The controller may know the id already, and would delete the topic without any check.
+    let Some(found) = image.topic_by_id(TopicId(topic.topic_id)) else {
+        return Some(refused(
+            topic,
+            &ApiError::new(ErrorCode::UnknownTopicId, "no topic with that id"),
+        ));
+    };
+    let resource = Resource::topic(found.name.as_str());
+    access.check(Operation::Delete, resource).err()?;
+    let is_visible = access.may_see(Operation::Describe, resource);
+    Some(denial.with_name(is_visible.then(|| TopicName(text(resource.name)))))
 }
 
 fn to_control_request(items: &[DeleteTopicState]) -> Request {

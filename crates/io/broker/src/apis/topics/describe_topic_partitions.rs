@@ -29,8 +29,15 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     } else {
         body.topics.iter().map(|topic| topic_name(&topic.name)).collect()
     };
-    let permitted = |name: &TopicName| access.check(Operation::Describe, Resource::topic(name.as_str()));
-    let mut denied: BTreeSet<TopicName> = names.extract_if(.., |name| permitted(name).is_err()).collect();
+    let permitted = |name: &TopicName| {
+        let topic = Resource::topic(name.as_str());
+        if body.topics.is_empty() {
+            access.may_see(Operation::Describe, topic)
+        } else {
+            access.check(Operation::Describe, topic).is_ok()
+        }
+    };
+    let mut denied: BTreeSet<TopicName> = names.extract_if(.., |name| !permitted(name)).collect();
     let most = broker.replicas.defaults().number(PARTITIONS_MAX);
     let limit = i64::from(body.response_partition_limit).min(most.unwrap_or(i64::MAX));
     let limit = usize::try_from(limit).unwrap_or(1).max(1);

@@ -64,7 +64,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     };
     let topics = match &wanted {
         None => {
-            let visible = image.topics().filter(|topic| view.check(topic.name.as_str()).is_ok());
+            let visible = image
+                .topics()
+                .filter(|topic| access.may_see(Operation::Describe, Resource::topic(topic.name.as_str())));
             visible.map(|topic| view.topic(topic)).collect()
         }
         Some(wanted) => wanted.iter().map(|asked| view.to_response(asked, &refused)).collect(),
@@ -109,11 +111,7 @@ async fn create_missing(
         let absent = names
             .filter(|name| image.topic(name.0.as_str()).is_none())
             .map(topic_name);
-        let visible = absent.filter(|name| {
-            access
-                .check(Operation::Describe, Resource::topic(name.as_str()))
-                .is_ok()
-        });
+        let visible = absent.filter(|name| access.may_see(Operation::Describe, Resource::topic(name.as_str())));
         visible
             .filter(|name| name.validate().is_ok())
             .take(CREATED_TOPICS_MAX)
@@ -219,9 +217,10 @@ impl View<'_> {
                 .or_else(|| (self.version < 12).then(Default::default));
             let answer = MetadataResponseTopic::default()
                 .with_error_code(error.code())
-                .with_topic_authorized_operations(
-                    self.operations(asked.name.as_ref().map_or("", |name| name.0.as_str())),
-                )
+                .with_topic_authorized_operations(match error {
+                    ErrorCode::TopicAuthorizationFailed | ErrorCode::UnknownTopicId => OPERATIONS_NOT_REQUESTED,
+                    _ => self.operations(asked.name.as_ref().map_or("", |name| name.0.as_str())),
+                })
                 .with_name(name);
             if self.version >= 10 {
                 answer.with_topic_id(asked.topic_id)

@@ -43,11 +43,7 @@ async fn describe(broker: &BrokerContext, access: RequestAccess<'_>, id: &str) -
     let topics = metadata
         .topics()
         .into_iter()
-        .filter(|(topic, _)| {
-            access
-                .check(Operation::Describe, Resource::topic(topic.as_str()))
-                .is_ok()
-        })
+        .filter(|(topic, _)| access.may_see(Operation::Describe, Resource::topic(topic.as_str())))
         .map(|(topic, indexes)| {
             TopicData::default()
                 .with_topic(wire_topic(topic))

@@ -28,12 +28,10 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let visible = listings
         .iter()
         .filter(|listing| {
-            access
-                .check(
-                    Operation::Describe,
-                    Resource::transactional_id(&listing.transactional_id),
-                )
-                .is_ok()
+            access.may_see(
+                Operation::Describe,
+                Resource::transactional_id(&listing.transactional_id),
+            )
         })
         .map(|listing| {
             Listed::default()

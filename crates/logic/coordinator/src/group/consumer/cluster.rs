@@ -24,7 +24,7 @@ pub struct GroupOverrides {
 
 /// The cluster's metadata, as the coordinator's broker has applied it.
 pub trait ClusterView {
-    /// Grows with every change of topics.
+    /// Grows with every change of topics or ACLs.
     fn version(&self) -> i64;
 
     /// The topic, if it exists.
@@ -38,4 +38,10 @@ pub trait ClusterView {
 
     /// The settings of a group.
     fn overrides(&self, group_id: &str) -> GroupOverrides;
+}
+
+/// The topics that a member's client may describe. A regular expression matches only these.
+pub trait TopicFilter: std::fmt::Debug + Send + Sync {
+    /// Whether the client may describe the topic.
+    fn is_visible(&self, topic: &TopicName) -> bool;
 }

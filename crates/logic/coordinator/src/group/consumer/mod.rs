@@ -14,7 +14,7 @@ mod target;
 mod timers;
 
 pub use assignor::AssignorKind;
-pub use cluster::{ClusterView, GroupOverrides, TopicView};
+pub use cluster::{ClusterView, GroupOverrides, TopicFilter, TopicView};
 pub(crate) use consumer_group::{AWAY, ConsumerGroup, ConsumerMember};
 pub(crate) use embedded::{
     EmbeddedSubscription, NamedPartitions, decode_assignment, decode_subscription, decode_topics, encode_assignment,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use types::{ErrorCode, TimestampMs, TopicId, TopicName};
 
 use super::assignor::{AssignorKind, Subscriber};
-use super::{ClusterView, ConsumerGroup};
+use super::{ClusterView, ConsumerGroup, TopicFilter};
 use crate::group::record::{Assignment, ResolvedPattern};
 use crate::pattern::compile_whole_match;
 
@@ -38,10 +38,12 @@ pub(crate) fn metadata_hash<'a>(topics: impl IntoIterator<Item = &'a TopicName>,
 pub(crate) fn resolve_pattern(
     pattern: &str,
     cluster: &dyn ClusterView,
+    filter: Option<&dyn TopicFilter>,
     now: TimestampMs,
 ) -> Result<ResolvedPattern, ErrorCode> {
     let whole = compile_whole_match(pattern)?;
-    let matching = |name: &TopicName| whole.is_match(name.as_str());
+    let matching =
+        |name: &TopicName| whole.is_match(name.as_str()) && filter.is_none_or(|filter| filter.is_visible(name));
     Ok(ResolvedPattern {
         topics: cluster.topic_names().into_iter().filter(matching).collect(),
         version: cluster.version(),

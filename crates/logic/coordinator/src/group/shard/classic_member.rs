@@ -41,7 +41,6 @@ impl GroupShard {
                 if let Some(replaced) = replaced {
                     timers.forget(&replaced);
                 }
-                timers.seen_version = Some(cluster.version());
                 let session = now.plus_ms(i64::from(request.session_timeout_ms.max(0)));
                 timers.restart_session(&response.member_id, session);
                 // The member has its rebalance timeout to send SyncGroup.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use types::TimestampMs;
 
 use crate::CoordinatorRecord;
-use crate::group::consumer::{ClusterView, ConsumerGroup, metadata_hash, resolve_pattern};
+use crate::group::consumer::{ClusterView, ConsumerGroup, TopicFilter, metadata_hash, resolve_pattern};
 use crate::group::record::{
     Assignment, CurrentAssignment, GroupEpoch, MemberSubscription, RecordKey, ResolvedPattern, TargetEpoch,
     encode_target,
@@ -118,6 +118,7 @@ impl<'a> Draft<'a> {
     pub(super) fn resolve_patterns(
         &mut self,
         cluster: &dyn ClusterView,
+        filter: Option<&dyn TopicFilter>,
         now: TimestampMs,
     ) -> Result<bool, types::ErrorCode> {
         let mut given: Vec<String> = self
@@ -134,7 +135,7 @@ impl<'a> Draft<'a> {
             if known.is_some_and(|known| known.version == cluster.version()) {
                 continue;
             }
-            let resolved = resolve_pattern(&pattern, cluster, now)?;
+            let resolved = resolve_pattern(&pattern, cluster, filter, now)?;
             if known.is_none_or(|known| known.topics != resolved.topics) {
                 self.set_pattern(&pattern, resolved);
                 changed = true;

@@ -2,6 +2,7 @@
 //! subscription and their partitions, and receive their assignment.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use types::{ErrorCode, TimestampMs, TopicName};
 
@@ -11,14 +12,15 @@ use super::consumer_group_describe::all_held;
 use super::consumer_place::find_member;
 use super::consumer_request::{check, is_full, updated};
 use crate::group::consumer::{
-    AWAY, AssignorKind, ClusterView, ConsumerGroup, GroupOverrides, Reconciliation, new_targets, next_assignment,
+    AWAY, AssignorKind, ClusterView, ConsumerGroup, GroupOverrides, Reconciliation, TopicFilter, new_targets,
+    next_assignment,
 };
 use crate::group::record::{Assignment, CurrentAssignment, GroupEpoch, HeldPartitions, MemberState, RecordKey};
 use crate::group::undo::Undo;
 use crate::{CoordinatorRecord, CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
 
 /// ConsumerGroupHeartbeat (key 68). Absent fields stay as in the previous heartbeat.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub struct ConsumerGroupHeartbeatRequest {
     /// The request's version: from v1 the client chooses its member id.
     pub api_version: i16,
@@ -48,6 +50,8 @@ pub struct ConsumerGroupHeartbeatRequest {
     pub client_id: String,
     /// As Kafka shows it, `/127.0.0.1`.
     pub client_host: String,
+    /// `None` if the client may describe all topics.
+    pub topic_filter: Option<Arc<dyn TopicFilter>>,
 }
 
 /// The response to ConsumerGroupHeartbeat.
@@ -177,6 +181,12 @@ impl GroupShard {
             draft.forget_patterns();
             bump |= self.assignor_of(&draft.group) != assignor;
         }
+        if bump || !self.has_seen(&request.group_id, cluster) {
+            // As in Kafka, the permissions of the member whose heartbeat comes first apply to the whole group.
+            let changed = draft.resolve_patterns(cluster, request.topic_filter.as_deref(), now);
+            let message = "SubscribedTopicRegex is not a valid regular expression.";
+            bump |= changed.map_err(|error| (error, message.to_owned()))?;
+        }
         let Step { before, current } =
             self.advance(&mut draft, now, member_id, bump, request.owned.as_ref(), cluster)?;
         let given_again = before
@@ -201,6 +211,13 @@ impl GroupShard {
         })
     }
 
+    /// Whether a heartbeat of the group has checked its topics since the cluster changed.
+    fn has_seen(&self, group_id: &str, cluster: &dyn ClusterView) -> bool {
+        self.consumer_timers
+            .get(group_id)
+            .is_some_and(|timers| timers.seen_version == Some(cluster.version()))
+    }
+
     /// Applies a change of the member's subscription or of the cluster. This may raise the group's epoch and compute a
     /// new target assignment. Then the member takes the next step towards its target.
     pub(super) fn advance(
@@ -213,19 +230,8 @@ impl GroupShard {
         cluster: &dyn ClusterView,
     ) -> Result<Step, Refusal> {
         let group_id = draft.group.id.clone();
-        let seen = self
-            .consumer_timers
-            .get(&group_id)
-            .and_then(|timers| timers.seen_version);
         let unknown = draft.group.epoch.metadata_hash == 0;
-        if bump || unknown || seen != Some(cluster.version()) {
-            let patterns = draft.resolve_patterns(cluster, now);
-            bump |= patterns.map_err(|error| {
-                (
-                    error,
-                    "SubscribedTopicRegex is not a valid regular expression.".to_owned(),
-                )
-            })?;
+        if bump || unknown || !self.has_seen(&group_id, cluster) {
             let hash = draft.metadata_hash(cluster);
             bump |= !unknown && hash != draft.group.epoch.metadata_hash;
             if bump {

@@ -24,6 +24,7 @@ pub(super) fn heartbeat(member_id: &str, epoch: i32) -> ConsumerGroupHeartbeatRe
         owned: None,
         client_id: "c".into(),
         client_host: "/h".into(),
+        topic_filter: None,
     }
 }
 
