@@ -29,13 +29,11 @@ const NEW: Names = Names {
 };
 
 #[test]
-#[ignore = "needs listeners with TLS"]
 fn combined_nodes_with_static_voters_are_secured_under_load() {
     secure(ClusterBuilder::new(3), false);
 }
 
 #[test]
-#[ignore = "needs listeners with TLS"]
 fn isolated_roles_with_bootstrap_servers_are_secured_under_load() {
     secure(ClusterBuilder::separate(3, 3).bootstrap_servers(), true);
 }
