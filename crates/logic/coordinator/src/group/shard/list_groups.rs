@@ -24,7 +24,7 @@ pub struct ListedGroup {
     pub protocol_type: String,
     /// The name of its state.
     pub state: &'static str,
-    /// `Classic` or `Consumer`.
+    /// `classic` or `consumer`.
     pub group_type: &'static str,
 }
 
@@ -47,8 +47,8 @@ impl CoordinatorResponse for ListGroupsResponse {
 }
 
 /// Kafka's names for the types of groups.
-const CLASSIC_TYPE: &str = "Classic";
-const CONSUMER_TYPE: &str = "Consumer";
+const CLASSIC_TYPE: &str = "classic";
+const CONSUMER_TYPE: &str = "consumer";
 
 impl GroupShard {
     /// Lists groups by state (KIP-518) and type (KIP-848). Unknown names match no group.
