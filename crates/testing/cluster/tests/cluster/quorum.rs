@@ -331,9 +331,8 @@ fn a_quorum_whose_majority_is_lost_for_good_is_recovered_from_one_survivor() {
     wait_for_voters(&cluster, &[1, 2, 3]);
     cluster.wait_for_isr(TOPIC, 3, 60).unwrap();
     history.check(&cluster::read_all(&cluster, TOPIC, 60).unwrap()).unwrap();
-    let load = Workload::start(&cluster, &WorkloadSpec::new("second", 1));
     cluster.create_topic(&TopicSpec::new("second", 1, 3)).unwrap();
-    let load = load.unwrap();
+    let load = Workload::start(&cluster, &WorkloadSpec::new("second", 1)).unwrap();
     load.wait_for_acks(PROGRESS, 60).unwrap();
     // The new voters must work without the survivor.
     cluster.kill9(survivor).unwrap();
