@@ -35,7 +35,7 @@ fn each_served_api_has_a_schema_and_no_other_has() {
             "key {key}"
         );
     }
-    assert_eq!(check_body(17, 0, &[]).unwrap_err().violation, Violation::NoSchema);
+    assert_eq!(check_body(4, 0, &[]).unwrap_err().violation, Violation::NoSchema);
 }
 
 #[test]
