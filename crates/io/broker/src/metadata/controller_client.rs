@@ -253,7 +253,7 @@ impl ControllerClient {
     ) -> Result<QuorumStatusReply, ControllerError> {
         let until = Instant::now() + deadline;
         let mut unreachable = BTreeSet::new();
-        loop {
+        while Instant::now() < until {
             for address in self.candidates() {
                 let left = until.saturating_duration_since(Instant::now());
                 if left.is_zero() {
@@ -277,5 +277,6 @@ impl ControllerClient {
             }
             sleep(RETRY_PAUSE.min(until.saturating_duration_since(Instant::now()))).await;
         }
+        Err(ControllerError::NoController { unreachable })
     }
 }
