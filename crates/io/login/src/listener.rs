@@ -100,7 +100,7 @@ impl SecuredListener {
         let mut attempt = Attempt::default();
         // The box keeps the login's state out of the connection's task, which lives much longer.
         let login = async { Box::pin(self.log_in(tcp, images, api_versions, &mut attempt)).await };
-        let outcome = self.pending.run(login).await;
+        let outcome = self.pending.run(peer.ip(), login).await;
         self.report(peer, &attempt, outcome)
     }
 

@@ -63,11 +63,13 @@ impl Session {
         handshake: Bytes,
         peer: SocketAddr,
     ) -> Option<Self> {
+        let request_max_bytes = reader.replace_limit(self.listener.login_max_bytes);
         let (mut exchange, mut attempt) = (Exchange::new(&mut stream, reader), Attempt::default());
         let login = self
             .listener
             .authenticate(&mut exchange, handshake, &self.images, Some(self), &mut attempt);
         let outcome = timeout(DEADLINE, login).await.unwrap_or(Err(Failure::TooSlow));
+        reader.replace_limit(request_max_bytes);
         self.listener.report(peer, &attempt, outcome)
     }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use config::security::{ClientSecurity, SaslLogin, Secret};
 use config::{Properties, ServerConfig};
+use futures::FutureExt as _;
 use metadata::MetadataImage;
 use metadata::proto::{self, MetadataRecord};
 use parking_lot::Mutex;
@@ -167,7 +168,7 @@ impl Node {
 
 async fn renew((opened, peer): &mut (Opened, Authenticated), client: &Connector) -> Result<(), ConnectError> {
     let server = async {
-        let (mut reader, address) = (FrameReader::new(1_000), peer.stream.tcp().peer_addr().unwrap());
+        let (mut reader, address) = (FrameReader::new(usize::MAX), peer.stream.tcp().peer_addr().unwrap());
         let handshake = reader.next_exact(&mut peer.stream).await.unwrap();
         let session = peer.session.take().unwrap();
         peer.session = session
@@ -223,6 +224,27 @@ async fn an_expired_session_is_renewed_only_by_the_same_user() {
     assert!(
         refusal.contains("Cannot change principals") && pair.1.session.is_none(),
         "{refusal}"
+    );
+}
+
+#[tokio::test]
+async fn a_renewal_has_the_size_limit_of_a_login() {
+    let node = Node::blank("sasl.server.max.receive.size=500").await.in_cluster();
+    let (mut opened, mut peer) = node.log_in("B", &user("alice")).await.unwrap();
+    let (mut reader, address) = (FrameReader::new(usize::MAX), peer.stream.tcp().peer_addr().unwrap());
+    wire::write_bare_frame(&mut opened.stream, &[7; 501]).await.unwrap();
+    let handshake = b"\0\x11\0\x01\0\0\0\0\0\0\0\x0dSCRAM-SHA-256".as_slice().into();
+    let session = peer.session.unwrap();
+    assert!(
+        session
+            .renew(&mut peer.stream, &mut reader, handshake, address)
+            .await
+            .is_none()
+    );
+    assert_eq!(
+        peer.stream.peek_byte().now_or_never().unwrap().unwrap(),
+        Some(7),
+        "the frame is unread"
     );
 }
 

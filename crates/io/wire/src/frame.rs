@@ -104,6 +104,11 @@ impl FrameReader {
         }
     }
 
+    /// Changes the limit for the following frames, and returns the previous one.
+    pub fn replace_limit(&mut self, max_bytes: usize) -> usize {
+        std::mem::replace(&mut self.max_bytes, max_bytes)
+    }
+
     /// Returns a frame that has already arrived, without reading from the connection.
     ///
     /// # Errors

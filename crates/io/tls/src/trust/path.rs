@@ -41,6 +41,7 @@ impl<'a> Search<'a> {
         for anchor in self.anchors.iter().filter(|anchor| top.names_as_issuer(anchor)) {
             let result = self
                 .check_link(&path, anchor, signatures)
+                .and_then(|()| Ok(name_constraints::check(anchor, &path)?))
                 .and_then(|()| Ok(usage::check_anchor(anchor)?));
             let Err(failure) = result else { return Ok(()) };
             first_failure.get_or_insert(failure);
@@ -53,6 +54,8 @@ impl<'a> Search<'a> {
             let result = self.check_link(&path, issuer, signatures).and_then(|()| {
                 self.extend(&path, issuer, signatures)?;
                 usage::check_issuer(issuer)?;
+                // Only now, because a peer's own authority could have thousands of constraints.
+                name_constraints::check(issuer, &path)?;
                 Ok(check_path_length(issuer, &path[1..])?)
             });
             let Err(failure) = result else { return Ok(()) };
@@ -69,7 +72,7 @@ impl<'a> Search<'a> {
         }))
     }
 
-    /// Checks that `issuer` has signed the last certificate of `path`, and allows the names in `path`.
+    /// Checks that `issuer` has signed the last certificate of `path`.
     fn check_link(
         &self,
         path: &[&Certificate<'_>],
@@ -91,7 +94,7 @@ impl<'a> Search<'a> {
                 ),
             });
         }
-        Ok(name_constraints::check(issuer, path)?)
+        Ok(())
     }
 }
 

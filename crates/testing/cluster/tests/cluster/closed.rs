@@ -151,13 +151,13 @@ fn probes_are_not_logged_and_unfinished_logins_make_room() {
         assert!(!probe.gets_answer(b""));
     }
     assert!(!node.log().contains("failed authentication"));
-    // More than the limit of 512. Each gets its answer, so earlier ones must have been closed.
+    // More than the limit of 256 for an address. Each gets its answer, so earlier ones must have been closed.
     let stall = |_| {
         let mut peer = Peer::to(port);
         assert_eq!(peer.call(SASL_HANDSHAKE, 1, PLAIN), 0);
         peer
     };
-    let _stalled: Vec<Peer> = (0..530).map(stall).collect();
+    let _stalled: Vec<Peer> = (0..270).map(stall).collect();
     Peer::logged_in(port, "alice");
     node.wait_for_log("the login took too long", 30).unwrap();
 }
