@@ -212,5 +212,5 @@ async fn the_directory_of_the_metadata_is_closed_to_other_users() {
     let _quorum = MetadataQuorum::start(config, Arc::new(storage::RealFileSystem), Arc::new(Alone))
         .await
         .unwrap();
-    assert_eq!(folder.path().metadata().unwrap().permissions().mode() & 0o777, 0o700);
+    assert_eq!(folder.path().metadata().unwrap().permissions().mode() & 0o777, 0o750);
 }

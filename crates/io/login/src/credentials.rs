@@ -2,15 +2,15 @@
 //!
 //! The metadata decides. A controller's listener has two more sources, because controllers must log in to each other
 //! before they can get metadata:
-//! - While it has no metadata, it accepts the cluster's first users.
-//! - It accepts the user of its own login if the metadata lacks this user. Otherwise deleting that user would stop the
-//!   quorum for good.
+//! - While it has no metadata, it accepts the cluster's first users. Their connections end when the metadata arrives.
+//! - It always accepts the user and password of its own login. Otherwise a controller that has missed a change of this
+//!   user could never receive it, and deleting the user would stop the quorum for good.
 
 use std::collections::HashMap;
 use std::io;
 use std::sync::{Arc, OnceLock};
 
-use config::security::{FirstUser, Secret};
+use config::security::{FirstPassword, FirstUser, Secret};
 use metadata::MetadataImage;
 use parking_lot::Mutex;
 use sasl::scram::{ITERATIONS, ScramCredential, ScramMechanism, token_password};
@@ -31,6 +31,7 @@ pub(crate) struct ScramCredentials {
     pub(crate) own_user: Option<String>,
     /// `delegation.token.secret.key`.
     pub(crate) token_key: Option<Secret>,
+    pub(crate) derived_own: tokio::sync::Mutex<Option<ScramCredential>>,
     pub(crate) derived_tokens: Mutex<HashMap<(String, ScramMechanism), ScramCredential>>,
 }
 
@@ -56,6 +57,37 @@ impl ScramCredentials {
             .into_iter()
             .find(|other| image.scram_credential(user, *other).is_some());
         Err(other.map_or(Failure::UnknownUser, |other| Failure::OtherScram(other.name())))
+    }
+
+    /// Whether a login of this user rests on the first users alone.
+    pub(crate) fn is_provisional(&self, image: &MetadataImage, user: &str) -> bool {
+        image.cluster_id().is_none() && self.own_user.as_deref() != Some(user)
+    }
+
+    /// The credential of a controller's own password, with the salt of `stored`. `None` for other users.
+    pub(crate) async fn of_own_login(
+        &self,
+        user: &str,
+        mechanism: ScramMechanism,
+        stored: &ScramCredential,
+    ) -> Option<ScramCredential> {
+        self.own_user.as_ref().filter(|own| *own == user)?;
+        let password = self.first_users.iter().find_map(|(first, _)| match &first.password {
+            FirstPassword::Unsalted { password, .. } if first.name == user && first.mechanism == mechanism => {
+                Some(password.clone())
+            }
+            _ => None,
+        })?;
+        let (salt, iterations) = (stored.salt.clone(), stored.iterations);
+        let mut derived = self.derived_own.lock().await;
+        if derived
+            .as_ref()
+            .is_none_or(|known| known.salt != salt || known.iterations != iterations)
+        {
+            let derive = move || ScramCredential::from_password(mechanism, &password, &salt, iterations);
+            *derived = tokio::task::spawn_blocking(derive).await.ok();
+        }
+        derived.clone()
     }
 
     /// The credential of a token that exists.

@@ -200,6 +200,7 @@ impl SecuredListener {
             mechanism: offer.mechanism(),
             user: proof.user,
             token_id: proof.token_id,
+            is_provisional: proof.is_provisional,
             ends_at: lifetime.and_then(|lifetime| Instant::now().checked_add(lifetime)),
             renewed_at: earlier.map(|_| began),
         })

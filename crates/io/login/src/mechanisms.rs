@@ -36,6 +36,8 @@ pub(crate) struct Proof {
     pub(crate) user: String,
     /// The id of its delegation token.
     pub(crate) token_id: Option<String>,
+    /// Whether only the first users have its credential.
+    pub(crate) is_provisional: bool,
     /// When its credential expires.
     pub(crate) expires_at_ms: Option<i64>,
     /// The server's last message, which isn't sent yet.
@@ -114,11 +116,21 @@ impl SecuredListener {
             self.scram.of_token(&first.user, mechanism).await?
         } else {
             proof.user = first.user.clone();
+            proof.is_provisional = self.scram.is_provisional(&image, &first.user);
             self.scram.of_user(&image, &first.user, mechanism)?.clone()
         };
-        let challenge = first.challenge(mechanism, &credential, &scram_nonce());
+        let nonce = scram_nonce();
+        let challenge = first.challenge(mechanism, &credential, &nonce);
         exchange.send(&challenge.message, None).await?;
-        proof.last_message = challenge.verify(&exchange.receive().await?)?;
+        let message = exchange.receive().await?;
+        let mut verdict = challenge.verify(&message);
+        if verdict.is_err()
+            && !first.is_token
+            && let Some(own) = self.scram.of_own_login(&first.user, mechanism, &credential).await
+        {
+            verdict = first.challenge(mechanism, &own, &nonce).verify(&message);
+        }
+        proof.last_message = verdict?;
         Ok(proof)
     }
 

@@ -154,7 +154,7 @@ fn scram_credentials(config: &ServerConfig, listener: &str) -> ScramCredentials 
             _ => None,
         },
         token_key: security.tokens.as_ref().map(|tokens| tokens.secret_key.clone()),
-        derived_tokens: Mutex::default(),
+        ..ScramCredentials::default()
     }
 }
 

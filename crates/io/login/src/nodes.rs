@@ -2,7 +2,8 @@
 //!
 //! - NODE-1: with an authorizer, the peer is a super user or has `ClusterAction` on the cluster, for as long as it is
 //!   connected. Before this node has metadata, only super users pass.
-//! - NODE-2: on a TLS listener, the peer shows a certificate of the truststore, also with `ssl.client.auth=none`.
+//! - NODE-2: on an SSL listener, the peer shows a certificate of the truststore, also with `ssl.client.auth=none`.
+//!   With SASL, the user is the proof.
 //! - NODE-3: with `klamm.cluster.secret.required`, the peer proves that it knows the secret.
 
 use std::net::{IpAddr, SocketAddr};
@@ -80,8 +81,8 @@ impl NodeSecurity {
             .authorizer
             .clone()
             .filter(|authorizer| !authorizer.is_super_user(&principal));
-        // If the nodes' own user is deleted by mistake, the cluster keeps running, and the operator can create it again.
-        let session = session.filter(|session| !session.is_own_user());
+        // If a node's super user is deleted by mistake, the cluster keeps running, and the operator can create it again.
+        let session = session.filter(|session| authorizer.is_some() || session.is_provisional);
         if authorizer.is_none() && session.is_none() {
             return Some((stream, None));
         }
@@ -120,7 +121,7 @@ impl NodeRules {
     }
 
     fn check_identity(&self, peer: &Authenticated, host: IpAddr, images: &Images) -> Result<(), NodeRefusal> {
-        if let Some(Err(why)) = &peer.node_certificate {
+        if let (Some(Err(why)), None) = (&peer.node_certificate, &peer.session) {
             return Err(why.clone().map_or(NodeRefusal::NoCertificate, NodeRefusal::Certificate));
         }
         if !has_cluster_action(self.authorizer.as_deref(), &peer.principal, host, images) {

@@ -27,6 +27,8 @@ pub struct Session {
     pub(crate) mechanism: Mechanism,
     pub(crate) user: String,
     pub(crate) token_id: Option<String>,
+    /// The session ends when the node gets metadata, which may have another password.
+    pub(crate) is_provisional: bool,
     pub(crate) ends_at: Option<Instant>,
     pub(crate) renewed_at: Option<Instant>,
 }
@@ -83,13 +85,9 @@ impl Session {
             Some(id) => image
                 .delegation_token(id)
                 .is_none_or(|token| token.expiry_timestamp_ms <= self.listener.clock.now().0),
+            None if self.is_provisional => image.cluster_id().is_some(),
             None => self.listener.scram.of_user(&image, &self.user, mechanism).is_err(),
         }
-    }
-
-    /// Whether the peer has logged in with the user of this node.
-    pub(crate) fn is_own_user(&self) -> bool {
-        self.token_id.is_none() && self.listener.scram.own_user.as_ref() == Some(&self.user)
     }
 }
 

@@ -272,12 +272,34 @@ async fn a_token_acts_as_its_owner_until_it_expires() {
 #[tokio::test]
 async fn first_users_count_only_at_a_controller_without_metadata() {
     let node = Node::blank("").await;
-    assert!(node.log_in("C", &user("first")).await.is_ok());
+    let provisional = node.call("first", "").await.unwrap().unwrap();
+    assert!(provisional());
     assert!(node.log_in("B", &user("first")).await.is_err());
     let node = node.in_cluster();
     assert!(node.log_in("C", &user("first")).await.is_err());
     assert!(node.log_in("C", &user("node")).await.is_ok());
     assert!(node.log_in("B", &user("node")).await.is_err());
+    node.set_password("first", "changed");
+    assert!(!provisional());
+}
+
+#[tokio::test]
+async fn a_controller_accepts_its_own_password_beside_that_of_the_metadata() {
+    let node = Node::blank("").await.in_cluster();
+    node.set_password("node", "stored");
+    for (listener, password, is_accepted) in [
+        ("C", "stored", true),
+        ("C", "secret", true),
+        ("C", "guess", false),
+        ("B", "secret", false),
+    ] {
+        let login = node
+            .log_in(listener, &connector("node", Secret::new(password), false))
+            .await;
+        assert_eq!(login.is_ok(), is_accepted, "{listener} {password}");
+    }
+    // Without an authorizer, a node's connection outlasts its user.
+    assert!(node.call("alice", "").await.unwrap().is_none());
 }
 
 #[tokio::test]

@@ -187,12 +187,13 @@ impl FileSystem for RealFileSystem {
     }
 
     fn make_private(&self, path: &Path) -> io::Result<()> {
-        const GROUP_AND_OTHERS: u32 = 0o077;
+        // The group keeps its access, which backups and the fsGroup of Kubernetes rely on.
+        const OTHERS: u32 = 0o007;
         let mode = fs::metadata(path)?.permissions().mode();
-        if mode & GROUP_AND_OTHERS == 0 {
+        if mode & OTHERS == 0 {
             return Ok(());
         }
-        fs::set_permissions(path, fs::Permissions::from_mode(mode & !GROUP_AND_OTHERS))
+        fs::set_permissions(path, fs::Permissions::from_mode(mode & !OTHERS))
     }
 
     fn read_dir(&self, path: &Path) -> io::Result<Vec<String>> {

@@ -60,7 +60,7 @@ impl Identity {
         // The metadata has SCRAM keys and passwords of keystores. Some volumes don't allow a change of modes.
         if let Err(error) = files.make_private(&config.directory) {
             let directory = config.directory.display();
-            tracing::warn!(%directory, %error, "other users of this machine may read the metadata; set the mode 0700");
+            tracing::warn!(%directory, %error, "other users of this machine may read the metadata; set the mode 0750");
         }
         let (file, bytes) = SlotFile::open(files.as_ref(), &config.directory.join("identity"), true)?;
         let found = bytes.map(|bytes| check_stored(config, bytes)).transpose()?;
