@@ -44,7 +44,7 @@ impl<'a> Exchange<'a> {
         }
     }
 
-    /// Answers ApiVersions, and returns the next frame. A client may repeat it only after a version that isn't served.
+    /// Answers ApiVersions, and returns the next frame. A client may repeat ApiVersions only after UNSUPPORTED_VERSION.
     pub(crate) async fn after_api_versions(&mut self, api_versions: ApiVersions<'_>) -> Result<Bytes, Failure> {
         let mut is_answered = false;
         loop {

@@ -188,6 +188,13 @@ impl NodeVariables {
         Some((self.controller_name()?, Endpoint::parse(address)?.port))
     }
 
+    fn refuses_anonymous(&self) -> bool {
+        let has = |key: &str, part: &str| self.get(key).is_some_and(|value| value.contains(part));
+        has("authorizer.class.name", "Authorizer")
+            && !has("allow.everyone.if.no.acl.found", "true")
+            && !has("super.users", "User:ANONYMOUS")
+    }
+
     /// A node without roles and without a quorum is a broker and its own controller.
     fn form_single_node(&mut self) -> Result<()> {
         let id = self.node_id().unwrap_or_else(|| "1".to_owned());
@@ -213,17 +220,22 @@ impl NodeVariables {
         }
         let map_key = "listener.security.protocol.map";
         // Beside TLS or SASL, the controller's listener needs an entry. The one that is added here is on localhost.
-        if given.is_none()
-            && !self
-                .listeners_with(|protocol| protocol != SecurityProtocol::Plaintext)
-                .is_empty()
-        {
+        let is_secured = !self
+            .listeners_with(|protocol| protocol != SecurityProtocol::Plaintext)
+            .is_empty();
+        if given.is_none() && is_secured {
             self.set_default(
                 map_key,
                 "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL",
             );
         }
         if let Some(map) = self.get(map_key).filter(|map| !map.contains(&format!("{name}:"))) {
+            let needs_login = is_secured && (given.is_some() || self.refuses_anonymous());
+            ensure!(
+                !needs_login,
+                "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP needs an entry for the controller's listener {name}. With an authorizer, \
+                 choose a protocol with which this node logs in as a super user"
+            );
             self.set(map_key, &format!("{map},{name}:PLAINTEXT"));
         }
         self.set("node.id", &id);

@@ -69,8 +69,8 @@ impl StandardAuthorizer {
         verdict
     }
 
-    /// Whether the client may perform the operation on at least one resource of the type, existing or not. As Kafka's
-    /// `authorizeByResourceType`, it may read all ACLs.
+    /// Whether the client may perform the operation on at least one resource of the type, existing or not. This check can
+    /// scan all ACLs, like Kafka's `authorizeByResourceType`.
     #[must_use]
     pub fn authorize_any(
         &self,

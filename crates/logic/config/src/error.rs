@@ -74,7 +74,8 @@ impl ConfigError {
 
 /// Hides a key that looks like Base64 or a quoted value. If a backslash is missing, each further line of a private key or of a
 /// JAAS entry is read as a key.
-pub(crate) fn shown_key(key: &str) -> &str {
+#[must_use]
+pub fn shown_key(key: &str) -> &str {
     let is_base64 = key
         .bytes()
         .all(|byte| byte.is_ascii_alphanumeric() || b"+/".contains(&byte));

@@ -43,7 +43,7 @@ mod without_effect;
 pub use defaults::BrokerDefaults;
 pub use describe::{ConfigEntry, ConfigSource, ConfigSynonym};
 pub use dynamic::{BrokerScope, validate_broker_config};
-pub use error::{ConfigError, ConfigErrors, Warning};
+pub use error::{ConfigError, ConfigErrors, Warning, shown_key};
 pub use host_limits::host_limits;
 pub use key::{ConfigKey, ConfigType, DefaultValue, Importance, Support, UpdateMode};
 pub use listeners::{Endpoint, Listener, Listeners, SecurityProtocol};

@@ -62,6 +62,7 @@ impl CommandConfig {
             .iter()
             .map(|(key, _)| key)
             .filter(|key| !reads(key))
+            .map(config::shown_key)
             .collect();
         if !ignored.is_empty() {
             note(&format!(

@@ -56,6 +56,9 @@ pub(super) fn apply(config: &mut ClientConfig, properties: &[(String, String)]) 
             Err(_) if is_known_to_java(key) => {
                 note(&format!("warning: {key} has no effect in this tool and is ignored"));
             }
+            Err(_) if config::shown_key(key) != key => {
+                anyhow::bail!("a line of the properties has no key; end the line before it with a backslash")
+            }
             Err(error) => return Err(error).with_context(|| format!("{key}={value} can't be set")),
         }
     }

@@ -70,7 +70,10 @@ fn timeout_of(properties: &Properties) -> Result<Duration> {
                 timeout = Duration::from_millis(millis);
             }
             _ if command_config::reads(key) => {}
-            _ => note(&format!("warning: {key} has no effect in this tool and is ignored")),
+            _ => note(&format!(
+                "warning: {} has no effect in this tool and is ignored",
+                config::shown_key(key)
+            )),
         }
     }
     Ok(timeout)

@@ -22,7 +22,7 @@ pub enum OAuthValidation {
 pub struct JwksConfig {
     /// The keys' URL: http, https or file.
     pub url: Setting<String>,
-    /// For https, from the `ssl.*` options of JAAS.
+    /// The TLS settings for an https URL. They come from the login module's `ssl.*` options.
     pub tls: TlsConfig,
     /// How often the keys are read again.
     pub refresh: Duration,
@@ -54,7 +54,7 @@ pub enum TokenSource {
     Endpoint {
         /// An http or https URL.
         url: String,
-        /// For https, from the `ssl.*` options of JAAS.
+        /// The TLS settings for an https URL. They come from the login module's `ssl.*` options.
         tls: Box<TlsConfig>,
         /// The client's id.
         client_id: String,

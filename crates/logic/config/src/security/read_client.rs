@@ -75,7 +75,9 @@ impl ClientSecurity {
             protocol
         });
         let security = Self::read(view, protocol.unwrap_or_default(), "sasl.mechanism");
-        for (key, supported) in FIXED {
+        // Files for PLAINTEXT often have leftovers. Without a protocol, a misspelt `security.protocol` is still an error.
+        let is_plaintext = protocol.is_none_or(|it| it == SecurityProtocol::Plaintext);
+        for (key, supported) in FIXED.iter().filter(|_| !is_plaintext) {
             if let Some(given) = view
                 .given(key)
                 .filter(|given| !given.value.eq_ignore_ascii_case(supported))
@@ -83,7 +85,7 @@ impl ClientSecurity {
                 view.invalid(&given, format!("only {supported} is supported"));
             }
         }
-        check_unused(view);
+        check_unused(view, is_plaintext);
         let (security, warnings) = reader.finish(security);
         Ok((security?, warnings))
     }
@@ -101,7 +103,7 @@ impl ClientSecurity {
 }
 
 /// An unknown key may ask for a protection, as `ssl.crl.location` does, so it is an error.
-fn check_unused(view: &mut View<'_, '_>) {
+fn check_unused(view: &mut View<'_, '_>, is_plaintext: bool) {
     let mut idle = Vec::new();
     for (key, value) in view
         .reader
@@ -111,7 +113,7 @@ fn check_unused(view: &mut View<'_, '_>) {
     {
         match broker_key(key) {
             Some(row) if is_default(row, value) => {}
-            None if !CLIENT_KEYS.contains(&key) => {
+            None if !CLIENT_KEYS.contains(&key) && (!is_plaintext || key.starts_with("security.")) => {
                 let known = CLIENT_KEYS.iter().copied().chain(broker_keys().map(|row| row.name));
                 let hint = nearest(key, known).map(|near| format!("; the nearest supported key is {near}"));
                 view.invalid_secret(key, format!("this key isn't supported{}", hint.unwrap_or_default()));

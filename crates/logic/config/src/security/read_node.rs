@@ -5,10 +5,13 @@ use super::view::View;
 use super::{
     AuthorizerConfig, ClientSecurity, ClusterSecret, ListenerSecurity, SecurityConfig, TlsConfig, TokenConfig, review,
 };
+use crate::ConfigKey;
+use crate::broker_keys::broker_key;
 use crate::listeners::{Listener, SecurityProtocol};
 use crate::reader::Reader;
 use crate::server::ServerConfig;
 use crate::sources::providers::ProviderSources;
+use crate::sources::providers::has_variable;
 use crate::value;
 
 const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
@@ -46,6 +49,9 @@ impl SecurityConfig {
             config.to_controllers = config.to_nodes(view, name, listeners.controller_protocol, key);
         }
         config.read_first_users(view);
+        if !config.listeners.is_empty() || config.authorizer.is_some() || config.cluster_secret.is_some() {
+            refuse_false_protection(view);
+        }
         review::warn(reader, &config, node);
         config
     }
@@ -131,6 +137,30 @@ fn tokens(view: &mut View<'_, '_>) -> Option<TokenConfig> {
         expiry_time: view.get("delegation.token.expiry.time.ms", Reader::milliseconds),
         expiry_check_interval: view.get("delegation.token.expiry.check.interval.ms", Reader::milliseconds),
     })
+}
+
+/// On a node without security these settings only cause a warning.
+fn refuse_false_protection(view: &mut View<'_, '_>) {
+    for key in ["create.topic.policy.class.name", "alter.config.policy.class.name"] {
+        if let Some(given) = view.given(key) {
+            view.invalid(
+                &given,
+                "Klamm can't load a Java class, so this policy wouldn't be enforced: use ACLs",
+            );
+        }
+    }
+    let unused = view.reader.unused();
+    let is_secret = |key: &&str| broker_key(key).is_some_and(ConfigKey::is_sensitive);
+    for key in view.reader.keys().filter(is_secret) {
+        if unused.iter().all(|(other, _)| *other != key)
+            && view.given(key).is_some_and(|given| has_variable(given.value))
+        {
+            view.invalid_secret(
+                key,
+                "a variable in it isn't replaced, and its name would be the secret: check config.providers",
+            );
+        }
+    }
 }
 
 fn cluster_secret(view: &mut View<'_, '_>) -> Option<ClusterSecret> {

@@ -358,3 +358,25 @@ fn a_client_refuses_keys_that_it_cannot_honor() {
     let (_, warnings) = ClientSecurity::from_properties(&Properties::parse("sasl.username=a\nacks=1")).unwrap();
     assert!(warnings.iter().map(crate::Warning::key).eq(["sasl.username"]));
 }
+
+#[test]
+fn a_secured_node_refuses_settings_that_only_look_like_protection() {
+    for line in [
+        "delegation.token.secret.key=${env:UNSET}",
+        "create.topic.policy.class.name=a.B",
+    ] {
+        assert!(node_on(&URLS, "OUT:PLAINTEXT", line).0.is_some(), "{line}");
+        let (config, said) = node_on(&URLS, "OUT:SSL", &format!("{KEYSTORE}{line}"));
+        assert!(
+            config.is_none() && said.contains(line.split_once('=').unwrap().0),
+            "{said}"
+        );
+    }
+}
+
+#[test]
+fn a_plaintext_client_may_have_leftovers_of_tls_and_sasl() {
+    let read = |lines| ClientSecurity::with_sources(&Properties::parse(lines), &URLS);
+    assert!(read("enable.ssl.certificate.verification=false\nsasl.kerberos.principal=x").is_ok());
+    assert!(read("security.protocl=SSL").is_err());
+}

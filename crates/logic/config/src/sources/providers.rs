@@ -109,6 +109,11 @@ impl<'a> Variable<'a> {
     }
 }
 
+/// Whether a value has a variable.
+pub(crate) fn has_variable(value: &str) -> bool {
+    replace(value, |_| Err(Unresolved::Fails(String::new()))).is_err()
+}
+
 /// Why a variable isn't replaced.
 enum Unresolved {
     /// Kafka logs a warning and starts.

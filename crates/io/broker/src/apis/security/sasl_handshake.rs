@@ -1,4 +1,4 @@
-//! SaslHandshake (17) on a connection where no login is due. The connection handles logins itself.
+//! Refuses SaslHandshake (17) outside a login. During a login, the crate `login` answers it.
 
 use std::sync::Arc;
 
