@@ -24,8 +24,8 @@ use crate::apis::KafkaError;
 use crate::coordinator::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::partition::Partition;
 
-/// The pause after a failed check. New metadata ends it.
-const PAUSE: Duration = Duration::from_secs(1);
+/// The pause after a failed check. New metadata ends it. Each check writes a record to every shard.
+const PAUSE: Duration = Duration::from_secs(5);
 
 /// The partitions that this broker leads after an unclean election, until their open transactions are checked.
 #[derive(Debug, Default)]

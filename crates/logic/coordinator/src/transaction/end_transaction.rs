@@ -26,7 +26,7 @@ impl EndTransaction {
         now: TimestampMs,
     ) -> Result<Decision, ErrorCode> {
         let is_v2 = self.version == TransactionVersion::V2;
-        if is_v2 && self.has_epoch_before(present) {
+        if is_v2 && present.follows(self.producer) {
             return self.retry(present, unused_id);
         }
         present.check_owner(self.producer)?;
@@ -56,12 +56,6 @@ impl EndTransaction {
         Ok(Decision::Write(next))
     }
 
-    fn has_epoch_before(&self, present: &TransactionMetadata) -> bool {
-        let (ours, stored) = (self.producer, present.producer);
-        let rotated = present.previous_producer_id == Some(ours.id) && ours.epoch == LAST_EPOCH && stored.epoch.0 == 0;
-        rotated || (ours.id == stored.id && ours.epoch.0.checked_add(1) == Some(stored.epoch.0))
-    }
-
     /// The transaction has ended already, by an earlier copy of this request or by its timeout.
     fn retry(&self, present: &TransactionMetadata, unused_id: Option<ProducerId>) -> Result<Decision, ErrorCode> {
         match (present.state, self.commit) {
@@ -86,4 +80,14 @@ impl EndTransaction {
 
 fn done(present: &TransactionMetadata) -> Decision {
     Decision::Respond(TransactionResponse::Done(present.producer))
+}
+
+impl TransactionMetadata {
+    /// Whether the stored epoch is the next one after that of `earlier`, also across a change of the producer id.
+    pub(super) fn follows(&self, earlier: ProducerIdAndEpoch) -> bool {
+        let stored = self.producer;
+        let rotated =
+            self.previous_producer_id == Some(earlier.id) && earlier.epoch == LAST_EPOCH && stored.epoch.0 == 0;
+        rotated || (earlier.id == stored.id && earlier.epoch.0.checked_add(1) == Some(stored.epoch.0))
+    }
 }

@@ -20,12 +20,13 @@ impl TransactionShard {
     /// Searches all ids, because a partition knows only the producer id. Unclean elections are too rare for an index.
     pub(super) fn find_result(&self, producer: ProducerIdAndEpoch, partition: &TopicPartition) -> TransactionResponse {
         let mut all = self.entries.values().map(|entry| &entry.metadata);
-        let Some(present) = all.find(|metadata| metadata.producer.id == producer.id) else {
+        let Some(present) = all
+            .find(|metadata| metadata.producer.id == producer.id || metadata.previous_producer_id == Some(producer.id))
+        else {
             return TransactionResponse::Found(None);
         };
         // Only the second protocol gives each transaction an epoch of its own.
-        let is_last = present.version == TransactionVersion::V2
-            && producer.epoch.0.checked_add(1) == Some(present.producer.epoch.0);
+        let is_last = present.version == TransactionVersion::V2 && present.follows(producer);
         TransactionResponse::Found(Some(match present.state {
             // The previous leader may have acknowledged the marker already.
             PrepareCommit | PrepareAbort => return TransactionResponse::Refused(ErrorCode::ConcurrentTransactions),
