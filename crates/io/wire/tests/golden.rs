@@ -5,7 +5,7 @@
 use bytes::{BufMut, Bytes, BytesMut};
 use wire::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use wire::messages::{
-    ApiVersionsRequest, ApiVersionsResponse, MetadataRequest, OffsetCommitRequest, ProduceRequest, SaslHandshakeRequest,
+    ApiVersionsRequest, ApiVersionsResponse, MetadataRequest, OffsetCommitRequest, ProduceRequest, VoteRequest,
 };
 use wire::protocol::StrBytes;
 use wire::{DecodeError, MalformedReason, RequestHeader, Violation, decode_body, decode_header, encode_response};
@@ -195,8 +195,8 @@ fn unsupported_and_malformed_requests_have_different_errors() {
     };
     assert_eq!(decode_body::<OffsetCommitRequest>(11, Bytes::new()), Err(unsupported));
     assert_eq!(
-        decode_body::<SaslHandshakeRequest>(1, Bytes::new()),
-        Err(DecodeError::UnknownApi { api_key: 17 })
+        decode_body::<VoteRequest>(1, Bytes::new()),
+        Err(DecodeError::UnknownApi { api_key: 52 })
     );
     assert_eq!(
         decode_header(&mut Bytes::from_static(&[0x7f, 0, 0, 0, 0, 0, 0, 1, 0, 0])),
