@@ -1,6 +1,7 @@
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
+import java.util.Base64;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -100,14 +101,24 @@ final class Codec {
         }
     }
 
-    /** `subscription(a;b)` stands for the metadata of a classic consumer. Any other text stands for its own bytes. */
-    private static ByteBuffer bytes(String text) {
+    /**
+     * `subscription(a;b)` stands for the metadata of a classic consumer, `salted(MECHANISM;PASSWORD)` for a salted password, and
+     * `base64(TEXT)` for the decoded text. Any other text stands for its own bytes, with `\0` and `\1` for these two bytes.
+     */
+    static ByteBuffer bytes(String text) {
+        if (text.startsWith("salted(")) {
+            String[] parts = text.substring(7, text.length() - 1).split(";");
+            return ByteBuffer.wrap(Login.salted(parts[0], parts[1]));
+        }
+        if (text.startsWith("base64(")) {
+            return ByteBuffer.wrap(Base64.getDecoder().decode(text.substring(7, text.length() - 1)));
+        }
         if (text.startsWith("subscription(")) {
             List<String> topics = List.of(text.substring(13, text.length() - 1).split(";"));
             return org.apache.kafka.clients.consumer.internals.ConsumerProtocol.serializeSubscription(
                 new org.apache.kafka.clients.consumer.ConsumerPartitionAssignor.Subscription(topics));
         }
-        return ByteBuffer.wrap(text.getBytes(StandardCharsets.UTF_8));
+        return ByteBuffer.wrap(text.replace("\\0", "\0").replace("\\1", "\1").getBytes(StandardCharsets.UTF_8));
     }
 
     /**
@@ -168,6 +179,8 @@ final class Codec {
                     Tree.map(fields);
                     ((Map<?, ?>) struct.get(field)).forEach((tag, item) ->
                         fields.put(names.containsKey(tag) ? names.get(tag).name : "tag" + tag, tree(item)));
+                } else if (field.def.name.equals("hmac")) {
+                    fields.put("hmac", tree(Base64.getEncoder().encode((ByteBuffer) struct.get(field))));
                 } else {
                     fields.put(field.def.name, tree(struct.get(field)));
                 }

@@ -93,12 +93,19 @@ public final class Differ {
         kafka.makeInternalTopics();
         klamm.makeInternalTopics();
         String only = System.getProperty("only", "");
+        Set<ApiKeys> untested = new LinkedHashSet<>(common.keySet());
         for (int file = 3; file < args.length; file++) {
             for (Scenario scenario : Scenario.read(Path.of(args[file]))) {
-                if (scenario.name().startsWith(only)) {
+                if (scenario.name().startsWith(only) || scenario.name().equals("setup")) {
                     tell(scenario);
                 }
+                untested.remove(scenario.subject());
             }
+        }
+        // Every API needs a check of its permissions.
+        if (System.getProperty("users") != null && !untested.isEmpty()) {
+            System.out.println("FAIL no scenario has the subject " + untested);
+            broken++;
         }
         report(only.isEmpty());
     }

@@ -51,24 +51,44 @@ final class Node implements AutoCloseable {
         ByteBuffer frame = ByteBuffer.allocate(4 + header.remaining() + struct.sizeOf());
         frame.putInt(frame.capacity() - 4).put(header);
         struct.writeTo(frame);
+        write(frame.array());
+    }
+
+    /** Sends a frame without a header, and returns the next frame. `size` replaces the frame's true size. */
+    Object callBare(Map<String, Object> body) throws IOException {
+        ByteBuffer bytes = Codec.bytes(body.get("auth_bytes").toString());
+        int size = ((Number) body.getOrDefault("size", bytes.remaining())).intValue();
+        write(ByteBuffer.allocate(4 + bytes.remaining()).putInt(size).put(bytes).array());
+        Object read = read();
+        return read instanceof ByteBuffer ? Map.of("auth_bytes", Codec.tree(read)) : read;
+    }
+
+    private void write(byte[] frame) throws IOException {
         try {
-            socket.getOutputStream().write(frame.array());
+            socket.getOutputStream().write(frame);
         } catch (SocketException gone) {
             // The next read of a response reports the error.
         }
     }
 
-    Object receive(ApiKeys api, short version) throws IOException {
-        ByteBuffer frame;
+    /** The next frame, or a string that says why there is none. */
+    private Object read() throws IOException {
         try {
             DataInputStream in = new DataInputStream(socket.getInputStream());
             byte[] bytes = new byte[in.readInt()];
             in.readFully(bytes);
-            frame = ByteBuffer.wrap(bytes);
+            return ByteBuffer.wrap(bytes);
         } catch (EOFException | SocketException gone) {
             return "the connection was closed";
         } catch (SocketTimeoutException late) {
             return "no answer";
+        }
+    }
+
+    Object receive(ApiKeys api, short version) throws IOException {
+        Object read = read();
+        if (!(read instanceof ByteBuffer frame)) {
+            return read;
         }
         int answered = ResponseHeader.parse(frame, api.responseHeaderVersion(version)).correlationId();
         if (answered != correlation) {

@@ -19,10 +19,13 @@ import org.apache.kafka.common.protocol.ApiKeys;
  * </pre>
  * The client id is `differ-$v`.
  * NODE: a broker's number, `leader(TOPIC,PARTITION)`, `coordinator(GROUP)`, `transaction(ID)` for the coordinator of a transactional id,
- * or `controller`, with `#x` for another connection.
+ * or `controller`, with `#x` for another connection. With secured.sh also `listener(NAME)` without a login, `user(NAME)` after a login,
+ * and `users`, which sends the request as each user, with the name as $u.
  * WORD: `quiet` (not compared), `async`, `silent` (has no response), `let x=PATH`, `until PATH=VALUE` (repeated until then),
  * `vary` (sent unchanged, and once for each field with an extreme value), `leave PATH` (except for this field),
- * `settings TYPE:NAME` or `settings KEY,KEY` (sent for each configuration of the resource, as $key, with each of many values, as $value).
+ * `settings TYPE:NAME` or `settings KEY,KEY` (sent for each configuration of the resource, as $key, with each of many values, as $value),
+ * `scram` (BODY is for {@link Login#scram}), `bare` (BODY is for {@link Node#callBare}).
+ * A scenario named `setup` also runs when only some scenarios are chosen.
  */
 record Scenario(String name, ApiKeys subject, List<Step> steps) {
     record Step(int line, String node, ApiKeys api, short version, String body, List<String> words, boolean awaits) {

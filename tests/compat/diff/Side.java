@@ -1,5 +1,6 @@
 import java.io.IOException;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -14,13 +15,17 @@ import org.apache.kafka.common.protocol.Errors;
 final class Side {
     private static final Pattern UUID = Pattern.compile("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|(?<=^uuid:).{22}$");
     private static final long PATIENCE_NS = 30_000_000_000L;
+    private static final long HOUR_MS = 3_600_000;
     /** The key types of FindCoordinator. */
     private static final int GROUP = 0;
     private static final int TRANSACTION = 1;
     /** The requests that change the cluster's metadata. */
     private static final Set<ApiKeys> CHANGES = Set.of(ApiKeys.CREATE_TOPICS, ApiKeys.DELETE_TOPICS, ApiKeys.CREATE_PARTITIONS,
         ApiKeys.ALTER_CONFIGS, ApiKeys.INCREMENTAL_ALTER_CONFIGS, ApiKeys.ALTER_CLIENT_QUOTAS, ApiKeys.UPDATE_FEATURES,
-        ApiKeys.ALTER_PARTITION_REASSIGNMENTS, ApiKeys.ELECT_LEADERS);
+        ApiKeys.ALTER_PARTITION_REASSIGNMENTS, ApiKeys.ELECT_LEADERS, ApiKeys.CREATE_ACLS, ApiKeys.DELETE_ACLS,
+        ApiKeys.ALTER_USER_SCRAM_CREDENTIALS, ApiKeys.CREATE_DELEGATION_TOKEN, ApiKeys.RENEW_DELEGATION_TOKEN,
+        ApiKeys.EXPIRE_DELEGATION_TOKEN);
+    private static final List<String> USERS = List.of(System.getProperty("users", "").split(" "));
 
     final String name;
     private final boolean isReference;
@@ -35,6 +40,7 @@ final class Side {
     private final Map<Object, String> producers = new HashMap<>();
     private Map<String, Object> waiting = new HashMap<>();
     private final Map<Integer, Node> settling = new HashMap<>();
+    private final Map<String, String> listeners = new HashMap<>();
     private final Settings settings;
     private int settled = 0;
 
@@ -71,10 +77,12 @@ final class Side {
 
     private void makeInternalTopic(String topic, String compression) throws IOException {
         StringBuilder assignments = new StringBuilder();
-        for (int partition = 0; partition < 50; partition++) {
-            int first = partition % 3;
-            assignments.append("{partition_index:").append(partition).append(",broker_ids:[").append(first + 1).append(",")
-                .append((first + 1) % 3 + 1).append(",").append((first + 2) % 3 + 1).append("]},");
+        for (int partition = 0; partition < (nodes.size() == 1 ? 1 : 50); partition++) {
+            assignments.append("{partition_index:").append(partition).append(",broker_ids:[");
+            for (int replica = 0; replica < nodes.size(); replica++) {
+                assignments.append((partition + replica) % nodes.size() + 1).append(",");
+            }
+            assignments.append("]},");
         }
         try (Node node = connect(bootstrap[0])) {
             Object answer = node.call(ApiKeys.CREATE_TOPICS, (short) 7, Tree.parse("{topics:[{name:" + topic + ",num_partitions:-1,"
@@ -133,6 +141,10 @@ final class Side {
             settings(step, api, served, answers);
             return;
         }
+        if (step.node().equals("users")) {
+            asEachUser(step, served, answers);
+            return;
+        }
         Object body = Tree.parse(fill(step.body()));
         String connection = fill(step.node());
         long end = System.nanoTime() + PATIENCE_NS;
@@ -152,7 +164,8 @@ final class Side {
                 vary(step, api, served, body, answers);
                 return;
             }
-            Object answer = node.call(api, served, body);
+            Object answer = step.has("scram") ? Login.scram(node, served, Tree.map(body))
+                : step.has("bare") ? node.callBare(Tree.map(body)) : node.call(api, served, body);
             if (answer instanceof String) {
                 connections.remove(connection);
             }
@@ -210,6 +223,18 @@ final class Side {
         }
     }
 
+    private void asEachUser(Scenario.Step step, short served, List<Answer> answers) throws IOException {
+        for (String user : USERS) {
+            variables.put("u", user);
+            String connection = "user(" + user + ")";
+            Object answer = connection(connection).call(step.api(), served, Tree.parse(fill(step.body())));
+            if (answer instanceof String) {
+                connections.remove(connection).close();
+            }
+            answers.add(new Answer(step.api() + " line " + step.line(), Map.of(user, normal("", answer))));
+        }
+    }
+
     private void vary(Scenario.Step step, ApiKeys api, short served, Object body, List<Answer> answers) throws IOException {
         for (Variants.Variant variant : Variants.of(api.messageType.requestSchemas()[served], body, Set.copyOf(step.values("leave")))) {
             String connection = fill(step.node());
@@ -253,6 +278,9 @@ final class Side {
             variables.put(let.split("=")[0], String.valueOf(value).replaceFirst("^uuid:", ""));
             if (let.endsWith("producer_id")) {
                 producers.put(value, let.split("=")[0]);
+            } else if (let.endsWith("topic_id")) {
+                // Otherwise the numbers of ids would depend on their order in a response.
+                uuids.putIfAbsent(variables.get(let.split("=")[0]), "<id" + uuids.size() + ">");
             }
         }
     }
@@ -268,28 +296,38 @@ final class Side {
         });
     }
 
-    /** `2`, `leader(t,0)`, `coordinator(g)` and `transaction(id)` stand for a broker. A suffix after `#` stands for another connection to it. */
+    /** The connection for a NODE of {@link Scenario}. */
     private Node connection(String node) throws IOException {
         Node open = connections.get(node);
         if (open == null) {
-            String where = node.replaceFirst("#.*", "");
-            int id;
-            if (where.startsWith("coordinator(")) {
-                id = coordinator(GROUP, where.substring(12, where.length() - 1));
-            } else if (where.startsWith("transaction(")) {
-                id = coordinator(TRANSACTION, where.substring(12, where.length() - 1));
-            } else if (where.startsWith("leader(")) {
-                String[] partition = where.substring(7, where.length() - 1).split(",");
-                id = leader(partition[0], Long.parseLong(partition[1]));
-            } else if (where.equals("controller")) {
-                id = controller();
-            } else {
-                id = Integer.parseInt(where);
-            }
-            open = connect(nodes.get(id), "differ-" + subject);
+            String[] where = node.replaceFirst("#.*", "").split("[()]", -1);
+            String address = switch (where[0]) {
+                case "coordinator" -> nodes.get(coordinator(GROUP, where[1]));
+                case "transaction" -> nodes.get(coordinator(TRANSACTION, where[1]));
+                case "leader" -> nodes.get(leader(where[1].split(",")[0], Long.parseLong(where[1].split(",")[1])));
+                case "controller" -> nodes.get(controller());
+                case "listener" -> listener(where[1]);
+                case "user" -> listener("SASL");
+                default -> nodes.get(Integer.parseInt(where[0]));
+            };
+            open = connect(address, "differ-" + subject);
             connections.put(node, open);
+            if (where[0].equals("user")) {
+                Login.plain(open, where[1]);
+            }
         }
         return open;
+    }
+
+    private String listener(String name) throws IOException {
+        if (listeners.isEmpty()) {
+            Object answer = connection("1").call(ApiKeys.DESCRIBE_CONFIGS, (short) 4,
+                Tree.parse("{resources:[{resource_type:4,resource_name:1,configuration_keys:[listeners]}]}"));
+            for (String listener : Tree.at(answer, "results.0.configs.0.value").toString().split(",")) {
+                listeners.put(listener.split("://")[0], listener.split("://")[1]);
+            }
+        }
+        return listeners.get(name);
     }
 
     private int coordinator(int type, String key) throws IOException {
@@ -357,11 +395,18 @@ final class Side {
             List<Object> items = new ArrayList<>(((List<?>) value).stream().sorted((a, b) ->
                 a instanceof Map && b instanceof Map ? shape(a).compareTo(shape(b)) : 0).toList());
             items.replaceAll(item -> normal(field, item));
+            if (field.equals("mechanisms")) {
+                // Kafka takes them out of a hash set.
+                items.sort(Comparator.comparing(Object::toString));
+            }
             return items;
         }
         if (value instanceof String) {
             if (field.equals("cluster_id")) {
                 return "<cluster>";
+            }
+            if (field.equals("token_id") || field.equals("hmac")) {
+                return "<" + ((String) value).length() + " characters>";
             }
             String words = UUID.matcher((String) value).replaceAll(id ->
                 id.group().startsWith("AAAAAAAAAAAAAAAAAAAAA") ? id.group() : uuids.computeIfAbsent(id.group(), known -> "<id" + uuids.size() + ">"));
@@ -378,6 +423,9 @@ final class Side {
             }
             if (field.equals("throttle_time_ms") && number > 0) {
                 return "<wait>";
+            }
+            if (field.equals("session_lifetime_ms") && number > HOUR_MS) {
+                return "<the rest of the credential's life>";
             }
             if (field.equals("port")) {
                 return "<port>";

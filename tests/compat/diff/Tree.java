@@ -192,7 +192,7 @@ final class Tree {
 
     private static final List<String> KEYS = List.of("name", "topic", "topic_name", "topic_id", "partition_index", "partition",
         "group_id", "group", "member_id", "api_key", "resource_name", "config_name", "node_id", "broker_id", "transactional_id",
-        "first_offset", "error_code", "log_dir");
+        "user", "first_offset", "error_code", "log_dir");
 
     private static String key(Object item) {
         if (!(item instanceof Map)) {

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # run.sh [SCENARIO]   sends the same requests to three nodes of Apache Kafka and to three of Klamm, and compares the responses field
 #                     by field. Both clusters have the same server.properties. With SCENARIO, only scenarios whose names begin with it.
+#                     Without SCENARIO, secured.sh runs first. `run.sh secured [SCENARIO]` runs only that.
 #
 # KLAMM_BIN      the binary (default: the release build)
 # COMPAT_HOME    where jars are kept between runs (default: ~/.cache/klamm-compat)
@@ -10,6 +11,10 @@ set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 export COMPAT_HOME=${COMPAT_HOME:-$HOME/.cache/klamm-compat} BROKER_VERSION=4.4.0
 KLAMM_BIN=${KLAMM_BIN:-${CARGO_TARGET_DIR:-$here/../../../target}/release/klamm}
+export KLAMM_BIN
+[ "${1:-}" != secured ] || exec bash "$here/secured.sh" "${2:-}"
+secured=0
+[ $# -gt 0 ] || bash "$here/secured.sh" || secured=$?
 WORK=$(mktemp -d)
 . "$here/../cluster.sh"
 . "$here/../java/jars.sh"
@@ -55,3 +60,4 @@ for servers in "$kafka" "$klamm"; do
   }
 done
 timeout 1500 java -Xmx512m -Donly="${1:-}" -cp "$WORK/classes:$clients/*" Differ "$kafka" "$klamm" "$here/differences.txt" "$here"/scenarios/*.txt
+exit $secured
