@@ -60,9 +60,13 @@ start_cluster() {
     "$KLAMM_BIN" server "$WORK/$n/server.properties" >"$WORK/$n/node.log" 2>&1 </dev/null &
     node_pids+=($!)
   done
+  await_brokers -b "$BOOTSTRAP"
+}
+
+await_brokers() { # await_brokers KCAT_OPTION..
   local end=$((SECONDS + 60)) pid
   while [ $SECONDS -lt $end ]; do
-    [ "$(kcat -b "$BOOTSTRAP" -m 2 -L 2>/dev/null | grep -c '^  broker ')" = 3 ] && return
+    [ "$(kcat "$@" -m 2 -L 2>/dev/null | grep -c '^  broker ')" = 3 ] && return
     # A node ends if another program has taken its port in the meantime.
     for pid in "${node_pids[@]}"; do kill -0 "$pid" 2>/dev/null || break 2; done
     sleep 0.2

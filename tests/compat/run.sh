@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # run.sh [PART..]   real clients against three Klamm nodes. Default, in this order: kcat old python java tools side-by-side streams
-#                   connect go node rust dump log-dirs
+#                   connect go node rust dump log-dirs security
 #
 #   kcat      kcat: every codec, keys, groups              python   confluent-kafka 2.16 and 2.0, kafka-python, aiokafka
 #   java      kafka-clients 4.4.0, 3.9.1 and 2.8.2        tools    kafka-topics, -console-producer, -console-consumer … 4.3.1
@@ -10,11 +10,12 @@
 #   old       kcat's checks with librdkafka 1.9.2         rust     rskafka
 #   dump      kafka.tools.DumpLogSegments checks every segment, index and snapshot that the earlier parts wrote
 #   log-dirs  replicas move between log directories, on a cluster of their own
+#   security  the clients and tools with TLS, SASL and ACLs, on a cluster of their own
 #
 # KLAMM_BIN      the binary (default: the release build)
 # BOOTSTRAP      a running cluster to use instead; `dump` needs its log directories in LOG_DIRS then
 # COMPAT_HOME    where clients are installed (default: ~/.cache/klamm-compat), kept between runs
-# Needs kcat, python3 with venv, a JDK and Maven, Go, cargo, and Node 20 with npm. If npm can't download the binary of
+# Needs kcat, curl, openssl, python3 with venv, a JDK and Maven, Go, cargo, and Node 20 with npm. If npm can't download the binary of
 # kafka-javascript, it also needs a C++ compiler and OpenSSL's headers. The last line of the output counts the checks.
 set -uo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -50,7 +51,7 @@ part() {
 }
 
 parts=("$@")
-[ ${#parts[@]} -gt 0 ] || parts=(kcat old python java tools side-by-side streams connect go node rust dump log-dirs)
+[ ${#parts[@]} -gt 0 ] || parts=(kcat old python java tools side-by-side streams connect go node rust dump log-dirs security)
 if [ -z "${BOOTSTRAP:-}" ]; then
   [ -x "$KLAMM_BIN" ] || { echo "no binary at $KLAMM_BIN; build it with 'cargo build --release'"; exit 2; }
   start_cluster || exit 1
@@ -71,6 +72,7 @@ for name in "${parts[@]}"; do
     node) part node bash "$here/node/run.sh" ;;
     rust) part rust bash "$here/rust/run.sh" ;;
     log-dirs) part log-dirs bash "$here/java/log-dirs.sh" ;;
+    security) part security bash "$here/security/run.sh" ;;
     dump) part dump bash "$here/java/dump.sh" ;;
     *) echo "no part $name" && exit 2 ;;
   esac

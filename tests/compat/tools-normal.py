@@ -7,6 +7,7 @@ Reads standard input. The arguments are names to replace, for example the tool's
 --quorum    replaces offsets and times of the metadata quorum, which change all the time
 --features  replaces levels of metadata.version that the older tool can't name
 --measured  replaces times and rates, but keeps their number of decimal places
+--tokens    replaces ids, HMACs and dates of delegation tokens
 --only=RE   keeps only the lines that match
 """
 import json
@@ -67,10 +68,13 @@ if "--features" in sys.argv:
     lines = [re.sub(r"(UNKNOWN \d+|4\.[4-9]-IV\d+) *", "NEWER ", line) for line in lines]
 if "--measured" in sys.argv:
     lines = [measured(line) for line in lines]
+if "--tokens" in sys.argv:
+    lines = [re.sub(r"[\w+/]{86}==|(?<!\S)[\w-]{22}(?!\S)|\d{4}-\d\d-\d\dT\d\d:\d\d", "X", line) for line in lines]
 if "--json" in sys.argv:
     lines = [
         json.dumps(canonical(json.loads(line)), sort_keys=True) if line.startswith("{") else line for line in lines
     ]
 if "--sorted" in sys.argv:
-    lines.sort()
+    # kafka-acls writes a blank before the first entry of a resource.
+    lines = sorted(line.replace(" \t(principal", "\t(principal") for line in lines)
 print("\n".join(lines), end="")

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # kafkajs, @platformatic/kafka and @confluentinc/kafka-javascript, in the versions of package-lock.json. Needs BOOTSTRAP.
+# With the argument `secured`, it runs the cases of security/cases.py.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 home=${COMPAT_HOME:-$HOME/.cache/klamm-compat}/node
@@ -13,4 +14,5 @@ if ! cmp -s "$here/package-lock.json" "$home/installed"; then
 fi
 # Node only finds packages in the folder of the program.
 cp "$here"/*.mjs "$home"
+[ "${1:-}" != secured ] || exec timeout 200 node "$home/secured.mjs"
 exec timeout 400 node "$home/clients.mjs" "$BOOTSTRAP"

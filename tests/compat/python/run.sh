@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # confluent-kafka in the current version and in one that is older than Kafka 4, kafka-python, and aiokafka. Needs BOOTSTRAP and WORK.
+# With the argument `secured`, it runs the cases of security/cases.py.
 set -uo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 home=${COMPAT_HOME:-$HOME/.cache/klamm-compat}
@@ -13,8 +14,15 @@ clients() {
       "$venv/bin/pip" install -q --disable-pip-version-check --only-binary :all: -r "$here/$2" >&2 &&
       cp "$here/$2" "$venv/installed" || return
   fi
-  timeout 400 "$venv/bin/python" "$here/$3" "$BOOTSTRAP"
+  timeout 400 "$venv/bin/python" -B "$here/$3" "$BOOTSTRAP"
 }
+
+if [ "${1:-}" = secured ]; then
+  clients venv requirements.txt secured_confluent.py &
+  clients venv-pure requirements-pure.txt secured_pure.py || result=1
+  wait $! || result=1
+  exit $result
+fi
 
 # The old version runs at the same time, because both mostly wait. It has no wheels for Python 3.12 and later.
 old=
