@@ -16,7 +16,7 @@ use async_trait::async_trait;
 use config::security::ClusterSecret;
 use parking_lot::Mutex;
 use rpc::{NodeLogin, PeerAddress};
-use sasl::scram::{ClientFirst, ScramClient, ScramCredential, ScramMechanism};
+use sasl::scram::{ClientFirst, ScramClient, ScramCredential, ScramMechanism, ScramPassword};
 use tls::Stream;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -70,7 +70,8 @@ impl Greeter {
         if let Some(secret) = &self.secret
             && answer.starts_with(b"?")
         {
-            let (proof, signature) = prove_password(client, &secret.secret, answer.slice(1..)).await?;
+            let password = Box::new(ScramPassword::new(secret.secret.clone()));
+            let (proof, signature) = prove_password(client, password, answer.slice(1..)).await?;
             write_bare_frame(&mut stream, proof.as_bytes()).await?;
             (answer, expected) = (reader.next_exact(&mut stream).await?, Some(signature));
         }

@@ -4,6 +4,8 @@
 //! codec allocates by declared counts. So the two responses are read here (WIRE-1).
 
 use std::io;
+use std::ops::DerefMut;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
@@ -11,9 +13,10 @@ use config::security::{SaslLogin, Secret};
 use kafka_protocol::messages::ApiKey;
 use oauth::Retriever;
 use rand::distr::{Alphanumeric, SampleString};
-use sasl::scram::{ExpectedSignature, ScramClient};
+use sasl::scram::{ExpectedSignature, ScramClient, ScramPassword};
 use sasl::{Mechanism, SaslError, oauthbearer, plain};
 use tls::Stream;
+use tokio::sync::Mutex;
 use tokio::time::Instant;
 use types::ErrorCode;
 
@@ -33,6 +36,8 @@ pub(crate) struct SaslClient {
     login: SaslLogin,
     /// With OAUTHBEARER.
     tokens: Option<Retriever>,
+    /// With SCRAM, from the first login on.
+    password: OnceLock<Arc<Mutex<ScramPassword>>>,
 }
 
 /// One login in progress.
@@ -55,11 +60,10 @@ pub fn scram_nonce() -> String {
 /// The server's challenge is malformed.
 pub async fn prove_password(
     client: ScramClient,
-    password: &Secret,
+    mut password: impl DerefMut<Target = ScramPassword> + Send + 'static,
     challenge: Bytes,
 ) -> Result<(String, ExpectedSignature), ConnectError> {
-    let password = password.clone();
-    let proving = tokio::task::spawn_blocking(move || client.prove(&password, &challenge));
+    let proving = tokio::task::spawn_blocking(move || client.prove(&mut password, &challenge));
     Ok(proving.await.map_err(io::Error::from)??)
 }
 
@@ -72,6 +76,7 @@ impl SaslClient {
         Ok(Self {
             login: login.clone(),
             tokens,
+            password: OnceLock::new(),
         })
     }
 
@@ -98,6 +103,10 @@ impl SaslClient {
             } => {
                 let client = ScramClient::new(*mechanism, user, *is_token, &scram_nonce());
                 let challenge = exchange.authenticate(client.first().as_bytes()).await?;
+                let shared = self
+                    .password
+                    .get_or_init(|| Arc::new(Mutex::new(ScramPassword::new(password.clone()))));
+                let password = Arc::clone(shared).lock_owned().await;
                 let (proof, expected) = prove_password(client, password, challenge).await?;
                 expected.verify(&exchange.authenticate(proof.as_bytes()).await?)?;
             }

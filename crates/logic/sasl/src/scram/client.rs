@@ -1,5 +1,7 @@
 //! The client's half of SCRAM.
 
+use std::fmt;
+
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 
 use super::attributes::Attributes;
@@ -19,6 +21,40 @@ pub struct ScramClient {
 #[derive(Debug)]
 pub struct ExpectedSignature(Secret);
 
+/// A client's password. It remembers its last salted form, so that many connections need only one slow derivation.
+pub struct ScramPassword {
+    password: Secret,
+    salted_with: Option<(ScramMechanism, Vec<u8>, u32)>,
+    salted: Vec<u8>,
+}
+
+impl ScramPassword {
+    /// A password that hasn't been salted yet.
+    #[must_use]
+    pub fn new(password: Secret) -> Self {
+        Self {
+            password,
+            salted_with: None,
+            salted: Vec::new(),
+        }
+    }
+
+    fn salted(&mut self, mechanism: ScramMechanism, salt: &[u8], iterations: u32) -> Vec<u8> {
+        let wanted = Some((mechanism, salt.to_vec(), iterations));
+        if self.salted_with != wanted {
+            self.salted = mechanism.salted_password(&self.password, salt, iterations);
+            self.salted_with = wanted;
+        }
+        self.salted.clone()
+    }
+}
+
+impl fmt::Debug for ScramPassword {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.password.fmt(f)
+    }
+}
+
 impl ScramClient {
     /// Begins a login. With `is_token`, `user` is the id of a delegation token. `nonce` must be random, printable and without a comma.
     #[must_use]
@@ -37,11 +73,15 @@ impl ScramClient {
         format!("{}{}", gs2::HEADER, self.bare)
     }
 
-    /// Answers the server's first message with the proof. As slow as [`ScramMechanism::salted_password`].
+    /// Answers the server's first message with the proof. With a new salt, it takes some milliseconds.
     ///
     /// # Errors
     /// The message is malformed, or its number of iterations isn't allowed.
-    pub fn prove(&self, password: &Secret, challenge: &[u8]) -> Result<(String, ExpectedSignature), SaslError> {
+    pub fn prove(
+        &self,
+        password: &mut ScramPassword,
+        challenge: &[u8],
+    ) -> Result<(String, ExpectedSignature), SaslError> {
         let challenge = utf8(challenge)?;
         let mut attributes = Attributes::of(challenge);
         let (nonce, salt) = (attributes.text("r=")?, attributes.bytes("s=")?);
@@ -55,7 +95,7 @@ impl ScramClient {
             return Err(SaslError::Malformed("the nonce is not the client's"));
         }
         let mechanism = self.mechanism;
-        let salted = mechanism.salted_password(password, &salt, iterations);
+        let salted = password.salted(mechanism, &salt, iterations);
         let keys = ScramCredential::from_salted_password(mechanism, &salted, &salt, iterations);
         let without_proof = format!("c={},r={nonce}", BASE64_STANDARD.encode(gs2::HEADER));
         let signed = format!("{},{challenge},{without_proof}", self.bare);

@@ -13,6 +13,6 @@ mod server;
 #[cfg(test)]
 mod tests;
 
-pub use client::{ExpectedSignature, ScramClient};
+pub use client::{ExpectedSignature, ScramClient, ScramPassword};
 pub use credential::{ITERATIONS, ScramCredential, ScramMechanism, token_hmac, token_password};
 pub use server::{Challenge, ClientFirst};

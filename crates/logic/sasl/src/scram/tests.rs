@@ -13,7 +13,12 @@ fn both_halves_send_the_messages_of_rfc_7677() {
     let message = client.first();
     let first = ClientFirst::parse(message.as_bytes()).unwrap();
     let challenge = first.challenge(Sha256, &credential, "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0");
-    let (proof, expected) = client.prove(&password, challenge.message.as_bytes()).unwrap();
+    // The password was last used with another salt.
+    let mut password = ScramPassword::new(password);
+    client
+        .prove(&mut password, b"r=rOprNGfwEbeRWgbNEkqO,s=AAAA,i=4096")
+        .unwrap();
+    let (proof, expected) = client.prove(&mut password, challenge.message.as_bytes()).unwrap();
     assert!(proof.ends_with(",p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ="));
     let last = challenge.verify(proof.as_bytes()).unwrap();
     assert_eq!(last, "v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=");
@@ -32,12 +37,12 @@ fn a_proof_that_is_cut_changed_or_replayed_is_refused() {
     let challenge = first.challenge(Sha512, &credential, "server");
     let prove = |password| {
         client
-            .prove(password, challenge.message.as_bytes())
+            .prove(&mut ScramPassword::new(password), challenge.message.as_bytes())
             .unwrap()
             .0
             .into_bytes()
     };
-    let proof = prove(&password);
+    let proof = prove(password);
     assert!(challenge.verify(&proof).is_ok());
     for at in 0..proof.len() {
         let mut changed = proof.clone();
@@ -49,7 +54,7 @@ fn a_proof_that_is_cut_changed_or_replayed_is_refused() {
     }
     assert!(first.challenge(Sha512, &credential, "later").verify(&proof).is_err());
     assert_eq!(
-        challenge.verify(&prove(&Secret::new("guess"))),
+        challenge.verify(&prove(Secret::new("guess"))),
         Err(SaslError::WrongPassword)
     );
 }
@@ -75,6 +80,11 @@ fn the_first_message_may_have_extensions_but_no_other_user() {
 fn a_server_can_neither_weaken_the_proof_nor_keep_the_client_busy() {
     let client = ScramClient::new(Sha256, "bob", false, "c");
     for wrong in ["r=cs,s=AAAA,i=1", "r=cs,s=AAAA,i=2147483647", "r=s,s=AAAA,i=4096"] {
-        assert!(client.prove(&Secret::new("p"), wrong.as_bytes()).is_err(), "{wrong}");
+        assert!(
+            client
+                .prove(&mut ScramPassword::new(Secret::new("p")), wrong.as_bytes())
+                .is_err(),
+            "{wrong}"
+        );
     }
 }
