@@ -43,7 +43,7 @@ enum Command {
     /// Run a cluster of several nodes on this machine, for development and tests.
     Dev(dev::DevArguments),
     #[command(flatten)]
-    Operator(command::Command),
+    Operator(Box<command::Command>),
 }
 
 fn main() -> ExitCode {
@@ -58,6 +58,6 @@ fn main() -> ExitCode {
     match Arguments::parse().command {
         Command::Server(arguments) => server::run(&arguments),
         Command::Dev(arguments) => dev::run(arguments),
-        Command::Operator(command) => command::run(command, Arguments::command()),
+        Command::Operator(command) => command::run(*command, Arguments::command()),
     }
 }

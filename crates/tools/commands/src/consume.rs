@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use admin::clients::{NO_GROUP, Printed, Quiet, is_passing};
+use admin::clients::{NO_GROUP, Printed, Quiet, is_group_refused, is_passing};
 use admin::connection::{CLIENT_ID, Cluster, Connection};
 use admin::output::{Output, note};
 use admin::pair::parse_pair;
@@ -223,6 +223,7 @@ impl ConsumeArgs {
                     }
                 }
                 Err(error) if is_passing(&error) => {}
+                Err(error) if self.group.is_none() && is_group_refused(&error) => {}
                 Err(error) => {
                     gathered.flush(consumer)?;
                     return Err(error).with_context(|| format!("reading {} failed", self.topic));

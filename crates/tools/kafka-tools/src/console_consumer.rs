@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use admin::clients::{NO_GROUP, Printed, Quiet, is_passing};
+use admin::clients::{NO_GROUP, Printed, Quiet, is_group_refused, is_passing};
 use admin::connection::Connection;
 use admin::error_advice::Refusal;
 use admin::groups::topic_name;
@@ -409,6 +409,7 @@ async fn read(
                 }
             }
             Err(error) if is_passing(&error) || is_missing(&error) => {}
+            Err(error) if !in_group && is_group_refused(&error) => {}
             Err(error) => {
                 gathered.flush(consumer)?;
                 return Err(error).context("reading failed");

@@ -177,7 +177,7 @@ fn users(dev: &Dev<'_>) {
     assert_eq!(listed[1]["credentials"].as_array().unwrap().len(), 2);
 
     let add =
-        format!("kafka-configs --alter --user bob --add-config SCRAM-SHA-256=[iterations=4100,password={PASSWORD}]");
+        format!("kafka-configs --alter --user bob --add-config SCRAM-SHA-512=[iterations=4100,password={PASSWORD}]");
     dev.says(
         &format!("{add} --command-config alice"),
         1,
@@ -187,13 +187,13 @@ fn users(dev: &Dev<'_>) {
     dev.says(
         "kafka-configs --describe --user bob",
         0,
-        "'bob' are SCRAM-SHA-256=iterations=4100\n",
+        "'bob' are SCRAM-SHA-512=iterations=4100\n",
     );
-    dev.write_config("by-jaas", "sasl.", "sasl.mechanism=SCRAM-SHA-256");
+    dev.write_config("by-jaas", "sasl.", "sasl.mechanism=SCRAM-SHA-512");
     let jaas = format!("KafkaClient {{ {MODULE} username=bob password=\"{PASSWORD}\"; }};");
     fs::write(dev.folder.join("jaas"), jaas).unwrap();
     dev.says("kafka-cluster cluster-id --config by-jaas", 0, "Cluster ID");
-    dev.run("kafka-configs --alter --user bob --delete-config SCRAM-SHA-256", "");
+    dev.run("kafka-configs --alter --user bob --delete-config SCRAM-SHA-512", "");
     dev.says("kafka-cluster cluster-id --config by-jaas", 1, "invalid credentials");
 }
 
@@ -226,14 +226,17 @@ fn acls(dev: &Dev<'_>) {
         1,
         "denied: DENY User:* READ on TOPIC ord*",
     );
-    dev.says("acl check admin read -t orders", 0, "super.users");
-    dev.says("consume orders --command-config alice", 1, "uthorization failed");
+    dev.says(
+        "consume orders --from-beginning --command-config alice",
+        1,
+        "Topic authorization failed",
+    );
     dev.says("acl remove * --deny", 0, "removed 1 ACL");
     dev.says("acl check alice read -t orders", 0, "allowed: ALLOW User:alice READ");
     dev.run("kafka-acls --remove --group g", "y\n");
     dev.run("acl allow alice describe --cluster", "");
     assert_eq!(dev.run("acl list --group g -o json --command-config alice", ""), "[]\n");
-    dev.says("bench produce --records 1000 -p 1 -r 1", 0, "relay");
+    dev.says("bench produce -n 1000 -p 1 -r 1", 0, "relay");
 }
 
 fn tokens(dev: &Dev<'_>) {

@@ -9,5 +9,5 @@ mod unreachable_note;
 pub use deliveries::{Deliveries, enqueue};
 pub use input_lines::InputLines;
 pub use printed::Printed;
-pub use quiet::{NO_GROUP, Quiet, is_passing};
+pub use quiet::{NO_GROUP, Quiet, is_group_refused, is_passing};
 pub use unreachable_note::UnreachableNote;

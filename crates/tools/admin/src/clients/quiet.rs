@@ -10,6 +10,11 @@ use super::unreachable_note::UnreachableNote;
 /// librdkafka requires a `group.id` even without a group. A consumer with this one never joins or commits.
 pub const NO_GROUP: &str = "klamm-consume-without-group";
 
+/// Whether ACLs refuse the consumer's group. librdkafka also asks for the coordinator of [`NO_GROUP`], but reads without it.
+pub fn is_group_refused(error: &KafkaError) -> bool {
+    error.rdkafka_error_code() == Some(RDKafkaErrorCode::GroupAuthorizationFailed)
+}
+
 /// Disables librdkafka's log. Errors that matter are also returned to the caller.
 #[derive(Debug, Default)]
 pub struct Quiet {

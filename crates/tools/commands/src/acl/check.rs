@@ -7,22 +7,17 @@ use access::{
     StandardAuthorizer, Verdict, WILDCARD,
 };
 use admin::acls::{check_operation, describe_acls, parse_operation};
-use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::output::Output;
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Result, bail, ensure};
 use clap::Args;
 use serde::Serialize;
-use wire::messages::DescribeConfigsRequest;
-use wire::messages::describe_configs_request::DescribeConfigsResource;
 
 use super::names::{OPTIONS, Resources, principal, user_name};
 use super::rows::{json_of, sentence};
 
 const SUPER_USERS: &str = "super.users";
 const ALLOW_EVERYONE: &str = "allow.everyone.if.no.acl.found";
-/// The resource type of a broker in DescribeConfigs.
-const BROKER: i8 = 4;
 
 /// `klamm acl check`.
 #[derive(Debug, Args)]
@@ -41,13 +36,6 @@ pub struct CheckArgs {
     connection: Connection,
     #[command(flatten)]
     output: Output,
-}
-
-/// The authorizer's settings, as far as a broker shows them. Apache Kafka hides both.
-#[derive(Debug, Default)]
-struct Settings {
-    super_users: Option<Vec<String>>,
-    allows_without_acl: Option<bool>,
 }
 
 #[derive(Debug, Serialize)]
@@ -77,12 +65,11 @@ impl CheckArgs {
             ..AclFilter::default()
         };
         let acls = describe_acls(&mut self.connection.connect().await?, &[filter]).await?;
-        let settings = Settings::ask(&self.connection).await.unwrap_or_default();
         let action = Action {
             operation: self.operation,
             resource: Resource { resource_type, name },
         };
-        let answer = decide(&acls, &settings, user_name(&self.user), self.host, action);
+        let answer = decide(&acls, user_name(&self.user), self.host, action);
         self.output.write(&answer, Answer::render)?;
         ensure!(
             answer.allowed,
@@ -95,34 +82,9 @@ impl CheckArgs {
     }
 }
 
-impl Settings {
-    async fn ask(connection: &Connection) -> Result<Self> {
-        let mut brokers = Brokers::reach(connection).await?;
-        let broker = *brokers.ids().first().context("no broker")?;
-        let resource = DescribeConfigsResource::default()
-            .with_resource_type(BROKER)
-            .with_resource_name(broker.to_string().into())
-            .with_configuration_keys(Some(vec![SUPER_USERS.into(), ALLOW_EVERYONE.into()]));
-        let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
-        let results = brokers.call(broker, &request).await?.results;
-        let shown = |key: &str| {
-            let mut entries = results.iter().flat_map(|result| &result.configs);
-            let entry = entries.find(|entry| entry.name.as_str() == key && !entry.is_sensitive)?;
-            Some(entry.value.as_deref().unwrap_or_default().trim())
-        };
-        let name = |principal: &str| principal.trim().strip_prefix("User:").map(str::to_owned);
-        Ok(Self {
-            super_users: shown(SUPER_USERS).map(|list| list.split(';').filter_map(name).collect()),
-            allows_without_acl: shown(ALLOW_EVERYONE).map(|value| value.eq_ignore_ascii_case("true")),
-        })
-    }
-}
-
-fn decide(acls: &[Acl], settings: &Settings, user: &str, host: Option<IpAddr>, action: Action<'_>) -> Answer {
-    let authorizer = StandardAuthorizer::new(
-        settings.super_users.clone().unwrap_or_default(),
-        settings.allows_without_acl.unwrap_or(false),
-    );
+/// Decides with the authorizer's defaults, because no broker shows its settings.
+fn decide(acls: &[Acl], user: &str, host: Option<IpAddr>, action: Action<'_>) -> Answer {
+    let authorizer = StandardAuthorizer::new(Vec::new(), false);
     let principal = Principal { name: user.to_owned() };
     let requester = Requester {
         principal: &principal,
@@ -146,15 +108,14 @@ fn decide(acls: &[Acl], settings: &Settings, user: &str, host: Option<IpAddr>, a
             "no ACL of the resource allows this operation to this user".to_owned(),
             None,
         ),
-        Verdict::NoAcl { is_allowed: false } => ("the resource has no ACL".to_owned(), None),
-        Verdict::NoAcl { is_allowed: true } => (format!("the resource has no ACL, and {ALLOW_EVERYONE}=true"), None),
+        Verdict::NoAcl { .. } => ("the resource has no ACL".to_owned(), None),
     };
     let (allowed, mut unless) = (verdict.is_allowed(), Vec::new());
-    if !allowed && settings.super_users.is_none() {
-        unless.push(format!("the user is in {SUPER_USERS}, which the broker doesn't show"));
+    if !allowed {
+        unless.push(format!("the user is in {SUPER_USERS}, which brokers don't show"));
     }
-    if matches!(verdict, Verdict::NoAcl { .. }) && settings.allows_without_acl.is_none() {
-        unless.push(format!("{ALLOW_EVERYONE}=true, which the broker doesn't show"));
+    if matches!(verdict, Verdict::NoAcl { .. }) {
+        unless.push(format!("{ALLOW_EVERYONE}=true, which brokers don't show"));
     }
     for acl in acls.iter().filter(|acl| is_open(acl)) {
         let there: Acls = deciding
@@ -199,21 +160,16 @@ mod tests {
         }
     }
 
-    fn check(acls: &[Acl], settings: &Settings, host: &str) -> String {
+    fn check(acls: &[Acl], host: &str) -> String {
         let action = Action {
             operation: Operation::Read,
             resource: Resource::topic("orders"),
         };
-        decide(acls, settings, "a", host.parse().ok(), action).render()
+        decide(acls, "a", host.parse().ok(), action).render()
     }
 
     #[test]
     fn an_unknown_fact_is_named_only_if_it_would_change_the_answer() {
-        let hidden = Settings::default();
-        let shown = Settings {
-            super_users: Some(Vec::new()),
-            allows_without_acl: Some(true),
-        };
         let acls = [
             acl(Permission::Allow, "*"),
             acl(Permission::Allow, "::1"),
@@ -221,14 +177,16 @@ mod tests {
         ];
         let denial = "DENY User:a READ on TOPIC or* from host 10.0.0.0/8";
         assert_eq!(
-            check(&acls, &hidden, ""),
+            check(&acls, ""),
             format!(
                 "allowed: ALLOW User:a READ on TOPIC or* from host *\n  unless this ACL applies (give --host): {denial}"
             )
         );
-        assert_eq!(check(&acls, &shown, "10.1.2.3"), format!("denied: {denial}"));
-        assert!(check(&acls[2..], &shown, "").starts_with("denied: no ACL of the resource"));
-        assert_eq!(check(&[], &hidden, "").matches("doesn't show").count(), 2);
-        assert!(check(&[], &shown, "").starts_with("allowed"));
+        assert_eq!(
+            check(&acls, "10.1.2.3"),
+            format!("denied: {denial}\n  unless the user is in super.users, which brokers don't show")
+        );
+        assert!(check(&acls[2..], "").starts_with("denied: no ACL of the resource"));
+        assert_eq!(check(&[], "").matches("don't show").count(), 2);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use admin::clients::{UnreachableNote, is_passing};
+use admin::clients::{UnreachableNote, is_group_refused, is_passing};
 use admin::connection::Connection;
 use anyhow::{Context as _, Result};
 use rdkafka::client::ClientContext;
@@ -59,6 +59,7 @@ pub(super) fn poll<C: ConsumerContext>(
 ) -> Result<Option<BorrowedMessage<'_>>> {
     match consumer.poll(timeout).transpose() {
         Err(error) if is_passing(&error) || is_missing(&error) => Ok(None),
+        Err(error) if is_group_refused(&error) && consumer.subscription()?.count() == 0 => Ok(None),
         Err(KafkaError::PartitionEOF(_)) => Ok(None),
         // The member joins again.
         Err(KafkaError::MessageConsumption(RDKafkaErrorCode::PollExceeded)) => Ok(None),
