@@ -44,7 +44,7 @@ impl Failure {
     /// Whether the peer only closed the connection, as health checks and clients with several bootstrap servers do.
     pub(crate) fn is_quiet(&self) -> bool {
         match self {
-            Self::Tls(error) => error.is_probe(),
+            Self::Tls(error) => !error.is_refusal(),
             other => matches!(
                 other,
                 Self::Frame(FrameError::Cut { received_bytes: 0 } | FrameError::Io(_)) | Self::Write(_)

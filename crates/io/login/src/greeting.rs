@@ -10,6 +10,7 @@
 //! Each message is a bare frame. On PLAINTEXT without a secret there is no greeting, as in release 0.1.
 
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -70,7 +71,7 @@ impl Greeter {
         if let Some(secret) = &self.secret
             && answer.starts_with(b"?")
         {
-            let password = Box::new(ScramPassword::new(secret.secret.clone()));
+            let password = Arc::new(Mutex::new(ScramPassword::new(secret.secret.clone())));
             let (proof, signature) = prove_password(client, password, answer.slice(1..)).await?;
             write_bare_frame(&mut stream, proof.as_bytes()).await?;
             (answer, expected) = (reader.next_exact(&mut stream).await?, Some(signature));

@@ -26,18 +26,11 @@ pub struct HandshakeError {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
-    Probe,
     Interrupted,
     Refusal,
 }
 
 impl HandshakeError {
-    /// Whether the peer closed the connection before its ClientHello, as health checks do.
-    #[must_use]
-    pub fn is_probe(&self) -> bool {
-        self.kind == Kind::Probe
-    }
-
     /// Whether one side refused the other's certificate or settings, so that a retry won't help.
     #[must_use]
     pub fn is_refusal(&self) -> bool {
@@ -53,7 +46,7 @@ impl HandshakeError {
 
     pub(crate) fn probe() -> Self {
         Self {
-            kind: Kind::Probe,
+            kind: Kind::Interrupted,
             text: "the connection closed before the TLS handshake".to_owned(),
         }
     }

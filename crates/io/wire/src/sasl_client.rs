@@ -4,7 +4,6 @@
 //! codec allocates by declared counts. So the two responses are read here (WIRE-1).
 
 use std::io;
-use std::ops::DerefMut;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -12,11 +11,11 @@ use bytes::{Buf, BufMut, Bytes};
 use config::security::{SaslLogin, Secret};
 use kafka_protocol::messages::ApiKey;
 use oauth::Retriever;
+use parking_lot::Mutex;
 use rand::distr::{Alphanumeric, SampleString};
 use sasl::scram::{ExpectedSignature, ScramClient, ScramPassword};
 use sasl::{Mechanism, SaslError, oauthbearer, plain};
 use tls::Stream;
-use tokio::sync::Mutex;
 use tokio::time::Instant;
 use types::ErrorCode;
 
@@ -54,16 +53,17 @@ pub fn scram_nonce() -> String {
     Alphanumeric.sample_string(&mut rand::rng(), 24)
 }
 
-/// [`ScramClient::prove`] on a thread that may block.
+/// [`ScramClient::prove`] on a thread that may block. Only this thread locks the password. A task could hold the
+/// lock for ever, because commands block their runtime in calls of librdkafka.
 ///
 /// # Errors
 /// The server's challenge is malformed.
 pub async fn prove_password(
     client: ScramClient,
-    mut password: impl DerefMut<Target = ScramPassword> + Send + 'static,
+    password: Arc<Mutex<ScramPassword>>,
     challenge: Bytes,
 ) -> Result<(String, ExpectedSignature), ConnectError> {
-    let proving = tokio::task::spawn_blocking(move || client.prove(&mut password, &challenge));
+    let proving = tokio::task::spawn_blocking(move || client.prove(&mut password.lock(), &challenge));
     Ok(proving.await.map_err(io::Error::from)??)
 }
 
@@ -106,8 +106,7 @@ impl SaslClient {
                 let shared = self
                     .password
                     .get_or_init(|| Arc::new(Mutex::new(ScramPassword::new(password.clone()))));
-                let password = Arc::clone(shared).lock_owned().await;
-                let (proof, expected) = prove_password(client, password, challenge).await?;
+                let (proof, expected) = prove_password(client, Arc::clone(shared), challenge).await?;
                 expected.verify(&exchange.authenticate(proof.as_bytes()).await?)?;
             }
             SaslLogin::OAuthBearer(oauth) => {

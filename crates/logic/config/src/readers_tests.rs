@@ -46,8 +46,12 @@ const CHECKED_HERE: &[&str] = &[
     "listener.security.protocol.map",
 ];
 
-/// Keys without effect with a name or field that also occurs for another purpose.
-const SAME_NAME: &[&str] = &["compression.type"];
+/// Keys without effect with a name or field that also occurs for another purpose. A secured node refuses the policies.
+const SAME_NAME: &[&str] = &[
+    "alter.config.policy.class.name",
+    "create.topic.policy.class.name",
+    "compression.type",
+];
 
 /// Valid values of keys that don't accept `x`.
 const VALUES: &[(&str, &str)] = &[

@@ -151,7 +151,11 @@ impl Connection {
         let mut failures = Vec::new();
         while let Some(attempt) = attempts.join_next().await {
             match attempt {
-                Ok(Ok(client)) => return Ok(Cluster { client, timeout }),
+                Ok(Ok(client)) => {
+                    // An unfinished attempt may hold the lock of the OAuth token, and the caller may block this runtime.
+                    attempts.shutdown().await;
+                    return Ok(Cluster { client, timeout });
+                }
                 // As in Java, the first refusal ends the command.
                 Ok(Err(ClientError::Security(error))) if error.is_refusal() => bail!("{error}"),
                 Ok(Err(error)) => failures.push(error.to_string()),

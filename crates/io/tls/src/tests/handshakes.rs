@@ -61,7 +61,7 @@ async fn both_sides_learn_why_a_client_is_refused() {
             (peer("root-v3"), "no rule of the.key", "subject of our certificate"),
         ] {
             let (accepted, connected) = meet(&server, &client).await;
-            assert!(!fails(accepted, logged).is_probe());
+            assert!(fails(accepted, logged).is_refusal());
             assert!(fails(connected, shown).is_refusal());
         }
     }
@@ -242,9 +242,9 @@ async fn a_probe_differs_from_a_client_without_tls() {
         drop(far);
         server.accept(near).await
     };
-    assert!(accept(b"").await.unwrap_err().is_probe());
-    assert!(accept(b"\x16\x03\x01\x01\x00\x01").await.unwrap_err().is_probe());
-    assert!(!fails(accept(b"\0\0\0\x0a\0\x12\0\0\0\0\0\x01\0\0").await, "security.protocol").is_probe());
+    assert!(!accept(b"").await.unwrap_err().is_refusal());
+    assert!(!accept(b"\x16\x03\x01\x01\x00\x01").await.unwrap_err().is_refusal());
+    assert!(fails(accept(b"\0\0\0\x0a\0\x12\0\0\0\0\0\x01\0\0").await, "security.protocol").is_refusal());
 }
 
 #[tokio::test]
