@@ -29,16 +29,16 @@ enum Check {
     OAuthBearer(Box<Validator>),
 }
 
-/// What a client has proved.
+/// The result of a successful SASL exchange.
 #[derive(Debug, Default)]
 pub(crate) struct Proof {
-    /// The name of its principal.
+    /// The name of the client's principal.
     pub(crate) user: String,
-    /// The id of its delegation token.
+    /// The id of the delegation token, if the client has logged in with one.
     pub(crate) token_id: Option<String>,
-    /// Whether only the first users have its credential.
+    /// Whether the credential comes from the node's first users, and not from the cluster's metadata.
     pub(crate) is_provisional: bool,
-    /// When its credential expires.
+    /// The time at which the credential expires.
     pub(crate) expires_at_ms: Option<i64>,
     /// The server's last message, which isn't sent yet.
     pub(crate) last_message: String,
@@ -152,7 +152,7 @@ impl SecuredListener {
             }),
             Err(refusal) => {
                 exchange.send(oauthbearer::INVALID_TOKEN, None).await?;
-                // Some clients close the connection instead of acknowledging. The log needs the token's fault either way.
+                // Some clients close the connection instead of acknowledging. The reason for the refusal is logged anyway.
                 let _ = exchange.receive().await;
                 Err(refusal.into())
             }
@@ -160,7 +160,7 @@ impl SecuredListener {
     }
 }
 
-/// What the client is told, in Kafka's words (LOGIN-3).
+/// The error message for the client, in Kafka's words (LOGIN-3).
 pub(crate) fn refusal_text(failure: &Failure, mechanism: Option<Mechanism>) -> String {
     match (failure, mechanism) {
         (Failure::Changed(_), _) => failure.to_string(),

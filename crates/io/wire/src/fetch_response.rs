@@ -163,8 +163,8 @@ impl FetchResponse {
         out.finish()
     }
 
-    /// An estimate of the fields' size. It is rather too high, because a second allocation costs more than some spare
-    /// bytes.
+    /// Estimates the size of the response without its records. The estimate errs on the high side, because a second
+    /// allocation costs more than some spare bytes.
     fn fields_bytes_estimate(&self) -> usize {
         let topics = self.topics.iter().map(|topic| {
             let aborted = topic

@@ -1,5 +1,5 @@
-//! The state of the cluster: leaders, in-sync replicas, the active controller. Creates and deletes the topic of a
-//! run.
+//! Requests the state of the cluster: leaders, in-sync replicas, the active controller. Also creates and deletes the
+//! topics of test runs such as `klamm verify`.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

@@ -32,11 +32,11 @@ pub(crate) struct ReadChunk {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct InTransaction {
     pub(crate) producer: ProducerIdAndEpoch,
-    /// `None` if the transaction was open in this log already.
+    /// The verification guard (KIP-890). `None` if the transaction was already open in this log.
     pub(crate) guard: Option<VerificationGuard>,
 }
 
-/// One partition of a coordinator's topic, as its leader in one leader epoch.
+/// The log of one partition of a coordinator's topic. It is valid for one leader epoch in which this broker leads.
 pub(crate) trait ShardLog: Debug + Send + Sync + 'static {
     /// The log's offsets, or `None` when the leadership is over (CO-1).
     fn offsets(&self) -> Option<LogOffsets>;
@@ -62,6 +62,6 @@ pub(crate) trait ShardLog: Debug + Send + Sync + 'static {
     /// Begins to record changes of the high watermark and of the role, for [`ShardLog::woken`].
     fn arm(&self);
 
-    /// Waits for a change since [`ShardLog::arm`]. It may end without one. Dropping the future loses no change.
+    /// Waits for a change since [`ShardLog::arm`]. It may wake spuriously. Dropping the future loses no change.
     fn woken(&self) -> BoxFuture<'_, ()>;
 }

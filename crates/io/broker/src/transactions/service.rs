@@ -1,4 +1,4 @@
-//! Answers the calls about transactions: as a coordinator, and as the leader of partitions.
+//! Answers the calls between brokers about transactions, as the transaction coordinator or as a partition's leader.
 
 use std::time::Duration;
 
@@ -70,7 +70,8 @@ impl TransactionCalls {
         let mut reply = TransactionReply::default();
         match call.call.ok_or(ErrorCode::UnsupportedVersion)? {
             Call::Enlist(enlist) => {
-                // The log stores names. With an older image, this broker would send the marker to a deleted topic of the same name.
+                // The topic ids must match this broker's metadata, because `__transaction_state` stores only topic names.
+                // With stale metadata, this broker would send the marker to a deleted topic of the same name.
                 let is_known = |named: &NamedPartition| topic_id_of(named) == self.topic_id(&named.topic);
                 if !enlist.partitions.iter().all(is_known) {
                     return Err(ErrorCode::CoordinatorNotAvailable);
@@ -129,7 +130,7 @@ impl TransactionCalls {
         }
     }
 
-    /// Writes an operator's marker.
+    /// Writes a marker that an operator has requested.
     pub(crate) async fn write_marker(&self, to: &TopicPartition, marker: TransactionMarker) -> Result<(), ErrorCode> {
         self.write_marker_by_id(self.topic_id(to.topic.as_str()), to.partition, marker, None)
             .await
@@ -168,7 +169,7 @@ impl TransactionCalls {
             .unwrap_or(Err(ErrorCode::RequestTimedOut))
     }
 
-    /// No log gets a transaction while release 0.1 may still open it.
+    /// Refuses transactions until the upgrade is finished, because a node may still return to release 0.1.
     pub(super) fn check_level(&self) -> Result<(), ErrorCode> {
         let is_served = self.replicas.host().image.load().level() >= Level::TRANSACTIONS;
         is_served.then_some(()).ok_or(ErrorCode::UnsupportedVersion)

@@ -34,7 +34,7 @@ impl<E: IndexEntry> SparseIndex<E> {
         }
     }
 
-    /// The index continues in this file.
+    /// Changes the path of the index file.
     pub(crate) fn relocate(&mut self, path: PathBuf) {
         self.path = path;
     }
@@ -100,7 +100,7 @@ impl<E: IndexEntry> SparseIndex<E> {
         self.last = Some(entry);
         if self.pending.len() >= MAX_PENDING {
             return match self.write_pending(file_system) {
-                // No batch is refused for its index: the entries stay in memory, and the next write overwrites a torn one.
+                // A temporary error doesn't fail the batch. The entries stay in memory, and the next write overwrites a torn one.
                 Err(error) if error.is_passing() => Ok(()),
                 written => written,
             };
@@ -108,7 +108,7 @@ impl<E: IndexEntry> SparseIndex<E> {
         Ok(())
     }
 
-    /// Writes the entries in memory. Creates the file even when there are none.
+    /// Appends the pending entries to the file. Creates the file even when there are none.
     pub(crate) fn write_pending(&mut self, file_system: &dyn FileSystem) -> Result<(), LogError> {
         if self.pending.is_empty() && self.written > 0 {
             return Ok(());

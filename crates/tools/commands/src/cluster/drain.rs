@@ -105,8 +105,8 @@ impl DrainArgs {
                 targets: &targets,
                 begun,
                 at_once: self.at_once as usize,
-                // If another client starts a move meanwhile, the partition must not keep both its adding and its
-                // removing replicas.
+                // The controller must refuse a change of the replication factor. Another client's reassignment could
+                // otherwise leave a partition with both its adding and its removing replicas.
                 factor_may_change: false,
                 deadline,
             };
@@ -166,8 +166,8 @@ impl DrainArgs {
     }
 }
 
-/// All partitions with the replicas that they have after the running moves. Those on the broker have the size of their
-/// replica there, if the broker answers.
+/// All partitions, each with its replicas after the running reassignments. A partition's size is that of its replica on
+/// the drained broker. It is 0 without such a replica, or if the broker doesn't answer.
 async fn placed(
     brokers: &mut Brokers,
     metadata: &MetadataResponse,
@@ -189,7 +189,8 @@ async fn placed(
         .collect()
 }
 
-/// During a move, metadata names both the adding and the removing replicas. A plan based on them would keep them all.
+/// The replicas of each partition after the running reassignments. Until then, metadata names both the adding and the
+/// removing replicas, and a plan based on it would keep them all.
 fn replicas_after_moves(
     mut replicas: BTreeMap<TopicPartition, Vec<i32>>,
     moving: &[Reassignment],

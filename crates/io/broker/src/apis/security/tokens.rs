@@ -1,4 +1,4 @@
-//! What the APIs of delegation tokens share (KIP-48). A token's HMAC is derived from its id, and is never stored.
+//! Code shared by the delegation token APIs (KIP-48). A token's HMAC is derived from its id, and is never stored.
 
 use std::time::Duration;
 
@@ -78,7 +78,7 @@ pub(super) async fn change_token(broker: &BrokerContext, request: Request) -> Re
     }
 }
 
-/// The timestamps beside an error. Kafka's brokers send -1, and its controllers 0.
+/// The value of the timestamps in an error response. Kafka sends -1 if a broker refuses, and 0 if the controller does.
 pub(super) fn error_timestamp(error: ErrorCode) -> i64 {
     match error {
         ErrorCode::DelegationTokenRequestNotAllowed

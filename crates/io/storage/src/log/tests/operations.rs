@@ -1,4 +1,4 @@
-//! One operation of the log at a time.
+//! Tests of the log's operations, each on its own.
 
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
