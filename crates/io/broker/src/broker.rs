@@ -47,7 +47,8 @@ const DELETIONS_DEPTH: usize = 16_384;
 /// from the page cache.
 const TAILS_BYTES: usize = 64 << 20;
 
-/// A dead process's session ends after one session timeout. One that is still alive after this many belongs to another process.
+/// How many session timeouts a registration is retried after its refusal as a duplicate. A dead process's session ends
+/// after one timeout, so a session that lasts longer belongs to another running process.
 const DUPLICATE_SESSIONS: u32 = 3;
 
 /// Everything that a broker needs from outside: disk, network, clock, configuration.
@@ -262,7 +263,7 @@ impl Broker {
         &self.context
     }
 
-    /// The same, to replace a part of it before the broker serves.
+    /// Mutable access to the context, to replace a part of it before the broker serves.
     #[cfg(test)]
     pub(crate) fn context_mut(&mut self) -> Option<&mut BrokerContext> {
         Arc::get_mut(&mut self.context)
@@ -280,13 +281,13 @@ impl Broker {
         Arc::clone(&self.context.transaction_calls) as _
     }
 
-    /// Follows the state of the session.
+    /// A receiver that sees every change of the session's state.
     #[must_use]
     pub fn session(&self) -> watch::Receiver<SessionState> {
         self.session.clone()
     }
 
-    /// Holds a fault once the process can't continue.
+    /// A receiver that holds a fault once the process can't continue.
     #[must_use]
     pub fn faults(&self) -> watch::Receiver<Option<Fault>> {
         self.faults.clone()

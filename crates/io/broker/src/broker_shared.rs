@@ -61,7 +61,7 @@ pub struct FlushRequest {
     pub within: Duration,
 }
 
-/// Time between two warnings about a process limit, which every append and flush runs into.
+/// Minimum time between two warnings about a process limit. Once the limit is reached, every append and flush hits it.
 const LIMIT_WARNING_MS: u64 = 10_000;
 
 impl BrokerShared {

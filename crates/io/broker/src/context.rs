@@ -118,9 +118,9 @@ pub struct ClientConnection {
 /// A client's software (KIP-511).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ClientSoftware {
-    /// `apache-kafka-java`
+    /// The software's name, for example `apache-kafka-java`.
     pub name: String,
-    /// `4.4.0`
+    /// The software's version, for example `4.4.0`.
     pub version: String,
 }
 

@@ -16,10 +16,10 @@ use super::error_codes::KafkaError;
 use super::table::rules;
 use crate::context::{BrokerContext, ClientConnection};
 
-/// The bit field of a response whose request didn't ask for authorized operations.
+/// The value of the authorized operations field if the request didn't ask for it.
 pub(crate) const OPERATIONS_NOT_REQUESTED: i32 = i32::MIN;
 
-/// The access of one request's client.
+/// Checks the permissions of the client that sent one request.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RequestAccess<'a> {
     broker: &'a BrokerContext,
@@ -48,7 +48,7 @@ impl<'a> RequestAccess<'a> {
         }
     }
 
-    /// Whether the response may show something that the request didn't name. Leaving it out isn't a refusal.
+    /// Whether the response may list a resource that the request didn't name. Omitting it doesn't count as a refusal.
     pub(crate) fn may_see(&self, operation: Operation, resource: Resource<'_>) -> bool {
         self.permits(Action { operation, resource }, Purpose::Filter)
     }
@@ -72,7 +72,8 @@ impl<'a> RequestAccess<'a> {
             })
     }
 
-    /// Checks an operation on a resource with configurations. Those of brokers and client metrics belong to the cluster.
+    /// Checks an operation on a resource's configuration. Brokers and client metrics need the permission on the
+    /// cluster.
     ///
     /// # Errors
     /// As [`Self::check`].
@@ -103,7 +104,7 @@ impl<'a> RequestAccess<'a> {
             .sum()
     }
 
-    /// The same for the cluster. Empty for a client that may not describe the cluster, as in Kafka.
+    /// The client's authorized operations on the cluster. Empty if it may not describe the cluster, as in Kafka.
     pub(crate) fn authorized_cluster_operations(&self) -> i32 {
         let operations = self.authorized_operations(Resource::CLUSTER);
         let may_describe = operations & Operation::Describe.bit() != 0;

@@ -40,7 +40,7 @@ impl Refusals {
         let response = self.lone.ask(version, &request).await;
         assert_eq!(ErrorCode::from_code(code(&response)), error, "{}", api_name(T::KEY));
         self.keys.insert(T::KEY);
-        // A refusal that its version can't express would close the connection.
+        // If the response's version couldn't express the refusal, the broker would close the connection.
         let api = served_api(T::KEY).unwrap();
         for version in api.min..=api.max.min(T::VERSIONS.max) {
             if request.encode(&mut Vec::new(), version).is_ok() {

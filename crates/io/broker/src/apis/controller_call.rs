@@ -15,7 +15,7 @@ use super::exchange::CONTROLLER_WAIT_MAX;
 use crate::context::{BrokerContext, ClientConnection};
 use crate::metadata::ControllerError;
 
-/// Minimum wait. With less time than an election takes, a client would never get an answer.
+/// Minimum wait for the controller. With less time than an election takes, a client would never get an answer.
 const WAIT_MIN: Duration = Duration::from_secs(1);
 /// For requests without a timeout: half of the clients' default `request.timeout.ms`.
 pub(super) const DEFAULT_TIMEOUT_MS: i32 = 15_000;
@@ -119,7 +119,8 @@ pub(super) async fn ask(
         };
         return Err(ApiError::new(code, response.error_message));
     };
-    // The controller has waited for all unfenced brokers. A fenced one uses the rest of the time to read its own write.
+    // The controller has waited only for unfenced brokers to apply the change. If this broker is fenced, it waits here
+    // for the remaining time, so that the client can read its own write.
     let left = Duration::from_millis(response.apply_wait_left_ms.into());
     let mut applied = broker.publisher.subscribe();
     let reached = applied.wait_for(|applied| *applied >= MetadataOffset(response.metadata_offset));
@@ -127,7 +128,7 @@ pub(super) async fn ask(
     Ok((answer, response.throttle_time_ms))
 }
 
-/// The error for an answer to another kind of request, which would be a bug.
+/// The error for a controller response of the wrong kind, which would be a bug.
 pub(super) fn mismatched() -> ApiError {
     ApiError::new(ErrorCode::UnknownServerError, "the controller answered another request")
 }

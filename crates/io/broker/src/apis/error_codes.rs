@@ -138,7 +138,7 @@ impl KafkaError for DeleteRecordsError {
 }
 
 impl KafkaError for ControllerError {
-    /// Without a controller nothing has changed, and clients retry with another one. After a lost response the change may
+    /// If no controller was reached, nothing has changed and clients retry. If the response was lost, the change may
     /// have been made.
     fn code(&self) -> ErrorCode {
         match self {

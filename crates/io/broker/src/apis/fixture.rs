@@ -158,7 +158,7 @@ where
     answer::<T>(version, respond(&header, response))
 }
 
-/// Decodes a response. The newest versions of some APIs have the bytes of the codec's newest version.
+/// Decodes a response. A version above the codec's newest one is decoded as that version, which has the same bytes.
 pub(super) fn answer<T: Request>(version: i16, handled: Handled) -> T::Response
 where
     T::Response: Decodable + Message,
@@ -244,7 +244,7 @@ impl NewUuid for Counter {
     }
 }
 
-/// Reaches no node. With a publisher, the controller's decisions are made on this broker's image.
+/// A network that reaches no node. With a publisher, it decides controller requests on this broker's own image.
 #[derive(Debug)]
 pub(super) struct NoNetwork(pub(super) Option<Arc<MetadataPublisher>>);
 

@@ -70,7 +70,7 @@ impl LoneBroker {
     }
 }
 
-/// Decides as a controller whose clock stands at 0.
+/// Decides a request as the controller would, with the clock at 0.
 pub(super) async fn decide(publisher: &MetadataPublisher, call: ControlCall) -> ControlReply {
     let image = publisher.host().image.load_full();
     let mut batch = decide_batch(

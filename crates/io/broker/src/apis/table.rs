@@ -36,7 +36,7 @@ pub(super) struct ApiRow {
 enum Access {
     /// Every client may send the request.
     Everyone,
-    /// The operation on the cluster. [`dispatch`] checks it.
+    /// The client needs a permission on the cluster. [`dispatch`] checks it.
     Cluster { rule: Rule, refuse: Refuse },
     /// One rule for each type of resource that the request names. The handler checks them with `RequestAccess`.
     Named(&'static [Rule]),
@@ -177,7 +177,7 @@ pub(super) fn served() -> impl Iterator<Item = ServedApi> {
     TABLE.iter().filter_map(|row| served_api(row.key as i16))
 }
 
-/// The rules of a request.
+/// The access rules of an API.
 pub(super) fn rules(api_key: i16) -> &'static [Rule] {
     match row(api_key).map(|row| &row.access) {
         Some(Access::Named(rules)) => rules,

@@ -74,7 +74,7 @@ pub(crate) struct Charge {
 }
 
 impl Charge {
-    /// Whether the client used nothing else recently. If such a use is over the limit, waiting wouldn't help.
+    /// Whether this is the client's only recent use. If it alone exceeds the quota, a retry after waiting would, too.
     pub(crate) fn is_alone(&self) -> bool {
         self.is_alone
     }
@@ -309,7 +309,7 @@ mod tests {
         let quotas = quotas();
         let now = TimestampMs(1_000);
         assert!(!quotas.limits_time(&image, client("a")));
-        // 10 % of a thread are one second in the measured ten seconds.
+        // A quota of 10 % of a thread allows one second within the ten seconds that are measured.
         limit(&mut image, "client-id", Some("a"), "request_percentage", 10.0);
         assert!(quotas.limits_time(&image, client("a")));
         assert!(!quotas.limits_time(&image, client("b")));

@@ -92,7 +92,7 @@ impl ClientTelemetry {
             state.follow(image);
             state.instances.push(self.clock.now(), push, client, self.max_bytes)?;
         }
-        // A client that ends may send an empty push.
+        // A terminating client may send an empty push.
         if payload.is_empty() {
             return Ok(());
         }
@@ -154,7 +154,8 @@ impl Collector for ClientTelemetry {
     }
 }
 
-/// Clients send each value of a histogram or counter as a metric of its own. With these suffixes it must not be a gauge.
+/// The type of a pushed metric. Clients send each value of a histogram or counter as a metric of its own, and
+/// Prometheus reserves their suffixes. So a metric with such a suffix gets no type.
 fn type_of(name: &str) -> MetricType {
     let is_part = ["_count", "_sum", "_total"].iter().any(|suffix| name.ends_with(suffix));
     if is_part {
@@ -202,7 +203,7 @@ impl State {
         self.configs = image.client_metrics().cloned().collect();
         let texts = |config: &Arc<ConfigMap>| {
             let texts = config.iter().map(|(key, text)| (key.as_str(), text.as_str()));
-            // The controller has checked them. One that a later version wrote is skipped.
+            // The controller has validated the subscriptions. One that only a later release can parse is skipped.
             ClientMetricsSubscription::parse(texts).ok()
         };
         let subscriptions = self.configs.iter().filter_map(texts).collect();

@@ -26,10 +26,10 @@ pub(super) trait CoordinatorKind: Debug + Send + Sync + 'static {
     /// How long a response waits until its records are committed, and a request for its place in the queue.
     fn commit_timeout(&self) -> Duration;
 
-    /// The metrics that shards count in.
+    /// The metrics that this coordinator's shards update.
     fn metrics(&self) -> LoadMetrics;
 
-    /// The shard has seen a new high watermark. Starts the work that had to wait for it.
+    /// Called when the shard has seen a new high watermark. Starts the work that had to wait for the commit.
     fn on_committed(&self, _partition: PartitionIndex, _shard: &mut Self::Shard) {}
 
     /// Whether the request only reads the shard for metrics, and is answered at once.

@@ -29,7 +29,8 @@ impl<Response> Default for HeldReplies<Response> {
 }
 
 impl<Response> HeldReplies<Response> {
-    /// Holds a reply until the high watermark is `needs`, or until `deadline`. Neither is below that of an earlier reply.
+    /// Holds a reply until the high watermark reaches `needs`, or until `deadline`. Neither value may be lower than
+    /// that of an earlier reply.
     pub(super) fn hold(&mut self, needs: Offset, deadline: Instant, reply: Reply<Response>) {
         debug_assert!(
             self.queue

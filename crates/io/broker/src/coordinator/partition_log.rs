@@ -14,7 +14,7 @@ use crate::apis::KafkaError;
 use crate::blocking::BlockingPool;
 use crate::partition::{AppendError, Appended, Partition, ReadWaiter};
 
-/// Bytes of one read while a shard loads: few disk accesses, and little beside the memory of the shard.
+/// Bytes of one read while a shard loads. This needs few disk accesses, and little memory compared to the shard.
 const LOAD_CHUNK_BYTES: usize = 4 << 20;
 
 /// A partition in one leader epoch.

@@ -67,7 +67,7 @@ impl<Kind: CoordinatorKind> ShardState<Kind> {
 pub(super) enum Write {
     /// The records that the shard returns.
     Records,
-    /// The same, in a producer's transaction.
+    /// The records that the shard returns, as part of a producer's transaction.
     RecordsIn(InTransaction),
     /// A transaction marker. The shard returns no records.
     Marker(TransactionMarker),

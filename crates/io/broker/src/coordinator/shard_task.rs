@@ -55,7 +55,7 @@ pub(super) struct ShardTask<Kind: CoordinatorKind> {
     /// The next attempt to remove records about deleted topics, after a refused one.
     removal_at: Option<Instant>,
     metrics: ShardMetrics,
-    /// Dropped when the shard is loaded.
+    /// The shards that began to load together with this one. Dropped when this shard is loaded.
     round: Option<Arc<LoadRound>>,
 }
 
@@ -178,7 +178,8 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
                     let is_scrape = Kind::is_scrape(&operation.request);
                     self.decide(operation);
                     if is_scrape {
-                        // Nothing has changed, and the next step would take the partition's lock (SCRAPE-1).
+                        // A scrape changes nothing, so the rest of the step is skipped: it takes the partition's lock
+                        // (SCRAPE-1).
                         continue;
                     }
                     for _ in 1..OPERATIONS_PER_STEP {
@@ -211,8 +212,8 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         self.execute_as(operation.write, effects);
     }
 
-    /// Removes the shard's records about deleted topics. After a refused append this is repeated, before any other record
-    /// is written: records about a later topic of the same name must stay.
+    /// Removes the shard's records about deleted topics. If the append is refused, the removal is retried before any
+    /// other record is written. Otherwise it could remove records about a new topic of the same name.
     fn remove_deleted_topics(&mut self) {
         self.removal_at = None;
         let topics = std::mem::take(&mut *self.state.deleted_topics.lock());

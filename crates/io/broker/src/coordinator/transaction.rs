@@ -139,12 +139,12 @@ impl TransactionCoordinator {
         transactional_id: &str,
         request: TransactionRequest,
     ) -> Result<TransactionResponse, ErrorCode> {
-        // The key of a record has a length of 16 bits.
+        // The id must fit into a record's key, where a string's length has 16 bits.
         if transactional_id.is_empty() || i16::try_from(transactional_id.len()).is_err() {
             return Err(ErrorCode::InvalidRequest);
         }
         if self.host.image.load().level() < Level::TRANSACTIONS {
-            // The client then calls FindCoordinator, whose error names the reason.
+            // The upgrade isn't finished. The client then calls FindCoordinator, whose error says so.
             return Err(ErrorCode::NotCoordinator);
         }
         self.runtime

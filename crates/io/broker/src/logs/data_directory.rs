@@ -143,14 +143,15 @@ pub(crate) fn load(
         clean: directory.clean_shutdown()?.is_some(),
         unmarked: incarnation.is_none(),
     };
-    // A copy lacks all records since it was made, even without a reboot. After a clean shutdown it is complete.
+    // A copied directory lacks all records written since the copy, even without a reboot. A copy made after a clean
+    // shutdown is complete.
     let is_copy = !last_end.clean && directory.is_copy()?;
     if is_copy {
         tracing::warn!(path = %directory.path().display(), "this is a copy of a data directory in use: it counts as unclean");
     }
     let mut loaded = LoadedDirectory {
-        // Without an incarnation the clean-shutdown marker proves nothing: a wiped directory has it, too, if the broker was
-        // stopped before it found a controller.
+        // Without an incarnation, the clean-shutdown marker proves nothing. A wiped directory has the marker, too, if
+        // the broker was stopped before it found a controller.
         synced_only: incarnation
             .as_ref()
             .is_none_or(|last| is_copy || (!last_end.clean && last.boot_id != *boot)),

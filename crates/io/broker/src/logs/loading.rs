@@ -6,7 +6,8 @@ use types::{BootId, ProducerId, TimestampMs};
 
 use super::{FoundLog, FoundLogs, LogManager, LogManagerError, RecoveryThreads, data_directory, on_threads};
 
-/// No cluster has allocated this many producer ids. A client that invents a higher one must not use up the ids.
+/// Producer ids in the logs count only below this limit. No cluster has allocated so many, and a client that invents a
+/// higher id must not use up the ids.
 const PLAUSIBLE_PRODUCER_IDS: ProducerId = ProducerId(1 << 48);
 
 impl FoundLogs {

@@ -92,7 +92,7 @@ fn a_file_belongs_to_the_innermost_directory_around_it() {
     assert_eq!(directories, [Some(0), Some(1), Some(2), None]);
 }
 
-/// A copy lacks later records, but has the marks of the original.
+/// A copied directory lacks later records, but has the incarnation of the original.
 #[test]
 fn a_copy_of_a_directory_in_use_is_unclean_in_the_same_boot() {
     let boot = BootId("boot".to_owned());

@@ -12,7 +12,7 @@ use types::{Offset, TimestampMs, TopicIdPartition, TopicPartition};
 
 use super::LogManager;
 
-/// What the directory's checkpoints say about such a log.
+/// The checkpointed state of a log that couldn't be opened.
 #[derive(Debug, Clone)]
 pub(crate) struct UnopenedLog {
     /// The topic and the partition of the log.
@@ -22,7 +22,7 @@ pub(crate) struct UnopenedLog {
 
     /// The cleaner checkpoint.
     pub(crate) cleaned: Option<Offset>,
-    /// The log is open by now, but the checkpoints weren't written since.
+    /// The log has been opened, but the checkpoints haven't been written since.
     pub(crate) is_open: bool,
 }
 
@@ -110,7 +110,8 @@ impl LogManager {
         }
         let named: HashSet<&TopicPartition> = entries.iter().map(|entry| &entry.partition).collect();
         if checkpoint == Checkpoint::RecoveryPoint {
-            // This checkpoint is written first and names every replica. The other ones follow with the same entries.
+            // Forgets the opened logs that now have entries of their own. This checkpoint is written first, and the
+            // other checkpoints name the same replicas.
             unopened.retain(|(_, place), log| *place != at || !log.is_open || !named.contains(&log.partition));
         }
         let here = unopened.iter().filter(|((_, place), _)| *place == at);

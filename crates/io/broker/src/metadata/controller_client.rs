@@ -239,7 +239,7 @@ impl ControllerClient {
         self.image_check.differs()
     }
 
-    /// Runs until the node stops.
+    /// Compares this broker's image with the active controller's, until the node stops.
     pub(crate) async fn compare_images(self: Arc<Self>) {
         let this = &*self;
         let ask = |offset| async move { this.status_with_digest(Some(offset), ATTEMPT).await.ok()?.digest };

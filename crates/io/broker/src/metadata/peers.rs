@@ -25,20 +25,24 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 use types::BrokerId;
 
-/// Longer than it usually takes to fence a broker. A leader that only this broker can't reach is named again afterwards.
+/// How long a leader counts as lost (PEER-1): longer than it usually takes to fence a broker. Afterwards Metadata names
+/// the leader again, because only this broker may be unable to reach it.
 const LOST_FOR: Duration = Duration::from_secs(2);
-/// Long enough for every client of the broker to ask for Metadata once.
+/// How long a fenced broker stays listed (PEER-2): long enough for each of its clients to request Metadata once.
 const LISTED_FOR: Duration = Duration::from_secs(5);
-/// A fenced broker that was silent this long hangs. Shorter than the session timeout, after which hanging brokers are fenced.
+/// A fenced broker that was silent this long counts as hanging. This is shorter than the session timeout, after which
+/// hanging brokers are fenced.
 const HANGS_AFTER: Duration = Duration::from_secs(1);
-/// Longer than it usually takes to fence a broker, even the active controller's. Later answers on the connection wait, too.
+/// Maximum wait for a lost leader's successor (PEER-4). Fencing a broker usually takes less, even on the active
+/// controller's node. The wait also delays later responses on the connection.
 const REPLACED_WITHIN: Duration = Duration::from_millis(400);
 
 /// A message of the leader counts for a new client if it is at most this old.
 const FRESH: Duration = Duration::from_millis(50);
-/// Longer than it takes to fence a hanging broker, even the active controller's.
+/// Maximum wait of a new client (PEER-3). Fencing a hanging broker takes less, even on the active controller's node.
 const SPEAKS_WITHIN: Duration = Duration::from_millis(3_500);
-/// Longer than a busy machine needs to report closed connections. Later answers on the connection wait, too.
+/// Maximum wait of other clients (PEER-3). Even a busy machine reports closed connections sooner. The wait also delays
+/// later responses on the connection.
 const SPEAKS_SOON: Duration = Duration::from_millis(100);
 
 /// The client that asks for Metadata (PEER-3).
@@ -81,7 +85,7 @@ struct Sign {
     heard: Instant,
     /// Number of the newest probe that it has answered.
     answered: u64,
-    /// A Metadata request has waited for it since then, until the timeout.
+    /// A Metadata request has timed out waiting for this broker since its last message.
     in_vain: bool,
 }
 
@@ -362,7 +366,7 @@ mod tests {
         };
         tokio::join!(peers.all_heard(Asker::Known, began, everybody), answers);
         assert_eq!(began.elapsed(), ms(2));
-        // A hanging leader delays known clients each time, and the first new client in full.
+        // A hanging leader delays known clients each time. Only the first new client waits for the long timeout.
         for (asker, expected) in [
             (Asker::Known, SPEAKS_SOON),
             (Asker::Known, SPEAKS_SOON),

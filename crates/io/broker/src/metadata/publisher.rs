@@ -16,7 +16,7 @@ use types::MetadataOffset;
 use crate::broker_shared::BrokerShared;
 use crate::replicas::ReplicaManager;
 
-/// Maximum partitions in one heartbeat. The others follow when these have leaders.
+/// Maximum log end offsets reported in one heartbeat. The other partitions follow when these have leaders.
 const REPORTS_MAX: usize = 1_000;
 
 /// Is called with every new image, after the replicas were changed.
@@ -84,7 +84,7 @@ impl MetadataPublisher {
         *self.applied.borrow()
     }
 
-    /// Follows the applied metadata offset.
+    /// A receiver that sees every change of the applied metadata offset.
     #[must_use]
     pub fn subscribe(&self) -> watch::Receiver<MetadataOffset> {
         self.applied.subscribe()

@@ -142,7 +142,7 @@ impl BrokerSession {
         }
     }
 
-    /// Follows the state of the session.
+    /// A receiver that sees every change of the session's state.
     #[must_use]
     pub fn state(&self) -> watch::Receiver<SessionState> {
         self.state.subscribe()
@@ -263,8 +263,8 @@ impl BrokerSession {
 
     fn on_refused(&mut self, code: ErrorCode, message: &str) -> Ended {
         match code {
-            // The controller may not have noticed yet that the last process ended. If it is alive after its session timeout, it is
-            // another process.
+            // The controller may not have noticed yet that this broker's previous process has ended. If the old session
+            // outlasts its timeout, another running process uses this broker id.
             ErrorCode::DuplicateBrokerRegistration
                 if self.state.borrow().broker_epoch.is_none()
                     && self.duplicate_since.get_or_insert_with(Instant::now).elapsed() < self.broker.duplicate_wait =>
@@ -394,7 +394,7 @@ impl BrokerSession {
                 self.publisher.host().lease.renew(until);
             }
             if !room {
-                // With a full queue this task doesn't read the stream, so the controller isn't silent.
+                // While the applier's queue is full, this task doesn't read the stream. So missing replies don't count.
                 silent_beats = 0;
             }
             if silent_beats > UNANSWERED_BEATS {

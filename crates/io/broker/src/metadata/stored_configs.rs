@@ -15,7 +15,7 @@ pub(crate) fn warn_of_ignored(local: BrokerId, defaults: &BrokerDefaults, image:
         if matches!(resource, ConfigResource::Broker(id) if *id != local) {
             continue;
         }
-        // The brokers themselves configure the internal topics.
+        // Keys without effect aren't reported for internal topics, because the brokers themselves set them.
         let is_own = matches!(resource, ConfigResource::Topic(name) if name.as_str().starts_with("__"));
         for (key, value) in image.config(resource) {
             if let Some(reason) = stored_value_error(resource, key, value) {

@@ -1,4 +1,4 @@
-//! Counters and gauges under Kafka's familiar quantities.
+//! The broker's counters and gauges. They measure the same quantities as Kafka's metrics.
 
 use std::fmt;
 
@@ -71,15 +71,15 @@ pub struct BrokerMetrics {
     pub uncleanable_partitions: Gauge,
     /// Bytes of segments that were compacted.
     pub cleaner_read_bytes: Counter,
-    /// Bytes of the segments that took their place.
+    /// Bytes of the segments that compaction has written.
     pub cleaner_written_bytes: Counter,
     /// Groups coordinated here.
     pub group_count: Gauge,
     /// Partitions of the offsets topic that are being loaded.
     pub group_shards_loading: Gauge,
-    /// Seconds that loading one of them took.
+    /// Seconds that loading a partition of the offsets topic took.
     pub group_load_seconds: Histogram,
-    /// Records that were replayed for it.
+    /// Records that were replayed to load partitions of the offsets topic.
     pub group_loaded_records: Counter,
     pub(crate) transactions: TransactionMetrics,
 }
@@ -137,7 +137,7 @@ impl BrokerMetrics {
         self.listener_connections.get_or_create_owned(&listener.to_owned())
     }
 
-    /// Shows them in `registry`.
+    /// Adds the metrics to `registry`.
     pub fn register(&self, registry: &mut Registry) {
         let mut gauge = |name: &str, text: &str, gauge: &Gauge| registry.register(name, text, gauge.clone());
         gauge(
@@ -315,8 +315,8 @@ impl BrokerMetrics {
     }
 }
 
-/// A gauge under a name of an earlier release. Names in `_count` belong to histograms and summaries; only metrics without a type
-/// may have them, too.
+/// A gauge that is exported without a type, to keep its name from an earlier release. Prometheus reserves the suffix
+/// `_count` for histograms, summaries and metrics without a type.
 #[derive(Debug)]
 struct Untyped(Gauge);
 

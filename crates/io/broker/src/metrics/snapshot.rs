@@ -18,7 +18,7 @@ use crate::apis::api_name;
 use crate::context::BrokerContext;
 use crate::partition::ReplicaGauges;
 
-/// Maximum wait for each source of SCRAPE-2. Prometheus waits 10 s for the whole scrape.
+/// Maximum wait for a disk, a coordinator or a leader (SCRAPE-2). Prometheus waits 10 s for the whole scrape.
 pub(super) const SOURCE_WAIT: Duration = Duration::from_secs(1);
 /// All of Kafka's API keys are smaller.
 const API_KEYS: i16 = 256;

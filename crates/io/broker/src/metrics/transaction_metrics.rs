@@ -5,7 +5,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 
-/// Summed over the shards of this broker.
+/// The transaction coordinator's metrics, summed over the shards of this broker.
 #[derive(Debug, Clone)]
 pub(crate) struct TransactionMetrics {
     pub(crate) ids: Gauge,

@@ -55,7 +55,7 @@ pub(super) struct Connection {
     metrics: Arc<BrokerMetrics>,
     client: Arc<ClientConnection>,
     client_id: Option<String>,
-    /// With SASL.
+    /// The SASL session, if the client has logged in with SASL.
     pub(super) session: Option<Box<Session>>,
 }
 

@@ -19,7 +19,7 @@ struct Script {
     mute: Mutex<Option<Duration>>,
 }
 
-/// Its own handle, so that the test can look inside.
+/// A shared handle to the script, so that the test can inspect it.
 #[derive(Debug, Clone, Default)]
 struct Scripted(Arc<Script>);
 

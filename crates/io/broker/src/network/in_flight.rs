@@ -28,7 +28,7 @@ pub(super) struct Done {
     pub(super) handled: Handled,
 }
 
-/// The queue.
+/// The queue of a connection's requests in progress.
 #[derive(Default)]
 pub(super) struct InFlight {
     queue: FuturesOrdered<Either<Ready<Done>, BoxFuture<'static, Done>>>,

@@ -9,7 +9,7 @@ const NODE_REQUEST_BYTES: usize = 256 * 1024 * 1024;
 /// The budget is counted in KiB, because a semaphore's permits have 32 bits.
 const UNIT_BYTES: usize = 1024;
 
-/// The budget.
+/// The memory budget for requests in progress.
 #[derive(Debug, Clone)]
 pub(super) struct RequestBudget {
     units: Arc<Semaphore>,

@@ -1,7 +1,7 @@
 //! Accepts connections, lets them log in, and separates clients from other nodes.
 //!
-//! Kafka's protocol and gRPC share a port. The first byte after the login decides. Nodes are served on every listener that some
-//! broker uses as its inter-broker listener, so that this setting can change in a rolling restart.
+//! Kafka's protocol and gRPC share a port. The first byte after the login tells them apart. Nodes are served on every
+//! listener that some broker uses as its inter-broker listener, so that this setting can change in a rolling restart.
 //!
 //! LISTEN-1: requests of clients are read only after the broker was unfenced for the first time, as in Kafka. Before that its
 //! metadata names no brokers, and librdkafka would forget the cluster for good. Clients can connect and wait. On a PLAINTEXT
@@ -52,7 +52,7 @@ pub(crate) struct ListenerSocket {
     pub(crate) socket: TcpListener,
     /// Serves other nodes.
     pub(crate) grpc: GrpcServer,
-    /// The inter-broker listener, if clients have another one. `max.connections` doesn't apply to it.
+    /// Whether this is the inter-broker listener and clients have another one. Then `max.connections` doesn't apply.
     pub(crate) protected: bool,
 }
 
@@ -238,7 +238,7 @@ impl KafkaServer {
             || self.broker.host.image.load().is_inter_broker_listener(listener)
     }
 
-    /// Runs TLS and SASL. The limits for new connections come first, because handshakes are what they protect from.
+    /// Runs TLS and SASL. The limits on new connections apply first, because they protect against too many handshakes.
     async fn log_in(
         &self,
         listener: &Arc<SecuredListener>,
@@ -270,7 +270,7 @@ impl KafkaServer {
             .quotas
             .admit(&broker.host.image.load(), peer.ip(), broker.host.clock.now());
         if let Err(wait) = admitted {
-            // If it were closed at once, the client would reconnect at once (KIP-612).
+            // The connection is closed after a delay. Otherwise the client would reconnect at once (KIP-612).
             tokio::select! {
                 () = sleep(wait) => {}
                 () = has_gone(stream) => {}
@@ -434,7 +434,7 @@ mod tests {
         let early = timeout(Duration::from_millis(20), client.read(&mut answer)).await;
         assert!(early.is_err());
         assert_eq!(server.metrics.connections.get(), 0);
-        // One that gives up is let go.
+        // The broker drops the connection of a client that gives up waiting.
         let mut impatient = TcpStream::connect(address).await.unwrap();
         impatient.write_all(&[0, 0, 0, 8]).await.unwrap();
         impatient.shutdown().await.unwrap();
@@ -509,7 +509,7 @@ mod tests {
         let quota = ClientQuota {
             entity: vec![part],
             key: "connection_creation_rate".to_owned(),
-            // Of ten seconds: two connections.
+            // This rate allows two connections in ten seconds.
             value: Some(0.2),
         };
         image.replay(&quota.into()).unwrap();

@@ -132,7 +132,7 @@ impl Partition {
             Ok(Written::Deposed) => return Err(AppendError::NotLeader),
             Err(error) => return Err(self.on_not_written(error, now)),
         };
-        // After the write, so that a marker also revokes the guards that were taken during it.
+        // The guards are updated after the write, so that a marker also revokes those that were taken during the write.
         match kind {
             BatchKind::Records(None) => {}
             BatchKind::Records(Some(_)) => state.guards.on_append(&header),

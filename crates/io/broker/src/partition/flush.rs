@@ -60,7 +60,7 @@ impl Partition {
         Ok(self.lock().log.synced_end())
     }
 
-    /// Counts the synced end: as the leader's own acknowledgement, or as one to send to the leader.
+    /// Acknowledges the synced end. A leader counts it for the high watermark, and a follower sends it to the leader.
     pub(super) fn count_synced_end(&self) {
         let wakes = self.lock().on_synced();
         self.run(wakes);

@@ -34,7 +34,8 @@ pub(super) struct FollowSlot {
 }
 
 impl FollowSlot {
-    /// Compares the stream, too: after a restart the follower may reuse a follow id while its old stream is half-open.
+    /// Whether this is the given follow. The stream is compared, too: after a restart the follower may reuse a follow
+    /// id while its old stream is half-open.
     fn is_of(&self, stream: &dyn PushStream, follow_id: FollowId) -> bool {
         self.follow_id == follow_id && std::ptr::addr_eq(&*self.stream, stream)
     }

@@ -10,7 +10,8 @@ use super::partition::Partition;
 use super::read::ReadError;
 use crate::blocking::BlockingPool;
 
-/// Attempts of a look-up. It starts anew when compaction or a truncation changed the log meanwhile, which is minutes apart.
+/// Maximum attempts of a look-up. It starts anew if compaction or a truncation changed the log meanwhile. Such changes
+/// are minutes apart.
 const LOOKUPS_MAX: usize = 5;
 
 /// The offset that ListOffsets asks for.

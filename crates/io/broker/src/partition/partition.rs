@@ -68,7 +68,7 @@ pub struct Partition {
     pub(super) flush_timed: AtomicBool,
     /// See [`Partition::is_behind`].
     pub(super) behind: AtomicBool,
-    /// Number of the newest follow turn (REPL-4).
+    /// Number of the newest `FollowTurn`, the order to follow this partition's leader (REPL-4).
     pub(super) turn: AtomicU64,
     /// The log can't be compacted, so the cleaner skips it.
     pub(super) uncleanable: AtomicBool,
@@ -188,9 +188,9 @@ impl Partition {
             directory,
             health,
         } = disk;
-        // A producer id that exists already may have written to this log before the restart, or to a deleted topic of the same
-        // name. Its producer state is unknown, so a sequence that isn't 0 is no error.
         log.share_tail_budget(&host.tails);
+        // A producer id that exists already may have written to this log before the restart, or to a deleted topic of
+        // the same name. Its producer state is unknown, so a sequence that isn't 0 is no error.
         log.may_have_forgotten_producers_below(host.image.load().next_producer_id());
         let high_watermark = high_watermark.max(log.log_start_offset()).min(log.log_end_offset());
         let settings = Arc::new(settings);
@@ -330,7 +330,8 @@ impl Partition {
     pub(super) fn run(&self, wakes: Wakes) {
         if wakes.run() && self.host.proposals.try_send(self.id).is_err() {
             self.host.proposals_overflowed.store(true, Ordering::Release);
-            // The ISR reporter may have emptied the queue in between. Then this message makes it read the flag.
+            // The ISR reporter may have emptied the queue before the flag was set. This message then makes it read the
+            // flag.
             let _ = self.host.proposals.try_send(self.id);
         }
     }

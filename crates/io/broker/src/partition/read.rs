@@ -54,7 +54,7 @@ pub struct ReadResult {
 /// A read without a result.
 #[derive(Debug, Error)]
 pub enum ReadError {
-    /// The client may not read that here.
+    /// This replica may not serve the read.
     #[error(transparent)]
     Refused(#[from] ReadRefusal),
     /// The disk failed, or the log is damaged there.
@@ -180,8 +180,8 @@ impl Partition {
         Ok((result, Some(PlannedRead { prepared, wanted })))
     }
 
-    /// The follower in `rack` that the consumer should read from (KIP-392). Comes with an empty result, from whose high watermark
-    /// clients compute their lag. `None` if the consumer should read here.
+    /// The follower in `rack` that the consumer should read from (KIP-392), or `None` if it should read here. Also
+    /// returns a result without records, because clients compute their lag from its high watermark.
     #[must_use]
     pub fn preferred_replica(
         &self,

@@ -98,7 +98,7 @@ impl Partition {
                 return Err(RelocationError::NotWanted);
             }
             match state.log.write_derived() {
-                // The next start rebuilds these files.
+                // A full disk doesn't stop the move, because the next start rebuilds the derived files.
                 Err(error) if error.is_full() => {}
                 written => written?,
             }

@@ -58,8 +58,8 @@ impl Partition {
                 RoleChange::Follows { unchanged, .. } => !unchanged,
                 RoleChange::Leaderless => false,
             };
-            // After a restart the synced end is the last checkpoint. Without a sync, the high watermark would wait for the
-            // periodic one.
+            // A new role requests a sync if the topic's flush settings ask for one. After a restart the synced end is
+            // the last checkpoint, so the high watermark would otherwise wait for the periodic sync.
             (wakes, change, if anew { state.sync_due() } else { None })
         };
         self.log_starts.notify_waiters();

@@ -126,7 +126,7 @@ const READERS: [(&str, Reader); 6] = [
     }),
 ];
 
-/// Acknowledged by every replica in sync: this one.
+/// Appends a batch with acks=all. This replica is the only one in the ISR.
 async fn append(partition: &Arc<Partition>) {
     let partition = Arc::clone(partition);
     let appended = tokio::task::spawn_blocking(move || partition.append(batch(0), Acks::All, None).unwrap());
@@ -164,7 +164,7 @@ async fn a_disk_that_does_not_answer_keeps_only_its_readers_waiting() {
                 sleep(Duration::from_millis(1)).await;
             }
             append(&partition).await;
-            // The only thread of the reactor isn't the one that waits.
+            // Another task can still run, so the read doesn't block the runtime's only thread.
             tokio::spawn(async {}).await.unwrap();
         };
         let went_on = timeout(PATIENCE, others).await;
@@ -195,7 +195,7 @@ async fn a_directory_is_not_given_up_while_a_write_has_yet_to_open_its_file() {
         ends.end_flushes();
         ended.send(()).unwrap();
     });
-    // It never ends before the write; without waiting for it, within microseconds.
+    // `end_flushes` must wait for the write. If it didn't, it would return within microseconds.
     let ended_early = has_ended.recv_timeout(Duration::from_millis(100)).is_ok();
     disk.resume();
     ending.join().unwrap();

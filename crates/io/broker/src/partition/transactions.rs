@@ -9,8 +9,9 @@ use super::append::{AppendError, Appended, BatchKind};
 use super::partition::{Partition, Role};
 
 impl Partition {
-    /// Takes a guard, before the coordinator is asked about a batch. `None` if it needn't be asked: the transaction is open here, or the
-    /// batch is a retry. A coordinator's own batch has the sequence -1.
+    /// Takes a verification guard (KIP-890), before the transaction coordinator is asked about a batch. Returns `None`
+    /// if the transaction is already open here or the batch is a retry: then the coordinator needn't be asked. For a
+    /// batch that a coordinator writes, `base_sequence` is -1.
     ///
     /// # Errors
     /// This broker doesn't lead, or the producer epoch is fenced.

@@ -33,7 +33,7 @@ pub(crate) struct Wakes {
 }
 
 impl Wakes {
-    /// Wakes them all. Returns whether an ISR proposal is to be sent.
+    /// Wakes all collected requests and streams. Returns whether an ISR proposal is to be sent.
     pub(crate) fn run(self) -> bool {
         for (stream, follow) in self.streams {
             stream.mark_ready(follow);
@@ -57,7 +57,7 @@ impl Wakes {
 }
 
 impl Wakes {
-    /// Adds another's.
+    /// Adds the requests and streams of `other`.
     pub(crate) fn merge(&mut self, other: Self) {
         self.released.extend(other.released);
         self.ended.extend(other.ended);

@@ -20,8 +20,8 @@ use crate::partition::Partition;
 const LAG_LOOKS: u32 = 10;
 const LAG_LOOK_MIN: Duration = Duration::from_millis(100);
 const LAG_LOOK_MAX: Duration = Duration::from_secs(3);
-/// Interval of the periodic sync. A power cut of all replicas loses at most the records of this time. Records from before the
-/// last round leave memory.
+/// Interval of the periodic sync. A power cut of all replicas loses at most the records of this time. Each round also
+/// frees the in-memory copies of records from before the previous round.
 const SYNC_ROUND: Duration = Duration::from_secs(5);
 /// Minimum interval between two writes of checkpoints, in case 0 is configured.
 const CHECKPOINTS_PAUSE: Duration = Duration::from_millis(100);
@@ -49,7 +49,7 @@ pub(crate) fn start(replicas: &Arc<ReplicaManager>, config: &ServerConfig, queue
     });
     // Each directory has its own tasks, so that a hanging disk doesn't delay the others.
     for at in 0..replicas.logs().directory_count() {
-        // After a delay, because a starting node needs its disk for more urgent work.
+        // Leftover directories are deleted after a delay, because a starting node needs its disk for more urgent work.
         let delay = LogConfig::default().file_delete_delay;
         let leftovers = replicas.logs().take_leftovers(at).into_iter();
         replicas.remove_later(at, leftovers.map(|removal| (delay, removal)).collect());
@@ -215,7 +215,8 @@ async fn delete_files(replicas: Arc<ReplicaManager>, mut deletions: mpsc::Receiv
                     () = hurry => {}
                 }
             }
-            // The pool of the file's own directory, because a hanging disk would block the threads of a shared one.
+            // The deletion runs on the pool of the file's directory. A hanging disk would block the threads of a shared
+            // pool.
             let pool = match replicas.logs().directory_of(deletion.directory()) {
                 Some(at) => replicas.pool_of(at),
                 None => replicas.pool(),

@@ -147,8 +147,8 @@ impl ReplicaManager {
         }
     }
 
-    /// The directory for a new replica, if it is fixed: the one with its unopened log (UNOPENED-1), or the requested one. The
-    /// replica is counted there.
+    /// The directory for a new replica, if it is fixed: the one with its unopened log (UNOPENED-1), or the requested
+    /// one. Adds the replica to that directory's number of partitions.
     pub(super) fn preferred_directory(&self, id: TopicIdPartition) -> Option<usize> {
         if let Some(at) = self.logs.directory_of_unopened(id) {
             self.logs.take_place(at);

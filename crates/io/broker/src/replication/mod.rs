@@ -7,7 +7,7 @@
 //! - REPL-1: unacknowledged bytes on a stream are bounded.
 //! - REPL-2: a partition that fails doesn't stop the others on its stream.
 //! - REPL-3 is in `leader_side/follower_stream`.
-//! - REPL-4: of several lanes, only the one with a partition's newest turn follows it.
+//! - REPL-4: each order to follow a partition has a number, its *turn*. Only the lane with the newest turn follows it.
 
 mod follower_side;
 mod leader_side;

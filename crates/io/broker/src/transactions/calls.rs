@@ -21,10 +21,10 @@ use crate::coordinator::{GroupCoordinator, TRANSACTIONS_TOPIC, TransactionCoordi
 use crate::metadata::{ControllerClient, ImageListener};
 use crate::replicas::ReplicaManager;
 
-/// The verified partitions that the transaction lacks, or the error of the whole call.
+/// The partitions that failed verification because the transaction lacks them, or the error of the whole call.
 pub(super) type CallResult = Result<Vec<TopicPartition>, ErrorCode>;
 
-/// Both ends of the calls about transactions, with this broker's coordinator.
+/// Sends and answers the calls between brokers about transactions. Holds this broker's transaction coordinator.
 #[derive(Debug)]
 pub(crate) struct TransactionCalls {
     pub(crate) coordinator: TransactionCoordinator,
@@ -75,7 +75,8 @@ impl TransactionCalls {
         })
     }
 
-    /// Adds partitions to a transaction of the second protocol, or verifies that one of the first has them.
+    /// Asks the transaction's coordinator to add the partitions (transaction version 2, KIP-890). With version 1, the
+    /// coordinator only verifies that the transaction has them.
     ///
     /// # Errors
     /// The coordinator's code, or NETWORK_EXCEPTION if it gave no answer.
@@ -102,7 +103,7 @@ impl TransactionCalls {
         Ok(reply.missing.iter().map(from_message).collect())
     }
 
-    /// `None` if this broker doesn't know the partition.
+    /// The partition's current leader and leader epoch. `None` if this broker doesn't know the partition.
     pub(super) fn leadership<'a>(&self, topic: &'a str, partition: PartitionIndex) -> Option<Leadership<'a>> {
         let image = self.replicas.host().image.load();
         let registration = image.topic(topic)?.partition(partition)?;
@@ -120,7 +121,8 @@ impl TransactionCalls {
         let _ = self.image_changes.subscribe().wait_for(is_over).await;
     }
 
-    /// A call ends with the leadership, so a silent broker delays it only until it is fenced.
+    /// Sends a call to a partition's leader. The call ends when the leadership does, so a silent broker delays it only
+    /// until that broker is fenced.
     pub(super) async fn call(
         &self,
         to: Leadership<'_>,

@@ -24,7 +24,7 @@ use crate::apis::KafkaError;
 use crate::coordinator::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::partition::Partition;
 
-/// The pause after a failed check. New metadata ends it. Each check writes a record to every shard.
+/// The pause after a failed check, because each check writes a record to every shard. New metadata ends the pause.
 const PAUSE: Duration = Duration::from_secs(5);
 
 /// The partitions that this broker leads after an unclean election, until their open transactions are checked.
@@ -66,7 +66,8 @@ impl TransactionCalls {
     }
 
     async fn check_partition(&self, partition: &Partition) -> Result<(), ErrorCode> {
-        // Only the group coordinator may append there, because its state must follow the log.
+        // The offsets topic is skipped. Only the group coordinator may append to it, because its state must follow the
+        // log.
         if partition.topic().as_str() == OFFSETS_TOPIC {
             return Ok(());
         }

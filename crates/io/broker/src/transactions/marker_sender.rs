@@ -22,7 +22,7 @@ const WARN_AT_ATTEMPT: u64 = 25;
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl TransactionCalls {
-    /// Starts a job of the coordinator's partition `shard`.
+    /// Starts to send the markers of one transaction. `shard` is the transaction's partition of `__transaction_state`.
     pub(crate) fn send_markers(self: &Arc<Self>, shard: PartitionIndex, job: MarkerJob) {
         let (this, job) = (Arc::clone(self), Arc::new(job));
         tokio::spawn(async move {
@@ -74,14 +74,14 @@ impl TransactionCalls {
             .call(leader, marker.producer, marker.version, Call::WriteMarker(write))
             .await
         {
-            // With a higher epoch, the partition is past this transaction.
+            // If the partition has a higher producer epoch, this transaction has already ended there.
             Ok(_) | Err(ErrorCode::InvalidProducerEpoch) => Ok(()),
             Err(error) => Err(error),
         }
     }
 
-    /// A deleted partition needs no marker. But this broker's image may be older than the partition. The response to an
-    /// empty request names the controller's offset.
+    /// Confirms that a partition was deleted, and so needs no marker. This broker's image may simply be too old to show
+    /// the partition. So an empty request fetches the controller's metadata offset, which the image must have reached.
     async fn confirm_deleted(&self, partition: &TopicPartition) -> Result<(), ErrorCode> {
         let host = self.replicas.host();
         let empty = AlterPartitionRequest {

@@ -19,7 +19,7 @@ const SILENCE: Duration = Duration::from_secs(10);
 
 type Queued = (TransactionCall, oneshot::Sender<TransactionReply>);
 
-/// The open streams. The first call opens one, and again after it has ended.
+/// The open streams, one per broker. A call opens a stream if there is none, or if the last one has ended.
 #[derive(Debug)]
 pub(super) struct PeerStreams {
     network: Arc<dyn Network>,

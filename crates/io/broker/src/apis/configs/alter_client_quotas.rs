@@ -55,7 +55,7 @@ fn answer(outcomes: impl Iterator<Item = (AlteredEntry, Result<(), ApiError>)>) 
                 .with_error_message(refused.text()),
         }
     });
-    // Each entity gets one answer. For an entity that is named twice, it is the last one, which reports the duplicate.
+    // Each entity gets one result. An entity that is named twice gets its last result, which reports the duplicate.
     let mut told: Vec<EntryData> = Vec::new();
     let mut places = HashMap::new();
     for answer in entries {

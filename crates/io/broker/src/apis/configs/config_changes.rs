@@ -72,7 +72,8 @@ pub(crate) async fn alter(
     outcomes.collect()
 }
 
-/// Checks the client's permission. A change for this broker or for all brokers must also fit this broker's files and values.
+/// Checks the client's permission. A change of broker configuration is also validated against this broker's files and
+/// current values.
 async fn check(broker: &BrokerContext, access: &RequestAccess<'_>, item: &AlterConfigsItem) -> Result<(), ApiError> {
     access.check_config(Operation::AlterConfigs, item.resource_type, &item.resource_name)?;
     if item.resource_type() != ConfigResourceType::Broker {
@@ -105,7 +106,8 @@ async fn check(broker: &BrokerContext, access: &RequestAccess<'_>, item: &AlterC
         .map_err(|error| ApiError::new(ErrorCode::InvalidRequest, error.to_string()))
 }
 
-/// Whether the item may change a keystore or a truststore of one broker. The same location again reloads the file.
+/// Whether the item may change a keystore or a truststore of one broker. Setting the same location again reloads the
+/// file.
 fn changes_stores(item: &AlterConfigsItem) -> bool {
     let names_tls = item.replace_all
         || item
@@ -154,7 +156,7 @@ mod tests {
     use super::*;
     use crate::apis::fixture::LoneBroker;
 
-    /// The broker refuses these itself, because they contradict its file. It doesn't need a controller.
+    /// The broker refuses these changes without asking a controller, because they contradict its configuration file.
     #[tokio::test]
     async fn a_broker_refuses_what_its_own_file_contradicts() {
         let lone = LoneBroker::with_topics(&["a"]).await;

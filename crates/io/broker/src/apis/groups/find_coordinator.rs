@@ -123,7 +123,7 @@ async fn image_for(broker: &BrokerContext, kind: i8) -> Result<(Arc<MetadataImag
         }
         TRANSACTION => {
             return Err(ApiError::new(
-                // This code ends the attempt, and every client knows it. librdkafka retries all other codes.
+                // Every client knows this code and stops retrying. librdkafka retries all other codes.
                 ErrorCode::TransactionalIdAuthorizationFailed,
                 "transactions need a finished upgrade: run `klamm cluster upgrade finish`",
             ));

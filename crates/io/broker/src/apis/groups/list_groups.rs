@@ -32,7 +32,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             Ok(_) => (ErrorCode::UnknownServerError, Vec::new()),
             Err(error) => (error, Vec::new()),
         };
-        // After NOT_COORDINATOR, the partition's new leader lists the groups.
+        // NOT_COORDINATOR isn't reported: the partition has a new leader, which lists its groups.
         if !matches!(error, ErrorCode::None | ErrorCode::NotCoordinator) {
             return respond(&header, &ListGroupsResponse::default().with_error_code(error.code()));
         }

@@ -22,7 +22,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let mut body: messages::OffsetCommitRequest = decode(&header, request.body)?;
     let mut topics = {
         let image = broker.host.image.load();
-        // In older versions the response has names, and would reveal the name of an id.
+        // Topic ids are resolved only from this version on. An older response has names, and would reveal an id's name.
         if header.api_version >= FIRST_VERSION_WITH_TOPIC_IDS {
             name_topics(&image, &mut body);
         }

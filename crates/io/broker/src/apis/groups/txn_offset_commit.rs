@@ -107,7 +107,8 @@ async fn commit(
     let protocol = TransactionVersion::v2_if(version >= FIRST_VERSION_OF_SECOND_PROTOCOL);
     let partition = broker.groups.partition_of(&body.group_id.0)?;
     if producer.id.0 < 0 {
-        // No marker could end these offsets, and verification may be switched off.
+        // Without a producer id, no marker could commit or abort these offsets. The transaction coordinator's
+        // verification may be switched off, so the id is checked here.
         return Err(ErrorCode::InvalidProducerIdMapping);
     }
     let guard = broker.groups.begin_verification(partition, producer, protocol)?;
@@ -141,7 +142,7 @@ async fn commit(
 fn from_transaction_coordinator(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
-        // The producer retries this code without looking for the group's coordinator, which hasn't moved.
+        // After COORDINATOR_LOAD_IN_PROGRESS the producer retries at the same group coordinator, which hasn't moved.
         ErrorCode::NetworkException
         | ErrorCode::RequestTimedOut
         | ErrorCode::NotCoordinator

@@ -10,7 +10,7 @@ use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond};
 use crate::context::{ApiRequest, BrokerContext};
 
-/// More controller listeners than any node has.
+/// Maximum number of listeners that are passed to the controller. No node has this many.
 const MAX_LISTENERS: usize = 64;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
@@ -25,7 +25,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             host: listener.host.to_string(),
             port: u32::from(listener.port),
         });
-    // The active controller connects to the first listener if none has the name of its own.
+    // The first listener is the fallback. The active controller uses it if no listener has the same name as its own.
     let listener = body.listeners.first();
     let change = ChangeVotersCall {
         node_id: body.voter_id,

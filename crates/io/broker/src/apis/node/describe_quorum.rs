@@ -18,7 +18,7 @@ use crate::context::{ApiRequest, BrokerContext};
 
 const FIRST_VERSION_WITH_TIMES: i16 = 1;
 const FIRST_VERSION_WITH_NODES: i16 = 2;
-/// Longer than an election. After that, the response reports soon that there is no leader.
+/// Maximum wait for the active controller, longer than an election. Then the response reports that there is no leader.
 const WAIT: Duration = Duration::from_secs(2);
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {

@@ -36,8 +36,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &response)
 }
 
-/// The client's description, from what is known of it. Long texts are cut, because they stay in memory as long as the
-/// client.
+/// Describes the client that sent the request. Long texts are truncated, because they stay in memory as long as the
+/// broker remembers the client.
 pub(crate) fn description(request: &ApiRequest) -> ClientDescription {
     let software = request.client.software.get().cloned().unwrap_or_default();
     ClientDescription {

@@ -128,7 +128,7 @@ async fn an_offline_directory_is_shown_as_such_and_a_healthy_one_with_its_bytes(
     );
 }
 
-/// Otherwise a power cut before the next checkpoint would start the new log at the old log's end.
+/// With the old checkpoints, a power cut before the next checkpoint would start the new log at the old log's end.
 #[tokio::test]
 async fn a_topic_made_again_takes_nothing_from_the_checkpoints_of_the_old_one() {
     let broker = LoneBroker::with_topics(&["a"]).await;

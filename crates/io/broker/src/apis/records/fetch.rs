@@ -62,7 +62,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let allowed = broker
         .quotas
         .most_at_once(&broker.host.image.load(), QuotaKind::Fetch, client);
-    // A response above the quota would be throttled each time.
+    // The response is limited to the client's quota, because a larger one would be throttled each time.
     let most = allowed.unwrap_or(usize::MAX);
     let limits = Limits::new(&body, most.min(broker.config.network.fetch_max_bytes as usize));
     let isolation = IsolationLevel::from_wire(body.isolation_level);
@@ -130,7 +130,7 @@ fn count_by_topic(broker: &BrokerContext, image: &MetadataImage, answers: &Answe
     }
 }
 
-/// A random session id. It prevents a client of an earlier incarnation from using another client's session.
+/// A random session id. So a client from before this broker's restart doesn't use another client's session.
 fn session_id(broker: &BrokerContext) -> i32 {
     let [a, b, c, d, ..] = *broker.new_uuid.new_uuid().as_bytes();
     i32::from_be_bytes([a, b, c, d])

@@ -12,7 +12,7 @@ use super::fetch_session_cache::{FetchTarget, PartitionRequest};
 struct Cached {
     place: u64,
     wanted: PartitionRequest,
-    /// As in the last response. -1 forces the partition into the next response.
+    /// The high watermark in the last response. -1 forces the partition into the next response.
     high_watermark: Offset,
     log_start_offset: Offset,
 }

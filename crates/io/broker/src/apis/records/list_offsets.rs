@@ -119,7 +119,8 @@ async fn find(
 ) -> Result<ListedOffset, ErrorCode> {
     let replicas = &broker.replicas;
     let partition = replicas.partition_by_name(topic, PartitionIndex(asked.partition_index))?;
-    // These versions have no leader epochs, so the answer needs no lock. The lag metrics of other brokers rely on that (SCRAPE-1).
+    // These versions have no leader epochs, so the answer doesn't need the partition's lock. Other brokers rely on that
+    // when they compute consumer lag for their metrics (SCRAPE-1).
     if version < 4
         && asked.timestamp == LATEST
         && isolation == IsolationLevel::ReadUncommitted

@@ -81,12 +81,12 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     }
     let mut topics: Vec<Topic> = topic_data.into_iter().map(|topic| doorkeeper.topic(topic)).collect();
     if let Some(id) = &transactional_id {
-        // The lock is free, because the connection reads no request while it is held.
+        // `try_lock` always succeeds, because the connection reads no further request while this lock is held (CONN-7).
         let _pending = request.client.pending_append.try_lock();
         // Boxed, so that requests without a transaction keep a small future.
         Box::pin(doorkeeper.append_first_batches(id, &mut topics, deadline)).await;
     }
-    // Charged just before the response, so that the whole throttle time follows it.
+    // The quota is charged just before the response, so that the whole throttle time follows the response.
     let throttle = || {
         let client = request.client.quota_client(header.client_id.as_deref());
         let (image, now) = (broker.host.image.load(), broker.host.clock.now());
@@ -170,7 +170,7 @@ struct ProducedPartition {
     taken: Option<Taken>,
 }
 
-/// A batch that isn't refused.
+/// A batch that has passed the checks so far.
 enum Taken {
     Appended(Appended),
     Waiting(Box<FirstBatch>),
@@ -299,7 +299,7 @@ impl Doorkeeper<'_> {
         counted(&partition, taken)
     }
 
-    /// The guard of a batch that begins a transaction in this partition.
+    /// Takes the verification guard (KIP-890) if the batch begins a transaction in this partition.
     fn guard(&self, partition: &Partition, batch: &Batch) -> Result<Option<VerificationGuard>, Failure> {
         if !batch.header.is_transactional() {
             return Ok(None);
@@ -311,7 +311,8 @@ impl Doorkeeper<'_> {
             ));
         }
         if !batch.header.has_producer_id() {
-            // No marker could abort these records, and verification may be switched off.
+            // Without a producer id, no marker could abort these records. The transaction coordinator's verification
+            // may be switched off, so the id is checked here.
             return Err(Failure::new(
                 ErrorCode::InvalidProducerIdMapping,
                 "a transactional batch needs a producer id",

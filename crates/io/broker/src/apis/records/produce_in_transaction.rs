@@ -18,7 +18,7 @@ use crate::partition::Partition;
 const ABORTABLE_SINCE: i16 = 11;
 /// From this version on, the leader adds its partition to the transaction.
 const SECOND_PROTOCOL_SINCE: i16 = 12;
-/// The least time for the coordinator's answer. A request's timeout is meant for replication, and may be 0.
+/// Minimum wait for the coordinator's answer. A request's timeout is meant for replication, and may be 0.
 const COORDINATOR_WAIT_MIN: Duration = Duration::from_secs(5);
 
 /// A checked batch that waits for the coordinator.
@@ -29,7 +29,7 @@ pub(super) struct FirstBatch {
     pub(super) guard: VerificationGuard,
 }
 
-/// The protocol of a Produce request.
+/// The transaction protocol (KIP-890) that this version of Produce uses.
 pub(super) fn protocol_of(version: i16) -> TransactionVersion {
     TransactionVersion::v2_if(version >= SECOND_PROTOCOL_SINCE)
 }

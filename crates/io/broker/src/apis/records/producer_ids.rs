@@ -18,10 +18,10 @@ use crate::apis::controller_call::error_code;
 use crate::apis::error_codes::KafkaError;
 use crate::context::BrokerContext;
 
-/// Clients retry after their request timeout. By then, another controller may be active.
+/// Maximum wait for a new block. Clients retry after their request timeout, when another controller may be active.
 const BLOCK_WAIT: Duration = Duration::from_secs(5);
 
-/// The remaining ids of an older block are discarded.
+/// Maximum age of a block. After this time, its remaining ids are discarded.
 const BLOCK_AGE: Duration = Duration::from_secs(10);
 
 /// The current block, and the time of its request. The lock is async: while one request fetches a block, the others
@@ -83,7 +83,7 @@ mod tests {
 
     use super::*;
 
-    /// Allocates an id. New blocks have 1,000 ids from `first` on, and the controller needs this time for one.
+    /// Allocates an id. A new block has 1,000 ids from `first` on, and arrives after the time `controller`.
     async fn next(ids: &ProducerIdAllocator, first: i64, controller: Duration) -> i64 {
         let block = || async move {
             sleep(controller).await;

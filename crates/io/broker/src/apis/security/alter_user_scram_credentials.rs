@@ -43,7 +43,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     )
 }
 
-/// Derives the keys. Invalid input gets none, and the controller names the error.
+/// Derives the credential's keys. An invalid credential is passed on without keys, and the controller reports the
+/// error.
 fn with_keys(user: &ScramCredentialUpsertion) -> proto::UserScramCredential {
     let iterations = u32::try_from(user.iterations).unwrap_or(0);
     match ScramMechanism::from_code(user.mechanism.into()) {

@@ -51,7 +51,7 @@ async fn create(
         };
         RequestAccess::new(broker, client, request.header.api_key).check(Operation::CreateTokens, owner)?;
     }
-    // Kafka accepts an owner of another type. Its token would log in as the user of the same name.
+    // Unlike Kafka, Klamm refuses an owner that isn't a `User`. Its token would log in as the user of the same name.
     if owner_type != USER
         || body
             .renewers
@@ -62,7 +62,7 @@ async fn create(
     }
     let settings = settings(broker, client)?;
     let asked = proto::CreateTokenRequest {
-        // The controller's random numbers have a seed of only 64 bits.
+        // The broker chooses the id, because the controller's random numbers have a seed of only 64 bits.
         token_id: BASE64_URL_SAFE_NO_PAD.encode(broker.new_uuid.new_uuid()),
         owner: owner.to_owned(),
         requester: client.principal.name.clone(),

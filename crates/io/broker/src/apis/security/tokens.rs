@@ -20,7 +20,7 @@ pub(super) const USER: &str = "User";
 /// From this version on, responses name a token's requester (KIP-373).
 pub(super) const REQUESTER_SINCE: i16 = 3;
 
-/// The settings, if the client may manage tokens.
+/// The delegation token settings, if the client may manage tokens.
 pub(super) fn settings<'a>(broker: &'a BrokerContext, client: &ClientConnection) -> Result<&'a TokenConfig, ErrorCode> {
     if !client.may_use_tokens {
         return Err(ErrorCode::DelegationTokenRequestNotAllowed);
@@ -33,7 +33,7 @@ pub(super) fn settings<'a>(broker: &'a BrokerContext, client: &ClientConnection)
         .ok_or(ErrorCode::DelegationTokenAuthDisabled)
 }
 
-/// The time that a client asks for, up to the configured one. A time that isn't positive means the configured one.
+/// The duration that a client requests, limited to the configured one. Zero or less means the configured duration.
 pub(super) fn limited_ms(asked_ms: i64, configured: Duration) -> i64 {
     let configured_ms = i64::try_from(configured.as_millis()).unwrap_or(i64::MAX);
     if asked_ms > 0 {

@@ -19,8 +19,8 @@ use crate::coordinator::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 /// How long a request waits for the topics that it creates.
 const CREATION_WAIT: Duration = Duration::from_secs(5);
 
-/// Creates topics with the defaults (a coordinator's topic with its own settings), on the account of the client if one is given.
-/// One result a name, in their order; a topic that somebody else has just created counts as created.
+/// Creates topics with the default settings, or a coordinator's topic with its own. Charges the quota of `client`, if
+/// given. Returns one result per name, in the same order. A topic that already exists counts as created.
 pub(crate) async fn create_topics(
     broker: &BrokerContext,
     names: &[TopicName],
@@ -48,7 +48,8 @@ pub(crate) async fn create_topics(
         };
         match error_code(topic.error_code) {
             ErrorCode::None | ErrorCode::TopicAlreadyExists => Ok(()),
-            // As in Kafka, clients see a topic that doesn't exist. With INVALID_REQUEST its name is the metadata log's.
+            // As in Kafka, the client only learns that the topic doesn't exist. INVALID_REQUEST means that the name is
+            // reserved for the metadata log.
             ErrorCode::ThrottlingQuotaExceeded | ErrorCode::InvalidRequest => {
                 Err(ApiError::new(ErrorCode::UnknownTopicOrPartition, &topic.error_message))
             }

@@ -134,7 +134,8 @@ fn denial(image: &MetadataImage, access: &RequestAccess<'_>, topic: &DeleteTopic
         let unknown = ApiError::new(ErrorCode::UnknownTopicOrPartition, "no topic of that name");
         return Some(image.topic(name).map_or_else(|| refused(topic, &unknown), |_| denial));
     }
-    // The controller may know the id already, and would delete the topic without any check.
+    // An id that this broker doesn't know is refused here. The controller may know it already, and would delete the
+    // topic without a permission check.
     let Some(found) = image.topic_by_id(TopicId(topic.topic_id)) else {
         return Some(refused(
             topic,

@@ -30,8 +30,8 @@ const CLUSTER_OPERATIONS_UNTIL: i16 = 10;
 /// Maximum number of topics that a request creates. More would block the controller for too long, and are probably a
 /// mistake.
 const CREATED_TOPICS_MAX: usize = 1_000;
-/// A new client requests Metadata to find the cluster. After this time, it usually does so because a broker has died
-/// (PEER-3).
+/// A connection counts as new for this time. A new client requests Metadata to find the cluster, an older one usually
+/// because a broker has died (PEER-3).
 const SETTLED: Duration = Duration::from_secs(1);
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
@@ -135,7 +135,7 @@ async fn create_missing(
     refused
 }
 
-/// Whether the response will name this broker as a leader. False for a fenced broker, which is already known to be
+/// Whether the response will name broker `id` as a leader. False for a fenced broker, which is already known to be
 /// gone.
 fn leads_what_is_asked(image: &MetadataImage, wanted: Option<&[MetadataRequestTopic]>, id: BrokerId) -> bool {
     if image.broker(id).is_none_or(|broker| broker.fenced) {

@@ -75,7 +75,7 @@ async fn add(
         partitions: transaction.topics.iter().flat_map(partitions).collect(),
         version: TransactionVersion::v2_if(!from_client),
     };
-    // Without partitions, nothing has checked the client's permission.
+    // A request without partitions doesn't reach the coordinator, because permissions are checked per partition.
     let missing = if !request.partitions.is_empty()
         && request.partitions.iter().all(|partition| check(partition).is_ok())
     {

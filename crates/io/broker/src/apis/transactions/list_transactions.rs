@@ -52,7 +52,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 async fn list(broker: &BrokerContext, body: &ListTransactionsRequest) -> Result<Vec<TransactionListing>, ErrorCode> {
     let pattern = match body.transactional_id_pattern.clone() {
         Some(pattern) if !pattern.is_empty() => {
-            // Large character classes compile slowly, and would delay the other connections of this thread.
+            // The pattern is compiled on the pool. Large character classes compile slowly, and would delay this
+            // thread's other connections.
             let compiled = broker.replicas.pool().run(move || ListTransactions::compile(&pattern));
             Some(compiled.await.ok_or(ErrorCode::UnknownServerError)??)
         }
@@ -68,7 +69,7 @@ async fn list(broker: &BrokerContext, body: &ListTransactionsRequest) -> Result<
     for answer in broker.transaction_calls.coordinator.list(filters).await {
         match answer {
             Ok(TransactionResponse::Listed(of_shard)) => listings.extend(of_shard),
-            // Another broker lists a shard that has just moved.
+            // NOT_COORDINATOR isn't reported: the shard has just moved, and its new broker lists it.
             Ok(_) | Err(ErrorCode::NotCoordinator) => {}
             Err(error) => return Err(error),
         }

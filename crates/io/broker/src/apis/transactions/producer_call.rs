@@ -1,11 +1,11 @@
-//! What the APIs of transactional producers share.
+//! Code shared by the APIs of transactional producers.
 
 use coordinator::transaction::{ProducerOperation, TransactionResponse};
 use types::{ErrorCode, ProducerId, ProducerIdAndEpoch};
 
 use crate::context::BrokerContext;
 
-/// From this version on, clients know PRODUCER_FENCED (KIP-588). Only InitProducerId has another one.
+/// From this version on, clients know PRODUCER_FENCED (KIP-588). InitProducerId has its own constant.
 pub(super) const FENCED_SINCE: i16 = 2;
 
 /// Asks this broker's coordinator, and allocates a producer id if it needs one.
@@ -27,7 +27,7 @@ pub(super) async fn ask_coordinator(
     }
 }
 
-/// If there is no producer id, Kafka responds with an error that every producer retries.
+/// Allocates a producer id. If that fails, the error is one that every producer retries, as in Kafka.
 pub(super) async fn new_producer_id(broker: &BrokerContext) -> Result<ProducerId, ErrorCode> {
     broker.apis.producer_ids.next(broker).await.map_err(|error| {
         tracing::debug!(%error, "no producer id");

@@ -28,7 +28,7 @@ use crate::replicas::ReplicaManager;
 /// The topic that holds groups and their committed offsets.
 pub(crate) const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
-/// Groups, as the runtime knows them.
+/// Describes the group coordinator to the coordinator runtime.
 #[derive(Debug)]
 pub(super) struct GroupKind {
     pub(super) config: GroupConfig,
@@ -208,7 +208,7 @@ impl ImageListener for GroupCoordinator {
     fn on_image(&self, image: &Arc<MetadataImage>, delta: &ImageDelta) {
         self.runtime.on_image(image, delta);
         if !delta.topics_deleted.is_empty() {
-            // By name: the offsets go even if a topic of the same name was created since.
+            // Offsets are stored by topic name. They are removed even if a topic of the same name was created since.
             let deleted: Vec<TopicName> = delta.topics_deleted.values().cloned().collect();
             self.runtime.on_topics_deleted(&deleted);
         }

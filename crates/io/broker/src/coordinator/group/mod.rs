@@ -1,4 +1,4 @@
-//! The group coordinator: the first kind of coordinator on the runtime.
+//! The group coordinator, which runs on the coordinator runtime.
 
 mod cluster_view;
 mod group_coordinator;

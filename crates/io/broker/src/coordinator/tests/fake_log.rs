@@ -38,7 +38,7 @@ impl FakeLog {
         self.commit_to(end);
     }
 
-    /// Makes the next shard on this log the leader's.
+    /// Makes this broker the leader again, for the next shard on this log.
     pub(in crate::coordinator) fn elect(&self) {
         self.inner.lock().deposed = false;
     }

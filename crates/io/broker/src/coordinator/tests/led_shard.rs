@@ -77,7 +77,7 @@ impl<Kind: CoordinatorKind> LedShard<Kind> {
         self.send_as(Write::Records, request).await
     }
 
-    /// The same, also for a request that belongs to a transaction.
+    /// Queues a request that may belong to a transaction, without waiting for its response.
     pub(in crate::coordinator) async fn send_as(
         &self,
         write: Write,

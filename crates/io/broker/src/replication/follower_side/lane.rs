@@ -130,7 +130,7 @@ impl LaneTask {
     /// Takes a command while no stream is open.
     fn take(&mut self, command: LaneCommand) {
         match command {
-            // A partition that the other lane hands over may arrive after its next turn.
+            // A handover from the other lane may arrive after a newer follow command (REPL-4).
             LaneCommand::Follow(turn) if self.is_outdated(&turn) => {}
             LaneCommand::Follow(turn) => {
                 let followed = Followed {
@@ -367,7 +367,8 @@ impl LaneTask {
         match done {
             Ok(recovery_point_lowered) => {
                 if recovery_point_lowered {
-                    // Otherwise a recovery after a power cut would trust records that are written from here on and not synced.
+                    // The lowered recovery point must be durable. Otherwise a recovery would trust new, unsynced
+                    // records.
                     let directory = self
                         .followed
                         .get(&id)

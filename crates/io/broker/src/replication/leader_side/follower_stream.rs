@@ -194,7 +194,7 @@ impl FollowerStream {
                 continue;
             };
             let (sending, cold) = match read {
-                // The throttle let it pass before the read.
+                // The throttle has already allowed this push, before the disk read.
                 Some((sending, cold)) => (sending, Some(cold)),
                 None if self.held.lock().follows.contains(follow) => continue,
                 None => {
@@ -415,7 +415,7 @@ impl ReplicationServer {
             acknowledgeable_end: Offset(follow.acknowledgeable_end),
             last_epoch: LeaderEpoch(follow.last_epoch),
         };
-        // Registered before the partition accepts it, because a push may be due as soon as the partition's lock is released.
+        // The follow is registered before the partition accepts it. A push may be due as soon as the partition unlocks.
         stream
             .follows
             .lock()
