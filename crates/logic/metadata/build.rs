@@ -12,7 +12,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         println!("cargo:rerun-if-changed={}", protos.join(file).display());
     }
     let descriptors = protox::compile(files, [&protos])?;
-    // `record/secrets.rs` has their `Debug`.
+    // These messages hold secrets, so `record/secrets.rs` implements `Debug` for them.
     let with_secrets =
         ["UserScramCredential", "Config", "ConfigAlteration"].map(|name| format!(".klamm.metadata.{name}"));
     prost_build::Config::new()

@@ -1,4 +1,4 @@
-//! The seam between the runtime in the broker and each kind of coordinator. The crate's documentation has the contract.
+//! The interface between the broker's runtime and each kind of coordinator. The crate's documentation has the contract.
 
 use std::fmt::Debug;
 
@@ -18,7 +18,7 @@ pub trait CoordinatorShard: Debug + Send + 'static {
     type Request: Debug + Send;
     /// The response to such a request.
     type Response: CoordinatorResponse + Debug + Send;
-    /// What a refused append takes back.
+    /// The information needed to restore the shard's memory after a refused append.
     type Undo: Default + Debug + Send;
     /// The cluster's metadata, as far as the shard needs it.
     type Cluster: ?Sized;
@@ -67,7 +67,7 @@ pub trait CoordinatorShard: Debug + Send + 'static {
     /// When [`CoordinatorShard::tick`] must be called, unless another call changes it. `None` without a timer.
     fn next_deadline(&self) -> Option<TimestampMs>;
 
-    /// The offset of the last record replayed: what [`crate::Wait::Committed`] waits for. `None` if the log is empty.
+    /// The offset of the last replayed record, which [`crate::Wait::Committed`] waits for. `None` if the log is empty.
     fn last_offset(&self) -> Option<Offset>;
 
     /// Everything below `high_watermark` is committed.

@@ -25,9 +25,9 @@ pub enum Wait {
     Committed,
 }
 
-/// A response that can be turned into its own refusal.
+/// A response that can be turned into an error response.
 pub trait CoordinatorResponse {
-    /// The same request's response, failed as a whole: after a refused append, at a deadline, after a lost leadership.
+    /// Turns the response into an error for the whole request: after a refused append, a timeout or a lost leadership.
     #[must_use]
     fn with_error(self, error: ErrorCode) -> Self;
 }
@@ -47,9 +47,9 @@ pub struct Reply<Response> {
 #[must_use]
 #[derive(Debug, Clone)]
 pub struct Effects<Response, Undo> {
-    /// To append and replay, in order, before any other call.
+    /// The records to append and replay, in order, before any other call to the shard.
     pub records: Vec<CoordinatorRecord>,
-    /// To send, each when its [`Wait`] is over.
+    /// The replies to send, each when its [`Wait`] is over.
     pub replies: Vec<Reply<Response>>,
     /// What the shard needs to restore its memory if the append is refused.
     pub undo: Undo,
@@ -66,7 +66,7 @@ impl<Response, Undo: Default> Default for Effects<Response, Undo> {
 }
 
 impl<Response, Undo: Default> Effects<Response, Undo> {
-    /// Effects of an operation that only reads: its response waits until all that it saw is committed.
+    /// The effects of an operation that only reads. The response waits until all replayed records are committed.
     pub fn read(token: ReplyToken, response: impl Into<Response>) -> Self {
         let mut effects = Self::default();
         effects.reply_committed(token, response);

@@ -12,7 +12,7 @@ pub(crate) fn compile_whole_match(pattern: &str) -> Result<Regex, ErrorCode> {
         let built = RegexBuilder::new(pattern).size_limit(COMPILED_BYTES_MAX).build();
         built.map_err(|_| ErrorCode::InvalidRegularExpression)
     };
-    // Compiled by itself first. A stray parenthesis would otherwise close the group that is added next.
+    // The pattern is compiled alone first. Otherwise a stray `)` in it could close the group that is wrapped around it.
     compile(pattern)?;
     compile(&format!("^(?:{pattern})$"))
 }

@@ -1,7 +1,7 @@
 //! The advertised addresses that the controller tries to connect to, and what follows from a refused connection.
 //!
-//! - The inter-broker address: a refusal costs leaderships (META-10). Other brokers replicate over this address, so it
-//!   must work inside the cluster.
+//! - The inter-broker address: if it refuses, the broker is elected last (META-10). Other brokers replicate over this
+//!   address, so it must work inside the cluster.
 //! - All other addresses are for clients. A load balancer or a NAT may refuse connections from inside the cluster, and
 //!   accept those of clients. So a refusal is only reported.
 //! - `localhost` is the client's own machine. A container with a published port is right to advertise
@@ -20,7 +20,7 @@ use crate::image::{BrokerListener, BrokerRegistration, MetadataImage};
 pub struct AdvertisedAddress {
     /// The address.
     pub endpoint: Endpoint,
-    /// Whether other brokers use this address, so that a refusal costs leaderships.
+    /// Whether other brokers use this address. If it refuses connections, the broker is elected last (META-10).
     pub inter_broker: bool,
     /// Whether a refusal is reported. It isn't for a single broker on `localhost`, because a container may publish its
     /// port, and no other broker needs the address.

@@ -76,7 +76,7 @@ impl ImageDelta {
     fn note(&mut self, older: &MetadataImage, newer: &MetadataImage, record: &Record) {
         match record {
             Record::ClusterIdentity(_) | Record::ProducerIds(_) => {}
-            // Each request and each login reads these from the current image.
+            // The delta ignores these records, because each request and each login reads them from the current image.
             Record::AccessControlEntry(_)
             | Record::RemoveAccessControlEntry(_)
             | Record::UserScramCredential(_)

@@ -7,7 +7,7 @@ use crate::levels::Level;
 
 /// The feature that enables consumer groups (KIP-848).
 pub const GROUP_VERSION: &str = "group.version";
-/// The feature that makes producers use the second protocol of transactions (KIP-890).
+/// The feature that makes producers use transaction version 2 (KIP-890).
 pub const TRANSACTION_VERSION: &str = "transaction.version";
 
 /// One of Kafka's features.
@@ -19,7 +19,7 @@ pub struct KafkaFeature {
     pub min: u16,
     /// The highest supported level.
     pub max: u16,
-    /// Whether the level of the cluster can be changed. Otherwise it is `max`.
+    /// Whether the feature's level can be changed. Otherwise it is always `max`.
     pub settable: bool,
     /// Below this level of the cluster, some node may lack the feature, and it is disabled.
     pub since: Level,
@@ -78,7 +78,7 @@ impl KafkaFeature {
         KAFKA_FEATURES.iter().find(|feature| feature.name == name)
     }
 
-    /// The level of the cluster; 0 means disabled.
+    /// The feature's level in this cluster; 0 means disabled.
     #[must_use]
     pub fn level(&self, image: &MetadataImage) -> u16 {
         if image.level() < self.since {

@@ -21,7 +21,8 @@ pub fn inter_broker_feature(name: &str) -> SupportedFeature {
 }
 
 impl BrokerRegistration {
-    /// The broker's own inter-broker listener. Release 0.1 registers no name, so `assumed` or the first listener counts.
+    /// The broker's own inter-broker listener. A broker of release 0.1 registers no name. Then this is the listener
+    /// named `assumed`, or else the first one.
     #[must_use]
     pub fn inter_broker_listener(&self, assumed: &str) -> Option<&BrokerListener> {
         let name = self.inter_broker_name().unwrap_or(assumed);

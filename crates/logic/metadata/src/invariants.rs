@@ -188,7 +188,8 @@ fn check_change(
         }
         let clean = old.isr.contains(&leader) || old.elr.contains(&leader);
         let marked = new.recovery == LeaderRecovery::Recovering || new.isr.len() > 1;
-        // The leader added a replica to the ISR. This completed the reassignment, which removed the leader itself.
+        // A leader from outside the old ISR is valid in one more case. The old leader added it to the ISR, which
+        // completed a reassignment that removed the old leader.
         let removed = old.leader.is_some_and(|old| !new.replicas.contains(&old));
         let took_over = old.is_reassigning() && !new.is_reassigning() && removed;
         if new.leader_epoch == old.leader_epoch.next() && !clean && !marked && !took_over {

@@ -202,7 +202,7 @@ impl Release {
     /// Checks that two releases have a level in common.
     ///
     /// # Errors
-    /// At least one release is between them.
+    /// The releases have no level in common, because at least one other release is between them.
     pub fn check_neighbour(&self, other: &Self) -> Result<(), LevelMismatch> {
         let common = self.newest.min(other.newest);
         self.check(common).and_then(|()| other.check(common))

@@ -1,4 +1,5 @@
-//! What a step of the high watermark costs, by the requests that wait: only those released are touched. `cargo bench -p partition`.
+//! The cost of advancing the high watermark, by the number of waiting requests. Only released requests are touched. Run
+//! it with `cargo bench -p partition`.
 #![allow(missing_docs)]
 
 use divan::Bencher;

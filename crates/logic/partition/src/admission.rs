@@ -3,12 +3,13 @@
 //! - ADM-1: if the request names a leader epoch, it must be the current one.
 //! - ADM-2: with `acks=all`, the committed ISR must not be smaller than the effective min ISR.
 //! - ADM-3: a retry is answered with the offset of the first attempt.
-//! - ADM-4: an unknown producer's batches are appended in order. It may start with any sequence if its state may have expired
-//!   (PID-5), as in Kafka. But its first batch may just have been refused with a retriable error, while the next ones were in
-//!   flight. So for 5 s after such a refusal or an election, a batch with a higher sequence than 0 is refused with a retriable error.
-//! - ADM-5: in the same 5 s, a gap in the sequences is answered with a retriable error, too. After OUT_OF_ORDER_SEQUENCE_NUMBER,
-//!   librdkafka starts a new producer epoch for all its partitions. It then writes batches of other partitions again that still
-//!   wait for their acknowledgement.
+//! - ADM-4: an unknown producer's batches are appended in order. As in Kafka, the producer may start with any sequence
+//!   if its state may have expired (PID-5). But its first batch may just have got a retriable error, while the next
+//!   ones were in flight. So for 5 s after such an error or an election, its batches with a sequence above 0 get a
+//!   retriable error.
+//! - ADM-5: in the same 5 s, a gap in the sequences gets a retriable error, too. OUT_OF_ORDER_SEQUENCE_NUMBER would
+//!   make librdkafka start a new producer epoch for all its partitions. It would then write the unacknowledged batches
+//!   of other partitions a second time.
 
 use records::{BatchHeader, EndTransactionMarker};
 use thiserror::Error;
@@ -95,12 +96,12 @@ pub enum AdmissionRefusal {
     Sequence(#[from] SequenceError),
 }
 
-/// The time after an election or a refusal in which retries may overtake each other (ADM-4). A connection may stall that long
-/// between two batches that the client sent together. Clients wait 30 s or more for a hanging leader. With a limit that long, the
-/// batches that follow would wait as long.
+/// The time after an election or a refusal in which retries may overtake each other (ADM-4). A connection may stall
+/// that long between two batches that the client sent together. The limit doesn't cover the 30 s or more that clients
+/// wait for a hanging leader, because later batches would then be delayed as long.
 const UNSETTLED_MS: i64 = 5_000;
 
-/// ADM-1 and ADM-2.
+/// Checks the request's leader epoch (ADM-1) and the size of the ISR (ADM-2).
 fn check_leader(leader: &LeaderState, attempt: &ProduceAttempt<'_>) -> Result<(), AdmissionRefusal> {
     check_epoch(leader.leader_epoch(), attempt.leader_epoch)?;
     if attempt.acks == Acks::All && leader.is_under_min_isr() {
@@ -112,7 +113,8 @@ fn check_leader(leader: &LeaderState, attempt: &ProduceAttempt<'_>) -> Result<()
     Ok(())
 }
 
-/// Decides whether the leader appends a marker. One that ends no transaction is appended, too, because it fences older producer epochs.
+/// Decides whether the leader appends a marker. A marker that ends no transaction is appended, too, because it fences
+/// older producer epochs.
 ///
 /// # Errors
 /// See [`AdmissionRefusal`].

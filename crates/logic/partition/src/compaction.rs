@@ -15,7 +15,7 @@ use bytes::Bytes;
 use records::{Batch, BatchBuilder, BatchError, Record};
 use types::{Offset, TimestampMs};
 
-/// Memory for one key: the entry and its control byte, and half as much again for the old table while the table grows.
+/// Memory for one key: the hash table's entry and control byte, plus 50 % for the old table while the table grows.
 const ENTRY_BYTES: usize = (size_of::<(u64, u64, Offset)>() + 1) * 3 / 2;
 
 /// The last offset of each key. A key is identified by two 64-bit hashes, so that a collision is practically impossible.
@@ -372,7 +372,7 @@ mod tests {
                 batches = kept;
                 dirty = end;
                 prop_assert_eq!(&table(&batches), &before);
-                // One record of a key below the end, at most.
+                // Below the pass's end offset, each key has at most one record.
                 let mut seen = std::collections::BTreeSet::new();
                 for record in batches.iter().flat_map(|batch| batch.records().unwrap()) {
                     let record = record.unwrap();

@@ -7,8 +7,8 @@
 //!
 //! - FOL-1: a follower's end offset counts for the high watermark only after its last epoch and offset were found in the leader's
 //!   log. Then both logs are equal below that offset.
-//! - FOL-2: a follower truncates by leader epoch, never to its high watermark. That lags behind the leader's, so two quick leader
-//!   changes would lose acknowledged records.
+//! - FOL-2: a follower truncates by leader epoch, never to its high watermark. The follower's high watermark lags
+//!   behind the leader's, so two quick leader changes would lose acknowledged records.
 
 use thiserror::Error;
 use types::{BrokerEpoch, BrokerId, EpochEnd, FollowId, LeaderEpoch, Offset};

@@ -3,8 +3,8 @@
 //! ISR-1: while a proposal is pending, the high watermark waits for the maximal ISR, that is the committed and the proposed members.
 //! The controller may have committed the change already, with its response still in flight.
 //!
-//! Only a new partition epoch ends this, not the response. The leader repeats a proposal whose response is late. The controller may
-//! accept one copy after it has refused another.
+//! A proposal stays pending until a new partition epoch is committed, whatever the response says. The leader repeats a
+//! proposal whose response is late, and the controller may accept one copy after it has refused another.
 
 use types::BrokerId;
 

@@ -2,7 +2,8 @@
 //!
 //! LSO-1: a transaction holds the LSO back until the high watermark has passed its marker. Until then a failover may lose the marker.
 //!
-//! LSO-2: a producer snapshot has no ended transactions. So one above the high watermark is loaded only if it knows of no marker.
+//! LSO-2: a producer snapshot doesn't list ended transactions, so it can't show which markers are uncommitted. A
+//! snapshot above the high watermark is therefore loaded only if none of its producers has had a marker.
 
 use std::collections::VecDeque;
 
@@ -43,7 +44,8 @@ impl UnreplicatedTransactions {
         }
     }
 
-    /// The LSO. It is exclusive, like the high watermark. Retention may pass an open transaction: the LSO is then the log start offset.
+    /// The LSO. It is exclusive, like the high watermark. If retention has deleted the start of an open transaction,
+    /// the LSO is the log start offset.
     #[must_use]
     pub fn last_stable_offset(
         &self,

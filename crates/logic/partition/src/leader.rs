@@ -10,8 +10,8 @@
 //!   its log may lack records that an earlier leader acknowledged (KAFKA-7128).
 //! - ISR-3: the leader proposes only brokers that are registered and unfenced, with the broker epoch that they follow with
 //!   (KIP-841, KIP-903).
-//! - ISR-5: a member with a full log directory leaves the ISR as soon as it lacks a record. It would hold the high watermark back
-//!   (`leader/full`).
+//! - ISR-5: a member with a full log directory leaves the ISR as soon as it lacks a record. Otherwise it would hold the
+//!   high watermark back (`leader_full_members.rs`).
 
 use std::collections::BTreeMap;
 
@@ -302,11 +302,11 @@ impl LeaderState {
 
     /// Applies a committed registration of this leader epoch, unless it is older than the last one.
     ///
-    /// Only a committed registration ends a pending proposal (ISR-1). A refusal is followed by one, too.
+    /// Only a committed registration ends a pending proposal (ISR-1). The controller also commits one when it refuses.
     ///
-    /// Replicas that caught up during the proposal are proposed here. On an idle partition no further acknowledgement would do it.
-    /// A replica that has just left the ISR is not proposed. It lags, or the controller is fencing it, and the record that fences
-    /// it may be the next one.
+    /// Replicas that caught up during the proposal are proposed here, because an idle partition has no further
+    /// acknowledgement to trigger that. A replica that has just left the ISR is not proposed. It either lags, or the
+    /// next metadata record may fence its broker.
     pub fn on_partition_change(
         &mut self,
         partition_epoch: PartitionEpoch,

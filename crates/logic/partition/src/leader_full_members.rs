@@ -18,7 +18,7 @@ impl LeaderState {
             let Some(remote) = self.remotes.get(id) else {
                 return false;
             };
-            // A replica that hasn't followed this leader yet has no record of its epoch.
+            // A replica that hasn't followed this leader yet has no log record of the current leader epoch.
             remote.end.unwrap_or(self.epoch_start) < self.log_end && is_full(*id)
         };
         let members = self.isr.committed();

@@ -28,7 +28,7 @@ impl Redirects {
         is_near: &dyn Fn(BrokerId) -> bool,
         now: TimestampMs,
     ) -> Option<BrokerId> {
-        // The leader's own answer reports an offset out of range.
+        // The consumer isn't redirected, so that the leader itself reports the offset as out of range.
         if !view.contains(fetch_offset) {
             return None;
         }

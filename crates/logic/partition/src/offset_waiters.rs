@@ -26,7 +26,7 @@ impl<W> Default for OffsetWaiters<W> {
 }
 
 impl<W> OffsetWaiters<W> {
-    /// Adds a waiter for a high watermark of at least `end`. A waiter that `gave_up` may be removed.
+    /// Adds a waiter for a high watermark of at least `end`. Waiters for which `gave_up` returns true may be removed.
     pub fn insert(&mut self, end: Offset, waiter: W, gave_up: impl Fn(&W) -> bool) {
         if self.by_offset.len() >= SWEEP_AT && self.next.is_multiple_of(SWEEP_AT as u64) {
             // While the high watermark doesn't advance, requests that have timed out would accumulate.

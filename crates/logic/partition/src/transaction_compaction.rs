@@ -2,7 +2,8 @@
 //!
 //! - COMPACT-4: the records of an aborted transaction are removed at once, and replace no other record.
 //! - COMPACT-5: a marker gets its delete horizon from the first pass that finds no batch of its transaction, not even an empty one.
-//! - COMPACT-6: after its horizon, a marker is removed only while all replicas are in sync. Another replica may have the records without it.
+//! - COMPACT-6: after its delete horizon, a marker is removed only while all replicas are in sync. Otherwise a lagging
+//!   replica could have the transaction's records and never get the marker.
 //! - COMPACT-7: a marker stays while it is the last batch of a known producer, because it has the epoch that fences older instances.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +21,8 @@ use crate::producer_state::ProducerStates;
 pub struct TransactionCompaction {
     /// The first offset of each aborted transaction, by its producer and the offset of its marker.
     aborted: BTreeMap<(ProducerId, Offset), Offset>,
-    /// Identifies the last batches of transactional producers. The producer state doesn't have the offsets of markers.
+    /// Identifies the last batch or marker of each transactional producer by its timestamp. The producer state doesn't
+    /// have the offsets of markers.
     last_written: BTreeSet<(ProducerId, ProducerEpoch, TimestampMs)>,
     /// Producers with a batch since their last marker.
     with_batches: BTreeSet<ProducerId>,
@@ -105,7 +107,7 @@ impl TransactionCompaction {
         if has_batches || header.base_offset >= pass.end {
             return Ok(Compacted::Kept);
         }
-        // Kafka's cleaner leaves control batches without a record.
+        // Kafka's cleaner can leave empty control batches. These need no delete horizon.
         if header.delete_horizon().is_none() && header.record_count > 0 {
             let horizon = TimestampMs(pass.now.0.saturating_add(pass.delete_retention_ms));
             let mut rewritten = BatchBuilder::retaining(header)?.delete_horizon(horizon);

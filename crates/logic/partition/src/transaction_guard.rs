@@ -4,7 +4,8 @@
 //!
 //! - TXGUARD-1: a transactional batch needs an open transaction of its producer epoch, or a guard that no marker has revoked.
 //! - TXGUARD-2: a guard is valid for one leadership.
-//! - TXGUARD-3: an unknown producer starts with the lowest sequence that has waited (KAFKA-14920). With the second protocol it starts at 0.
+//! - TXGUARD-3: an unknown producer must start with the lowest sequence that has waited for the coordinator
+//!   (KAFKA-14920). With transaction version 2 it must start at 0.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +31,7 @@ struct Verification {
 pub struct TransactionGuards {
     waiting: BTreeMap<ProducerIdAndEpoch, Verification>,
     next: u64,
-    /// Lower guards were removed by [`Self::clear`].
+    /// Guards with a lower number were removed by [`Self::clear`].
     first_valid: u64,
 }
 
@@ -62,7 +63,8 @@ impl TransactionGuards {
             }
         }
         if self.waiting.len() >= MAX_PRODUCERS {
-            // Producers that the coordinator refuses must not fill the memory. The others retry.
+            // All guards are dropped, so that producers that the coordinator refuses can't fill the memory. Valid
+            // producers retry.
             self.clear();
         }
         let guard = VerificationGuard(self.next);
@@ -130,7 +132,8 @@ impl TransactionGuards {
         self.waiting.remove(&producer_of(header));
     }
 
-    /// A marker is in the log. With the second protocol, a guard of the marker's epoch belongs to the next transaction (KAFKA-18654).
+    /// Revokes the producer's guards after a marker. With transaction version 2, a guard of the marker's epoch stays,
+    /// because it belongs to the next transaction (KAFKA-18654).
     pub fn on_marker(&mut self, marker: &TransactionMarker) {
         let oldest = ProducerIdAndEpoch::new(marker.producer.id.0, i16::MIN);
         while let Some((&older, _)) = self.waiting.range(oldest..marker.producer).next() {

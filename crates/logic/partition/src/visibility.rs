@@ -74,7 +74,8 @@ pub struct ReadView {
     pub leader_epoch: LeaderEpoch,
     /// First offset kept.
     pub log_start_offset: Offset,
-    /// The limit for `read_committed` consumers. The constructors set the high watermark, which is right without transactions.
+    /// The limit for `read_committed` consumers. The constructors set it to the high watermark, which is correct for a
+    /// log without transactions.
     pub last_stable_offset: Offset,
     /// The limit for all consumers.
     pub high_watermark: Offset,
@@ -272,7 +273,7 @@ impl ReadView {
     }
 }
 
-/// LEASE-1.
+/// Refuses the read if this broker's lease is over, because another broker may lead by now (LEASE-1).
 fn check_lease(standing: &dyn ReplicaStanding) -> Result<(), ReadRefusal> {
     if standing.is_lease_over() {
         return Err(ReadRefusal::NotLeader);

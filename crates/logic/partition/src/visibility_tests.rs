@@ -134,7 +134,7 @@ fn a_follower_answers_only_if_it_is_allowed_to_and_in_sync() {
         in_sync: false,
     };
     assert_eq!(fetch(&view, allowed, &lagging), Err(ReadRefusal::NotLeader));
-    // The leader needs no entry in the ISR of this broker's metadata.
+    // The leader answers even if this broker's metadata doesn't list it in the ISR.
     assert_eq!(fetch(&leader(8), at(3), &lagging), records(3, 8));
 }
 

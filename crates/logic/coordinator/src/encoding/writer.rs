@@ -118,7 +118,7 @@ impl Writer {
         }
     }
 
-    /// Bytes. They came in a request, so that their length fits.
+    /// Writes a byte string. Its length fits the length field, because the bytes came in a request.
     pub(crate) fn bytes(self, bytes: &[u8]) -> Self {
         let mut writer = self.count(bytes.len());
         writer.bytes.put_slice(bytes);

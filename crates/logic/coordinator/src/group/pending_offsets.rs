@@ -17,7 +17,7 @@ pub(super) type ReadPartition = (TopicName, PartitionIndex);
 #[derive(Debug, PartialEq, Eq)]
 struct PendingOffset {
     producer: ProducerId,
-    /// `None` once a later record has won. The partition stays unstable until the marker, as in Kafka.
+    /// `None` once a later record has replaced this offset. As in Kafka, the partition stays unstable until the marker.
     offset: Option<CommittedOffset>,
 }
 
@@ -26,7 +26,7 @@ struct PendingOffset {
 pub(super) struct PendingOffsets {
     /// Each list is in the order of the log. No map and no list is empty.
     groups: BTreeMap<GroupId, BTreeMap<ReadPartition, Vec<PendingOffset>>>,
-    /// What each open transaction has in `groups`, so that a marker needs no search.
+    /// The keys in `groups` of each open transaction, so that a marker needs no search.
     producers: BTreeMap<ProducerId, BTreeSet<(GroupId, ReadPartition)>>,
 }
 
@@ -51,7 +51,7 @@ impl PendingOffsets {
         });
     }
 
-    /// A commit outside of a transaction wins over all that are pending.
+    /// Marks all pending offsets of the partition as replaced by a later commit outside of a transaction.
     pub(super) fn supersede(&mut self, group_id: &str, partition: &ReadPartition) {
         for pending in self.list_mut(group_id, partition).into_iter().flatten() {
             pending.offset = None;
@@ -123,7 +123,7 @@ impl PendingOffsets {
         self.list(group_id, topic, partition).is_some()
     }
 
-    /// The last pending offset of a partition, unless a later record has won.
+    /// The last pending offset of a partition, unless a later record has replaced it.
     #[cfg(feature = "bugs")]
     pub(super) fn latest(
         &self,

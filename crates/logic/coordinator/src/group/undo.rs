@@ -5,7 +5,7 @@ use super::classic::{ClassicGroup, GroupId};
 /// The memory that an operation changed before its records were appended.
 #[derive(Debug, Clone, Default)]
 pub enum Undo {
-    /// None, or memory may stay as it is: a later record brings the log up to date.
+    /// Nothing needs restoring. If memory has changed, a later record brings the log up to date.
     #[default]
     Nothing,
     /// The leader's assignment wasn't stored: its generation can't become stable.
@@ -15,8 +15,8 @@ pub enum Undo {
         /// The generation.
         generation: i32,
     },
-    /// Timers of these consumer groups. Their state changes by records only.
+    /// The timers of these consumer groups must be restored. The rest of their state changes only by replay.
     Consumers(Vec<GroupId>),
-    /// A static member's new id wasn't stored: the group before the request.
+    /// A static member's new id wasn't stored. This is the group as it was before the request.
     Group(Box<ClassicGroup>),
 }

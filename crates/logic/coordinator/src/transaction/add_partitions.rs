@@ -12,7 +12,7 @@ pub struct AddPartitions {
     pub producer: ProducerIdAndEpoch,
     /// The partitions. The caller has checked that they exist.
     pub partitions: Vec<TopicPartition>,
-    /// The request's protocol.
+    /// The request's transaction version.
     pub version: TransactionVersion,
 }
 

@@ -9,10 +9,11 @@ use types::{ErrorCode, ProducerId, TimestampMs};
 use super::{TransactionResponse, TransactionShard, TransactionState};
 use crate::pattern::compile_whole_match;
 
-/// The longest pattern. Character classes are expanded before the limit of the compiled form applies.
+/// The longest pattern. It needs its own limit, because character classes are expanded before the compiled size is
+/// checked.
 const PATTERN_TEXT_BYTES: usize = 1_024;
 
-/// The filters of ListTransactions. An empty one passes all.
+/// The filters of ListTransactions. An empty filter matches every transaction.
 #[derive(Debug, Clone, Default)]
 pub struct ListTransactions {
     /// Names of states.

@@ -14,7 +14,7 @@ pub struct EndTransaction {
     pub producer: ProducerIdAndEpoch,
     /// False for an abort.
     pub commit: bool,
-    /// The request's protocol.
+    /// The request's transaction version.
     pub version: TransactionVersion,
 }
 
@@ -32,7 +32,7 @@ impl EndTransaction {
         present.check_owner(self.producer)?;
         let started = match (present.state, self.commit) {
             (Ongoing, _) => present.started,
-            // Clients of the second protocol abort after any error, to get the next epoch.
+            // Clients of transaction version 2 (KIP-890) abort after any error, to get the next epoch.
             (_, false) if is_v2 => now,
             (CompleteCommit, true) | (CompleteAbort, false) if !is_v2 => return Ok(done(present)),
             _ => return Err(ErrorCode::InvalidTxnState),
@@ -59,9 +59,10 @@ impl EndTransaction {
     /// The transaction has ended already, by an earlier copy of this request or by its timeout.
     fn retry(&self, present: &TransactionMetadata, unused_id: Option<ProducerId>) -> Result<Decision, ErrorCode> {
         match (present.state, self.commit) {
-            // The first protocol raises no epoch, so the stored transaction belongs to a newer instance.
+            // Transaction version 1 doesn't raise the epoch at EndTxn. So the higher epoch belongs to a newer producer
+            // instance.
             _ if present.version == TransactionVersion::V1 => Err(ErrorCode::ProducerFenced),
-            // A timeout has exhausted the epochs.
+            // The abort after a timeout used the last epoch, so the producer needs a new producer id.
             (CompleteAbort, false) if present.producer.epoch > LAST_EPOCH => {
                 let Some(id) = unused_id else {
                     return Ok(Decision::NEEDS_PRODUCER_ID);
@@ -72,7 +73,8 @@ impl EndTransaction {
             }
             (CompleteCommit, true) | (CompleteAbort, false) => Ok(done(present)),
             (CompleteCommit, false) => Err(ErrorCode::InvalidTxnState),
-            // Also a commit after a timeout: INVALID_TXN_STATE would end the threads of Kafka Streams (KAFKA-20785).
+            // This includes a commit after a timeout. INVALID_TXN_STATE would end the threads of Kafka Streams
+            // (KAFKA-20785).
             _ => Err(ErrorCode::ProducerFenced),
         }
     }

@@ -1,4 +1,5 @@
-//! Tells a partition's leader whether an open transaction still gets a marker. An unclean election may have lost it.
+//! Tells a partition's leader whether an open transaction will still get a marker. An unclean election may have lost
+//! the marker.
 
 use types::{ErrorCode, ProducerIdAndEpoch, TopicPartition, TransactionVersion};
 
@@ -25,10 +26,10 @@ impl TransactionShard {
         else {
             return TransactionResponse::Found(None);
         };
-        // Only the second protocol gives each transaction an epoch of its own.
+        // Only transaction version 2 gives each transaction an epoch of its own.
         let is_last = present.version == TransactionVersion::V2 && present.follows(producer);
         TransactionResponse::Found(Some(match present.state {
-            // The previous leader may have acknowledged the marker already.
+            // The leader must ask again. Its predecessor may have acknowledged the marker, and then no new one is sent.
             PrepareCommit | PrepareAbort => return TransactionResponse::Refused(ErrorCode::ConcurrentTransactions),
             Ongoing if present.producer == producer && present.partitions.contains(partition) => {
                 TransactionResult::Undecided

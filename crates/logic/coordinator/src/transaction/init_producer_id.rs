@@ -30,7 +30,8 @@ impl InitProducerId {
             && self
                 .expected
                 .is_some_and(|expected| entry.last_raise == Some((expected, present.producer)));
-        // Kafka aborts first. Then a fenced instance would end the transaction of its successor.
+        // The epoch is checked before the abort. Kafka aborts first, so a fenced instance can end its successor's
+        // transaction.
         if !is_retry && self.expected.is_some_and(|expected| expected != present.producer) {
             return Err(ErrorCode::ProducerFenced);
         }

@@ -6,7 +6,7 @@ use types::{Offset, TopicPartition, TransactionMarker};
 
 use super::{TransactionShard, TransactionState};
 
-/// The markers of one transaction. The broker repeats each until it is written, or the leadership is over.
+/// The markers of one transaction. The broker retries each marker until it is written, or the shard's leadership ends.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MarkerJob {
     /// The transactional id.
@@ -20,7 +20,7 @@ pub struct MarkerJob {
 }
 
 impl TransactionShard {
-    /// The markers whose result is committed (TXCO-1). Each job is returned once.
+    /// Takes the marker jobs of transactions whose result is committed (TXCO-1). Each job is returned once.
     pub fn take_marker_jobs(&mut self) -> Vec<MarkerJob> {
         let committed = self.high_watermark;
         #[cfg(feature = "bugs")]
@@ -52,7 +52,8 @@ impl TransactionShard {
         jobs
     }
 
-    /// A report about an earlier transaction, or for an earlier coordinator, has no effect (KAFKA-16352).
+    /// Notes that a partition has its marker. A report about an earlier transaction, or for an earlier coordinator, has
+    /// no effect (KAFKA-16352).
     pub(super) fn on_marker_written(&mut self, job: &MarkerJob, partition: &TopicPartition) {
         if job.marker.coordinator_epoch == self.coordinator_epoch.0
             && let Some(entry) = self.entries.get_mut(&job.transactional_id)

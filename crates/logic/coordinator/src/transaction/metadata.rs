@@ -66,9 +66,9 @@ impl TransactionState {
 pub struct TransactionMetadata {
     /// The instance that owns the transactional id.
     pub producer: ProducerIdAndEpoch,
-    /// The producer id before the last exhausted epoch.
+    /// The producer id that was replaced when its epochs were exhausted.
     pub previous_producer_id: Option<ProducerId>,
-    /// The producer id after this transaction, which has exhausted the epochs.
+    /// The producer id for the next transaction, if this transaction has exhausted the epochs.
     pub next_producer_id: Option<ProducerId>,
     /// `transaction.timeout.ms`.
     pub timeout_ms: i32,
@@ -80,7 +80,7 @@ pub struct TransactionMetadata {
     pub updated: TimestampMs,
     /// When the last transaction began; -1 in the state Empty.
     pub started: TimestampMs,
-    /// The protocol of the last change.
+    /// The transaction version of the last change.
     pub version: TransactionVersion,
 }
 

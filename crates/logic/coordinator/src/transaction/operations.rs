@@ -43,9 +43,9 @@ pub struct ProducerRequest {
 pub enum ProducerOperation {
     /// InitProducerId.
     Init(InitProducerId),
-    /// AddPartitionsToTxn, AddOffsetsToTxn, and a partition's first batch in the second protocol.
+    /// AddPartitionsToTxn, AddOffsetsToTxn, and a partition's first batch with transaction version 2.
     Add(AddPartitions),
-    /// Checks that the partitions were added, before their first batch in the first protocol.
+    /// Checks that the partitions were added, before their first batch with transaction version 1.
     Verify(AddPartitions),
     /// EndTxn.
     End(EndTransaction),
@@ -56,7 +56,7 @@ pub enum ProducerOperation {
 pub enum TransactionResponse {
     /// The request succeeded. The producer continues with this id and epoch.
     Done(ProducerIdAndEpoch),
-    /// The verified partitions that the transaction doesn't have.
+    /// The partitions of a verification that aren't in the transaction.
     Missing(Vec<TopicPartition>),
     /// Nothing was done. The caller repeats the request with an unused producer id.
     NeedsProducerId,

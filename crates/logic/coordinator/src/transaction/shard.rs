@@ -15,9 +15,9 @@ use crate::{
 
 /// A request waits this long for markers (TXCO-4). It is far below the request timeout of clients.
 const WAIT_MS: i64 = 2_000;
-/// Waiting requests of one transactional id. A producer has one for each broker at most.
+/// The most waiting requests for one transactional id. A producer has at most one for each broker.
 const WAITING_MAX: usize = 1_024;
-/// The shard's own work pauses this long after a refused append.
+/// The shard's timers pause this long after a refused append.
 const APPEND_RETRY_MS: i64 = 50;
 
 /// The settings of a transaction shard.
@@ -50,10 +50,11 @@ pub struct TransactionShard {
 /// One transactional id.
 #[derive(Debug, Clone)]
 pub(super) struct Entry {
-    /// The last record, without the partitions that have their marker.
+    /// The value of the last record, without the partitions whose marker is already written.
     pub(super) metadata: TransactionMetadata,
     pub(super) offset: Offset,
-    /// The instance that may repeat InitProducerId, and the one that it became. As in Kafka, it isn't stored.
+    /// The producer's id and epoch before and after the last epoch bump, to recognise a retry of InitProducerId. As in
+    /// Kafka, this is kept in memory only.
     pub(super) last_raise: Option<(ProducerIdAndEpoch, ProducerIdAndEpoch)>,
     pub(super) waiting: VecDeque<Waiting>,
     pub(super) due: Option<TimestampMs>,
@@ -63,9 +64,9 @@ impl Entry {
     /// Whether an operation waits behind markers and earlier requests (TXCO-4).
     fn delays(&self, operation: &ProducerOperation) -> bool {
         match operation {
-            // A verification that waited could pass a late batch into the next transaction.
+            // A verification never waits. If it did, it could admit a late batch into the next transaction.
             ProducerOperation::Verify(_) => false,
-            // As in Kafka, the first protocol refuses a fenced producer in every state.
+            // As in Kafka, transaction version 1 refuses a fenced producer at once, in every state.
             ProducerOperation::End(end)
                 if end.version == TransactionVersion::V1 && self.metadata.check_owner(end.producer).is_err() =>
             {
@@ -76,7 +77,7 @@ impl Entry {
     }
 }
 
-/// A request without a decision.
+/// A request that waits for its decision.
 #[derive(Debug, Clone)]
 pub(super) struct Waiting {
     pub(super) token: ReplyToken,
@@ -100,12 +101,13 @@ impl Step {
         }
     }
 
-    /// The protocol of aborts that the coordinator begins.
+    /// The transaction version of aborts that the coordinator begins.
     pub(super) fn version(&self) -> TransactionVersion {
         TransactionVersion::v2_if(self.feature_level >= 2)
     }
 
-    /// Writes a record, so that a deposed coordinator can't respond. The empty id doesn't exist, so its removal changes nothing.
+    /// Writes a record that a deposed coordinator can't commit, so that it can't respond. The record is a tombstone for
+    /// the empty transactional id, which never exists.
     fn confirm_leadership(&mut self) {
         self.effects.records.push(record("", None));
     }
@@ -245,7 +247,8 @@ impl CoordinatorShard for TransactionShard {
         if bugs::is_planted(bugs::Bug::PrepareNotResumed) {
             self.unsent.clear();
         }
-        // If the clock of the last coordinator was ahead, a transaction would outlive its timeout.
+        // Start times in the future are set to `now`. If the previous coordinator's clock was ahead, a transaction
+        // would otherwise outlive its timeout.
         let mut corrected = Vec::new();
         for (id, entry) in self
             .entries

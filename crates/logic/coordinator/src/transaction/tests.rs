@@ -154,7 +154,7 @@ impl Driver {
 #[test]
 fn end_txn_answers_as_kafkas_table_says() {
     let (invalid, fenced) = (Err(InvalidTxnState), Err(ProducerFenced));
-    // Commit and abort: by the first protocol, by the second, and by the second with the epoch before.
+    // Each row has a commit and an abort: with transaction version 1, with 2, and with 2 and the previous epoch.
     for (state, row) in [
         (Empty, [invalid, invalid, invalid, Ok(6), fenced, fenced]),
         (Ongoing, [Ok(5), Ok(5), Ok(6), Ok(6), fenced, fenced]),

@@ -12,7 +12,7 @@ use super::{TransactionResponse, TransactionShard, TransactionState};
 
 /// A deadline that has always passed.
 const AT_ONCE: TimestampMs = TimestampMs(0);
-/// Transactional ids in one tick. Their records form one batch.
+/// The most transactional ids that one tick handles. Their records form one batch.
 const IDS_A_TICK: usize = 128;
 
 impl TransactionShard {
@@ -38,7 +38,8 @@ impl TransactionShard {
         }
     }
 
-    /// Writes one record at most, because the next decision must see it.
+    /// Does the work that is due for one id. It writes at most one record, because the next decision must see its
+    /// result.
     fn work(&mut self, id: &str, step: &mut Step) {
         let Some(entry) = self.entries.get_mut(id) else { return };
         let (now, state, had_requests) = (step.now, entry.metadata.state, !entry.waiting.is_empty());

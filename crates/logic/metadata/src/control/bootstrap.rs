@@ -38,7 +38,7 @@ pub fn bootstrap(
             cluster_id: request.cluster_id.clone(),
         }
         .into(),
-        // The form in which release 0.1 stores its level.
+        // Release 0.1 stores the cluster's level as this feature.
         FeatureLevel {
             name: LEVEL_FEATURE.to_owned(),
             level: 1,

@@ -12,8 +12,8 @@ use crate::proto::MetadataRecord;
 
 /// The records and the response for a request. Nothing has changed yet.
 ///
-/// The response may only be sent after the records are committed. Any first part of the records leaves a valid image.
-/// For this, leaderships are removed before their broker is fenced or replaced, and given after it is unfenced.
+/// The response may only be sent after the records are committed. Any prefix of the records leaves a valid image. So a
+/// broker loses its leaderships before it is fenced or replaced, and gets new ones only after it is unfenced.
 #[must_use]
 #[derive(Debug, Clone, PartialEq)]
 pub struct Decision<R> {

@@ -35,7 +35,7 @@ pub struct MetadataImage {
 }
 
 impl fmt::Debug for MetadataImage {
-    /// Shows records, because they hide their secrets.
+    /// Prints the image as records, because the `Debug` of records hides secrets.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("MetadataImage")
             .field("offset", &self.offset)

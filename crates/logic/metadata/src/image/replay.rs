@@ -256,7 +256,7 @@ impl MetadataImage {
     }
 
     fn apply_cluster_level(&mut self, level: Level) -> Result<(), ReplayError> {
-        // Earlier levels are history that every release replays.
+        // Only a level that is too new is refused. Every release must replay the records of earlier levels.
         Release::current().check(level.max(Level::NEWEST))?;
         self.level = self.level.max(level);
         Ok(())

@@ -1,7 +1,8 @@
 //! Which records and fields may be written at which level.
 //!
-//! An older node stops at an unknown record. It drops an unknown field silently, and its image then differs. So both
-//! wait for their level. `schema_tests` checks this function against the levels in the `.proto` file.
+//! An older node stops at an unknown record. It drops an unknown field silently, and its image then differs. So new
+//! records and fields are written only from their level on. `schema_tests` checks this function against the levels in
+//! the `.proto` file.
 
 use crate::levels::Level;
 use crate::proto::MetadataRecord;
@@ -15,7 +16,7 @@ impl MetadataRecord {
     }
 }
 
-/// The lowest level for a record. A later field gets an arm with a guard that asks whether the field is set.
+/// The lowest level for a record. For a field of a later level, add a match arm that checks whether the field is set.
 fn since(record: &Record) -> Level {
     match record {
         Record::ClusterLevel(_) => Level(2),

@@ -62,7 +62,7 @@ pub fn encoded_len(record: &MetadataRecord) -> usize {
 
 /// Splits records into runs of at most `max_bytes`, encoded. A larger record is a run of its own.
 ///
-/// The runs can be committed one by one, because any first part of a decision's records leaves a valid image.
+/// The runs can be committed one by one, because any prefix of a decision's records leaves a valid image.
 #[must_use]
 pub fn split_records(records: &[MetadataRecord], max_bytes: usize) -> Vec<&[MetadataRecord]> {
     let mut runs = Vec::new();

@@ -15,7 +15,7 @@ impl fmt::Debug for UserScramCredential {
 }
 
 impl fmt::Debug for Config {
-    /// Only brokers have passwords and keys in their configuration.
+    /// Hides the values of broker resources, because only these can be passwords or keys.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let is_hidden = self.resource_type() == ConfigResourceType::Broker;
         let value = self

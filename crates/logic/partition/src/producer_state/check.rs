@@ -106,7 +106,7 @@ impl ProducerStates {
             return Ok(SequenceCheck::NoProducer);
         }
         let Some(entry) = self.entry(header.producer_id) else {
-            // PID-5.
+            // An unknown producer must start at sequence 0, unless its state may have been removed (PID-5).
             if header.base_sequence > 0 && !self.may_have_forgotten(header.producer_id) {
                 return Err(SequenceError::OutOfOrderSequence {
                     producer_id: header.producer_id,
@@ -133,7 +133,8 @@ impl ProducerStates {
             });
         }
         if entry.current_txn_first_offset.is_some() && header.producer_epoch != entry.producer_epoch {
-            // The open transaction has lost its marker. The commit of the new one would commit its records, too.
+            // The open transaction of the older epoch has lost its marker. Committing the new transaction would commit
+            // both.
             return Err(SequenceError::NotInTransaction {
                 producer_id: header.producer_id,
             });
@@ -156,7 +157,7 @@ impl ProducerStates {
             return Ok(());
         };
         check_epoch(entry, header.producer_epoch)?;
-        // The last epoch can't be raised.
+        // The highest epoch is exempt, because the coordinator can't raise it for the marker.
         let same_epoch = header.producer_epoch == entry.producer_epoch && header.producer_epoch.0 != i16::MAX;
         #[cfg(feature = "bugs")]
         let same_epoch = same_epoch && !bugs::is_planted(bugs::Bug::EqualEpochMarker);

@@ -94,8 +94,9 @@ impl ProducerStates {
         self.producers.is_empty()
     }
 
-    /// First offset of the earliest open transaction. The last stable offset doesn't pass it. The last stable offset also waits for
-    /// transactions that have ended above the high watermark. [`ProducerStates::on_marker`] returns these, and the caller keeps them.
+    /// First offset of the earliest open transaction. The last stable offset doesn't pass it. Transactions whose
+    /// markers are above the high watermark also hold it back. [`ProducerStates::on_marker`] returns these, and the
+    /// caller keeps them.
     #[must_use]
     pub fn first_undecided_offset(&self) -> Option<Offset> {
         self.open.first_key_value().map(|(&offset, _)| offset)

@@ -9,7 +9,7 @@ use super::*;
 const NOW: TimestampMs = TimestampMs(1_000_000);
 const PID: i64 = 7;
 
-/// A batch of `count` records at `offset`, as after stamping.
+/// A batch of `count` records, after the leader has assigned it `offset`.
 fn batch(pid: i64, epoch: i16, sequence: i32, count: usize, offset: i64) -> BatchHeader {
     let mut builder =
         BatchBuilder::new()

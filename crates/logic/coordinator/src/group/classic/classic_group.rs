@@ -41,14 +41,14 @@ pub struct ClassicGroup {
     pub(crate) pending_sync: BTreeSet<String>,
     /// The number of members that support each protocol.
     pub(super) supported: BTreeMap<String, usize>,
-    /// Whether a member has joined during the initial delay, which is extended then.
+    /// Whether a member has joined during the initial rebalance delay. If so, the delay is extended.
     pub(super) new_member_added: bool,
     pub(crate) subscribed_topics: Option<BTreeSet<String>>,
     pub(super) join_timer: Option<JoinTimer>,
     pub(super) sync_deadline: Option<TimestampMs>,
     /// Only in CompletingRebalance: the offset of the record with the leader's assignment.
     pub(crate) assignment_at: Option<Offset>,
-    /// Deadline for the commit of that record.
+    /// The deadline for the commit of the record at `assignment_at`.
     pub(super) commit_deadline: Option<TimestampMs>,
 }
 
@@ -90,7 +90,7 @@ impl ClassicGroup {
         group.protocol = record.protocol.clone();
         group.current_state_timestamp = record.current_state_timestamp;
         for persisted in &record.members {
-            // A record from another writer could name a member id or instance id twice. The later one counts.
+            // A record that Klamm didn't write could name a member id or instance id twice. The later entry counts.
             group.remove(&persisted.member_id);
             if let Some(taken) = persisted
                 .group_instance_id

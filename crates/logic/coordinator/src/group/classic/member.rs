@@ -19,8 +19,8 @@ pub(crate) struct Member {
     pub(crate) assignment: Bytes,
     pub(crate) awaiting_join: Option<ReplyToken>,
     pub(crate) awaiting_sync: Option<ReplyToken>,
-    /// Whether the member is waiting for its first response to JoinGroup. Its client may be gone, so that waiting
-    /// doesn't keep the member alive.
+    /// Whether the member is waiting for its first response to JoinGroup. This wait doesn't keep the member alive,
+    /// because its client may be gone.
     pub(crate) is_new: bool,
     /// The end of the session, unless the member waits for a response.
     pub(crate) session_deadline: TimestampMs,

@@ -15,7 +15,7 @@ use crate::{GroupConfig, GroupEffects, JoinGroupResponse, JoinProtocol, ReplyTok
 /// How long a new member may wait for its first response. It can't send heartbeats before. The value is Kafka's.
 pub(crate) const NEW_MEMBER_JOIN_TIMEOUT_MS: i64 = 5 * 60 * 1000;
 
-/// The context of one call.
+/// The context of one call to a classic group. It collects the call's effects.
 #[derive(Debug)]
 pub(crate) struct Turn {
     pub(crate) config: GroupConfig,
@@ -169,7 +169,8 @@ impl ClassicGroup {
         }
     }
 
-    /// At least 1 ms, so that a member without a rebalance timeout can't make the timer spin.
+    /// Starts the timer of the join phase. It runs at least 1 ms, so that a rebalance timeout of 0 can't cause a busy
+    /// loop.
     fn await_joins(&mut self, turn: &Turn) {
         self.join_timer = Some(JoinTimer::Rebalance {
             at: turn.after(self.rebalance_timeout_ms().max(1)),
@@ -255,7 +256,7 @@ impl ClassicGroup {
             self.remove(&member_id);
         }
         if !self.members.is_empty() && !self.elect_joined_leader() {
-            // Only static members without a join are left: wait until their sessions end.
+            // Only static members are left, and none has joined again. The group waits until their sessions end.
             self.await_joins(turn);
             return;
         }
@@ -285,7 +286,7 @@ impl ClassicGroup {
         self.sync_deadline = Some(turn.after(self.rebalance_timeout_ms().max(1)));
     }
 
-    /// Makes sure that the leader has joined, and returns whether any member has.
+    /// Chooses a new leader if the current one hasn't joined again. Returns whether any member has joined again.
     fn elect_joined_leader(&mut self) -> bool {
         let joined = |group: &Self, id: &String| group.members.get(id).is_some_and(|m| m.awaiting_join.is_some());
         if self.leader.as_ref().is_some_and(|leader| joined(self, leader)) {

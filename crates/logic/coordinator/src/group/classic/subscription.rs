@@ -13,7 +13,7 @@ impl ClassicGroup {
         self.protocol_type.as_deref() == Some(CONSUMER)
     }
 
-    /// `None` if the group isn't one of consumers, or its metadata is malformed.
+    /// The topics that the members are subscribed to. `None` if they aren't consumers, or their metadata is malformed.
     pub(super) fn compute_subscribed_topics(&self) -> Option<BTreeSet<String>> {
         if !self.is_consumers() {
             return None;

@@ -42,7 +42,7 @@ pub(crate) enum Due {
 }
 
 impl ClassicGroup {
-    /// The next timer. The session of a member that waits for a response doesn't run.
+    /// The next timer to expire. A member's session can't expire while the member waits for a response.
     pub(crate) fn next_due(&self) -> Option<(TimestampMs, Due)> {
         let pending = self
             .pending

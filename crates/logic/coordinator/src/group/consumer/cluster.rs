@@ -11,7 +11,7 @@ pub struct TopicView {
     pub partitions: i32,
 }
 
-/// The settings of one group (KIP-848). Absent ones are the broker's.
+/// The settings of one group (KIP-848). Where one is `None`, the broker's setting applies.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct GroupOverrides {
     /// `consumer.session.timeout.ms`
@@ -24,7 +24,7 @@ pub struct GroupOverrides {
 
 /// The cluster's metadata, as the coordinator's broker has applied it.
 pub trait ClusterView {
-    /// Grows with every change of topics or ACLs.
+    /// The version of the metadata. It grows with every change of topics or ACLs.
     fn version(&self) -> i64;
 
     /// The topic, if it exists.

@@ -16,7 +16,7 @@ use crate::group::record::{
     TargetEpoch,
 };
 
-/// The member epoch of a static member that left for a while.
+/// The member epoch of a static member that has left temporarily.
 pub(crate) const AWAY: i32 = -2;
 
 /// A member of a consumer group.
@@ -27,7 +27,7 @@ pub(crate) struct ConsumerMember {
 }
 
 impl ConsumerMember {
-    /// Whether the member has its complete target of that epoch.
+    /// Whether the member has reached its whole target assignment for `epoch`.
     pub(crate) fn is_reconciled_to(&self, epoch: i32) -> bool {
         self.current.state == MemberState::Stable && self.current.epoch == epoch
     }

@@ -34,7 +34,7 @@ pub(crate) fn decode_subscription(bytes: &[u8]) -> Result<EmbeddedSubscription, 
         Vec::new()
     };
     if version >= 2 {
-        // The generation in which the member held them. The coordinator knows it.
+        // Skips the generation in which the member owned these partitions. The coordinator knows it already.
         reader.i32()?;
     }
     let rack_id = match version >= 3 {

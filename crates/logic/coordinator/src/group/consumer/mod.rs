@@ -1,8 +1,8 @@
 //! Groups of the consumer protocol (KIP-848): the coordinator computes a target assignment, and heartbeats take each
 //! member towards its target.
 //!
-//! Durable state changes only when records are replayed ([`ConsumerGroup`]'s `set_…` and `remove_…`). Timers are kept
-//! apart, so that after a refused append only they have to be restored.
+//! Durable state changes only when records are replayed ([`ConsumerGroup`]'s `set_…` and `remove_…`). Timers are stored
+//! separately, so that only the timers have to be restored after a refused append.
 
 mod assignor;
 mod cluster;

@@ -15,7 +15,7 @@ pub(crate) struct Reconciliation<'a> {
     pub(crate) target_epoch: i32,
     /// The member's target assignment.
     pub(crate) target: &'a Assignment,
-    /// The partitions that the member reports. `None` if it reports none.
+    /// The partitions that the member reports as owned. `None` if the request omits this field.
     pub(crate) owned: Option<&'a Assignment>,
     /// Whether another member holds a partition.
     pub(crate) is_held_by_another: &'a dyn Fn(TopicId, PartitionIndex) -> bool,
@@ -26,7 +26,7 @@ pub(crate) struct Reconciliation<'a> {
 /// The member's next assignment. It equals the current one while the member must wait.
 ///
 /// # Errors
-/// FENCED_MEMBER_EPOCH: the member's state is of an unknown later version, so that it must join again.
+/// FENCED_MEMBER_EPOCH: a later version wrote a member state that is unknown here. The member must join again.
 pub(crate) fn next_assignment(
     current: &CurrentAssignment,
     step: &Reconciliation<'_>,
@@ -42,7 +42,7 @@ pub(crate) fn next_assignment(
 }
 
 impl Reconciliation<'_> {
-    /// Whether the member may still read some of these partitions. A member that reports no partitions may.
+    /// Whether the member may still read some of these partitions. True if the request omits the owned partitions.
     fn still_owns(&self, pending: &HeldPartitions) -> bool {
         let Some(owned) = self.owned else { return true };
         pending.iter().any(|(topic, partitions)| {

@@ -50,7 +50,7 @@ impl ConsumerTimers {
         }
     }
 
-    /// Starts the time in which a member must leave its epoch.
+    /// Starts the rebalance timeout, within which the member must advance from `epoch`.
     pub(crate) fn start_rebalance(&mut self, member_id: &str, epoch: i32, until: TimestampMs) {
         self.stop_rebalance(member_id);
         self.of.entry(member_id.to_owned()).or_default().rebalance = Some((until, epoch));

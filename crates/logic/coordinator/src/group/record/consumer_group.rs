@@ -14,10 +14,10 @@ pub type Assignment = BTreeMap<TopicId, BTreeSet<PartitionIndex>>;
 /// Partitions that a member holds, each with the epoch in which it was assigned (KIP-1251).
 pub type HeldPartitions = BTreeMap<TopicId, BTreeMap<PartitionIndex, i32>>;
 
-/// The least bytes of a topic: its id and an empty array of partitions.
+/// The smallest encoded size of a topic: its id and an empty array of partitions.
 const LEAST_TOPIC_BYTES: usize = 18;
 const LEAST_PARTITION_BYTES: usize = 4;
-/// The least bytes of a protocol: an empty name, empty metadata and no tags.
+/// The smallest encoded size of a protocol: an empty name, empty metadata and no tags.
 const LEAST_PROTOCOL_BYTES: usize = 3;
 /// The tag of the target assignment's timestamp.
 const TIMESTAMP_TAG: u32 = 0;
@@ -43,7 +43,7 @@ pub struct TargetEpoch {
     pub made_at: TimestampMs,
 }
 
-/// The classic protocol's part of a member, while the group migrates.
+/// The extra fields of a member that uses the classic protocol, while the group migrates.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClassicMember {
     /// Milliseconds.
@@ -78,7 +78,7 @@ pub struct MemberSubscription {
 /// The state of a member's reconciliation.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum MemberState {
-    /// The member has its target of its epoch.
+    /// The member has reached the target assignment of its epoch.
     #[default]
     Stable,
     /// The member must revoke partitions, and hasn't confirmed that.
@@ -250,7 +250,7 @@ impl MemberSubscription {
 }
 
 impl ClassicMember {
-    /// A nullable structure: a byte below zero is null.
+    /// Reads a nullable structure. A negative first byte means null.
     fn read(reader: &mut Reader<'_>) -> Result<Option<Self>, RecordError> {
         if reader.i8()? < 0 {
             return Ok(None);
@@ -282,7 +282,8 @@ impl ClassicMember {
     }
 }
 
-// Kafka's codes are 0 to 2. These must stay, because release 0.1 writes and reads them in the same version of the record.
+// These codes differ from Kafka's, which are 0 to 2. They must stay, because release 0.1 writes and reads them in the
+// same version of the record.
 impl MemberState {
     fn from_code(code: i8) -> Self {
         match code {

@@ -5,7 +5,7 @@ use types::TimestampMs;
 
 use crate::encoding::{Reader, RecordError, Writer};
 
-/// The least bytes of a member in any version: v4's six one-byte lengths, two timeouts and no tags.
+/// The smallest encoded size of a member in any version: v4's six one-byte lengths, two timeouts and no tags.
 const LEAST_MEMBER_BYTES: usize = 15;
 
 /// The record of a classic group. Written as v3.
@@ -19,7 +19,7 @@ pub struct GroupMetadata {
     pub protocol: Option<String>,
     /// The leader's member id. `None` if the group is empty.
     pub leader: Option<String>,
-    /// When the group entered its state. The offsets of an empty group expire by it (KIP-211).
+    /// When the group entered its state. For an empty group, the retention of offsets counts from this time (KIP-211).
     pub current_state_timestamp: Option<TimestampMs>,
     /// Its members.
     pub members: Vec<PersistedMember>,
@@ -127,7 +127,7 @@ impl PersistedMember {
             group_instance_id,
             client_id,
             client_host,
-            // v0 has one timeout for both. Kafka uses it as the session timeout, too.
+            // v0 has no rebalance timeout. As in Kafka, the session timeout is used instead.
             rebalance_timeout_ms: if rebalance_timeout_ms == -1 {
                 session_timeout_ms
             } else {

@@ -1,6 +1,6 @@
 //! Members of the classic protocol in a consumer group, while the group migrates without downtime (KIP-848). The
-//! coordinator takes the part of their leader: it answers a join at once, and a sync with the member's partitions.
-//! Heartbeats send the members back to join while their assignment is about to change.
+//! coordinator acts as their group leader: it answers JoinGroup at once, and SyncGroup with the member's partitions.
+//! While a member's assignment is about to change, its heartbeats get REBALANCE_IN_PROGRESS.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -185,8 +185,9 @@ impl GroupShard {
         {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
-        // A member that must revoke partitions learns that from this response. Before the assignment interval is over
-        // the old targets hold, and members that were sent back to join would return at once, again and again.
+        // A member that is behind the target must join again, unless it must revoke partitions: it learns that from
+        // this response. During the assignment interval the old targets stay valid. A new join would change nothing
+        // then, and the member would join in a loop.
         let overrides = cluster.overrides(&request.group_id);
         let behind = member.current.epoch < group.target_epoch.epoch || self.is_to_be_assigned(group, now, overrides);
         if behind && member.current.state != MemberState::Unrevoked {
@@ -230,7 +231,7 @@ impl GroupShard {
         let speaker = (request.member_id.as_str(), request.group_instance_id.as_deref());
         let (group, member, classic) = self.classic_in_generation(&request.group_id, speaker, request.generation_id)?;
         let session = now.plus_ms(i64::from(classic.session_timeout_ms.max(0)));
-        // A join computes the new target assignment, unless another member's heartbeat already has.
+        // If a new target assignment is due, the member must join again, because its JoinGroup computes the target.
         let rebalancing = is_rebalancing(group, &request.member_id, member)
             || self.is_to_be_assigned(group, now, cluster.overrides(&request.group_id));
         let id = self.group_id(&request.group_id);
@@ -281,8 +282,8 @@ impl GroupShard {
                 group_instance_id,
             } in request.members
             {
-                // Members are looked up in the group before the removal. A member that the request names twice leaves
-                // twice without an error.
+                // All members are looked up before any is removed. So a member that the request names twice gets no
+                // error.
                 let found = leaving(group, &member_id, group_instance_id.as_deref());
                 if let Ok(found) = &found
                     && !gone.contains(found)

@@ -50,7 +50,7 @@ impl<'a> Draft<'a> {
         self.group.to_mut().set_current(member_id, current);
     }
 
-    /// Writes the record only. The draft keeps the previous assignment.
+    /// Writes the record of a member's current assignment, but leaves the previous assignment in the draft.
     pub(super) fn record_current(&mut self, member_id: &str, current: &CurrentAssignment) {
         let key = RecordKey::encode_current_assignment(&self.group.id, member_id);
         self.put(key, current.encode());
@@ -62,7 +62,8 @@ impl<'a> Draft<'a> {
         self.group.to_mut().targets.insert(member_id.to_owned(), target);
     }
 
-    /// The tombstones' order: after any prefix of them, no partition is held by a removed member.
+    /// Removes a member. The assignment's tombstone comes first, so that a removed member never holds a partition, even
+    /// if only the first tombstones are appended.
     pub(super) fn remove_member(&mut self, member_id: &str) {
         let id = self.group.id.clone();
         self.put_tombstone(RecordKey::encode_current_assignment(&id, member_id));
@@ -71,7 +72,8 @@ impl<'a> Draft<'a> {
         self.group.to_mut().remove_member(member_id);
     }
 
-    /// Ends the removal of members. The next heartbeat of another member computes the hash of the remaining topics.
+    /// Raises the group's epoch after members were removed. The next heartbeat computes the hash of the remaining
+    /// topics.
     pub(super) fn end_removal(&mut self) {
         self.forget_patterns();
         self.bump_epoch(0);

@@ -30,7 +30,7 @@ pub struct ConsumerGroupHeartbeatRequest {
     pub member_id: String,
     /// The id for a member that joins without one.
     pub fresh_member_id: String,
-    /// 0 joins, -1 leaves, -2 leaves for a while (static members).
+    /// 0 joins, -1 leaves, -2 leaves temporarily (static members).
     pub member_epoch: i32,
     /// `group.instance.id` of a static member.
     pub instance_id: Option<String>,
@@ -108,7 +108,7 @@ struct Outcome {
     upgraded: bool,
     /// The request's epoch if the member leaves: -1 or -2.
     leaves: Option<i32>,
-    /// If the assignment has changed: the epoch in which the member must revoke partitions, if any.
+    /// `None` if the assignment is unchanged. `Some(Some(epoch))` if the member must revoke partitions in that epoch.
     revokes_in: Option<Option<i32>>,
     rebalance_timeout_ms: i32,
 }
@@ -237,7 +237,7 @@ impl GroupShard {
             if bump {
                 draft.bump_epoch(hash);
             } else if unknown {
-                // The epoch was already raised when the hash was reset.
+                // The hash was reset by a change that has already raised the epoch. So only the hash is stored.
                 let epoch = draft.group.epoch.epoch;
                 draft.set_epoch(GroupEpoch {
                     epoch,
@@ -260,7 +260,8 @@ impl GroupShard {
             return Ok((Draft::new(Cow::Borrowed(group)), false));
         }
         let classic = self.groups.get(group_id);
-        // A client that is about to join an empty classic group may also join the consumer group as a classic member.
+        // An empty classic group is replaced even if it has pending member ids. Those clients may join the consumer
+        // group as classic members.
         if let Some(classic) = classic.filter(|group| group.state != GroupState::Empty) {
             let upgraded = match request.member_epoch {
                 0 => self.upgraded(classic, cluster),
@@ -311,8 +312,8 @@ impl GroupShard {
             .assignment_interval_ms
             .unwrap_or(self.config.consumer_assignment_interval_ms);
         let made_at = group.target_epoch.made_at;
-        // Members that join within the interval get one common assignment (KIP-1263). `made_at` may lie ahead of
-        // `now`, if another coordinator's clock was fast.
+        // Members that join within the interval get one common assignment (KIP-1263). `made_at` may be later than `now`
+        // if the previous coordinator's clock was ahead.
         let early = made_at <= now && now.since(made_at) < i64::from(interval);
         group.epoch.epoch > group.target_epoch.epoch && !early
     }
@@ -387,7 +388,7 @@ impl GroupShard {
         };
         match outcome.leaves {
             Some(LEAVES) => timers.forget(member_id),
-            // The session of a static member runs on: the member must return before it ends.
+            // The session of a static member keeps running. The member must return before it expires.
             Some(_) => timers.stop_rebalance(member_id),
             None => {
                 timers.seen_version = Some(cluster.version());
@@ -409,7 +410,7 @@ impl GroupShard {
     }
 }
 
-/// A member's assignment after a heartbeat, and the one before if it has changed.
+/// A member's assignment after a heartbeat, and its previous assignment if that differs.
 pub(super) struct Step {
     pub(super) before: Option<CurrentAssignment>,
     pub(super) current: CurrentAssignment,

@@ -7,7 +7,7 @@ use crate::group::consumer::{AWAY, ConsumerMember};
 use crate::group::record::{Assignment, CurrentAssignment, HeldPartitions};
 use types::ErrorCode;
 
-/// Finds the member, or prepares its joining. Returns the static member that it replaces.
+/// Finds the heartbeat's member, or prepares the group for its join. Returns the static member that it replaces.
 pub(super) fn find_member(
     draft: &mut Draft<'_>,
     request: &ConsumerGroupHeartbeatRequest,
@@ -28,7 +28,8 @@ pub(super) fn find_member(
             }
             Some(holder) if holder == member_id => {}
             Some(holder) if joins => {
-                // A classic member doesn't announce that it leaves for a while.
+                // A static classic member can always be replaced, because its protocol can't announce a temporary
+                // leave.
                 let gone =
                     |member: &ConsumerMember| member.current.epoch == AWAY || member.subscription.classic.is_some();
                 if !draft.group.members.get(&holder).is_some_and(gone) {

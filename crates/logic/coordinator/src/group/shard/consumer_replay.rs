@@ -1,5 +1,5 @@
-//! Replays records of the consumer protocol. Compaction may leave any order of keys, so that only the last record of
-//! each key counts.
+//! Replays records of the consumer protocol. After compaction the keys may come in any order, and only the last record
+//! of each key counts.
 
 use super::GroupShard;
 use crate::encoding::RecordError;

@@ -35,7 +35,7 @@ pub struct GroupShard {
     pub(super) pending_offsets: PendingOffsets,
     /// Offset of the last record replayed.
     pub(super) last_offset: Option<Offset>,
-    /// From `on_load_finished` to `on_unload`.
+    /// True from `on_load_finished` to `on_unload`.
     pub(super) active: bool,
     pub(super) groups: BTreeMap<GroupId, ClassicGroup>,
     /// Groups of the consumer protocol.

@@ -79,8 +79,8 @@ impl GroupShard {
         }
     }
 
-    /// A renewed session leaves the group's timer as it is, so that a heartbeat costs two look-ups in a group of any
-    /// size. The timer then fires early, once in each session, and is set anew.
+    /// Renews a member's session without moving the group's timer. So a heartbeat costs two look-ups in a group of any
+    /// size. The timer then fires early, once in each session, and is set again.
     pub(super) fn restart_session(&mut self, now: TimestampMs, group_id: &str, member_id: &str) {
         let armed_at = self.armed_at(group_id);
         let member = self

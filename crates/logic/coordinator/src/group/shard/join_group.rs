@@ -69,7 +69,7 @@ pub struct JoinGroupResponse {
     pub error: ErrorCode,
     /// -1 if there is an error.
     pub generation_id: i32,
-    /// The group's.
+    /// The group's protocol type.
     pub protocol_type: Option<String>,
     /// The protocol that most members prefer.
     pub protocol_name: Option<String>,
@@ -100,7 +100,8 @@ impl JoinGroupResponse {
 
 impl CoordinatorResponse for JoinGroupResponse {
     fn with_error(self, error: ErrorCode) -> Self {
-        // The new id of a static member must not leak: the client joins again without an id and gets another one.
+        // The error has no member id, because a static member's new id may not be stored. The client joins again
+        // without an id and gets another one.
         Self::error(error, "")
     }
 }
@@ -111,8 +112,8 @@ pub fn new_member_id(client_id: &str, group_instance_id: Option<&str>, random: U
     format!("{}-{}", group_instance_id.unwrap_or(client_id), random.hyphenated())
 }
 
-/// Member ids that a group has assigned and whose clients haven't joined yet. Kafka has no limit. Ours keeps a client
-/// that repeats requests from filling the memory.
+/// The limit for member ids that a group has assigned and whose clients haven't joined yet. Kafka has no limit. Without
+/// one, a client that repeats JoinGroup could fill the memory.
 const MAX_PENDING_MEMBERS: usize = 10_000;
 
 /// Since this version a new dynamic member must join a second time, with its assigned id (KIP-394).
@@ -212,8 +213,8 @@ fn remove_empty_consumer_group(group: &ConsumerGroup, token: ReplyToken, request
     effects
 }
 
-/// Whether the group has room. During the join phase only members that have joined again count, so that a group above
-/// a lowered limit loses the last ones.
+/// Whether the group has room for the member. During the join phase only members that have joined again count. So if
+/// `group.max.size` was lowered, the members that join last are refused.
 fn accepts(group: &ClassicGroup, member_id: &str, max_size: i32) -> bool {
     let max_size = usize::try_from(max_size).unwrap_or(0);
     let member = group.members.get(member_id);
@@ -234,7 +235,7 @@ fn join_new(group: &mut ClassicGroup, turn: &mut Turn, token: ReplyToken, reques
             JoinGroupResponse::error(ErrorCode::InconsistentGroupProtocol, ""),
         );
     } else if fresh.is_empty() || group.members.contains_key(fresh) || group.pending.contains_key(fresh) {
-        // The id must be new. Refusing a known one keeps two members apart.
+        // The generated id must be unused. Otherwise two members would share one id.
         turn.effects
             .reply(token, JoinGroupResponse::error(ErrorCode::UnknownServerError, ""));
     } else if let Some(instance_id) = &request.group_instance_id {
@@ -301,7 +302,7 @@ fn join_known(group: &mut ClassicGroup, turn: &mut Turn, token: ReplyToken, requ
     let answer_from_memory = match group.state {
         // The member didn't receive the response of this generation.
         GroupState::CompletingRebalance => unchanged,
-        // A follower without changes. A join of the leader requests a rebalance.
+        // A follower without changes gets the current generation. A join of the leader requests a rebalance.
         GroupState::Stable => unchanged && !group.is_leader(member_id),
         GroupState::PreparingRebalance | GroupState::Empty | GroupState::Dead => false,
     };

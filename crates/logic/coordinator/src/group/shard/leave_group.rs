@@ -55,7 +55,8 @@ impl CoordinatorResponse for LeaveGroupResponse {
 }
 
 impl GroupShard {
-    /// Removes members. The response waits for the log only if the group has become empty, which is stored.
+    /// Removes members. The response waits for the log only if a record is written. A classic group writes one when
+    /// it has become empty.
     pub fn leave_group(
         &mut self,
         now: TimestampMs,

@@ -63,8 +63,8 @@ impl CoordinatorShard for GroupShard {
         let mut turn = self.turn(now);
         let max_size = usize::try_from(self.config.max_size).unwrap_or(0);
         for group in self.groups.values_mut() {
-            // After a lowered limit, a rebalance keeps the members that join first. A group without a leader was a
-            // consumer group until its last members became classic, and they have yet to join again.
+            // A group above a lowered size limit rebalances, and keeps the members that join first. So does a group
+            // without a leader: it was converted from a consumer group, and its members haven't joined again yet.
             let record = self.metadata.get(&group.id);
             let leaderless = record.is_some_and(|record| record.leader.is_none() && !record.members.is_empty());
             if group.members.len() > max_size || leaderless {
@@ -133,7 +133,7 @@ impl CoordinatorShard for GroupShard {
         cluster: &dyn ClusterView,
     ) -> GroupEffects {
         let error = append_error_for_clients(error);
-        // The refused records may be tombstones of expired offsets, which would be due again at once.
+        // The next expiry check is delayed. If the refused records were its tombstones, it would retry them at once.
         let pause = now.plus_ms(REFUSED_PAUSE_MS);
         self.expiry_at = self.expiry_at.map(|at| at.max(pause));
         let mut effects = GroupEffects {
@@ -143,7 +143,7 @@ impl CoordinatorShard for GroupShard {
         let mut turn = self.turn(now);
         let group_id = match failed.undo {
             Undo::Nothing => {
-                // A group without a record may have become empty.
+                // The failed operation may have left an empty group that has no record. Such groups are removed.
                 let unused = self.groups.values().filter(|group| self.is_unused(group));
                 for id in unused.map(|group| group.id.clone()).collect::<Vec<_>>() {
                     self.remove_if_unused(&id);

@@ -1,6 +1,6 @@
-//! Migration of a group between the protocols while it works (KIP-848). The first member of the consumer protocol
-//! turns a classic group of consumers into a consumer group. When the last such member has left, the remaining
-//! members form a classic group again.
+//! Online migration of a group between the protocols (KIP-848). The first member of the consumer protocol turns a
+//! classic group of consumers into a consumer group. When the last such member has left, the remaining members form a
+//! classic group again.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -43,7 +43,7 @@ impl GroupShard {
         });
         draft.set_epoch(GroupEpoch {
             epoch: classic.generation,
-            // The heartbeat that is being handled computes it.
+            // The current heartbeat computes the hash afterwards.
             metadata_hash: 0,
         });
         let mut taken = BTreeSet::new();
@@ -126,7 +126,7 @@ impl GroupShard {
             );
         }
         group.protocol = group.select_protocol();
-        // The assignment isn't from a leader. A coordinator that replays this record sends the members back to join.
+        // No leader computed this assignment. A coordinator that replays a record without a leader starts a rebalance.
         group.leader = None;
         let record = group.to_record(|_, member| member.assignment.clone());
         draft.remove_group();
@@ -152,7 +152,7 @@ impl GroupShard {
                 effects.reply(token, SyncGroupResponse::error(ErrorCode::RebalanceInProgress));
             }
             timers.restart_session(member_id, now.plus_ms(i64::from(member.session_timeout_ms.max(0))));
-            // Restarts the session in the classic group as well, which stays if the records are refused.
+            // Restarts the session in the classic group, too, because that group remains if the append is refused.
             member.restart_session(now);
         }
     }

@@ -161,7 +161,7 @@ impl GroupShard {
         (effects, OffsetCommitResponse { partitions })
     }
 
-    /// A commit renews the session of a member that is busy with records.
+    /// A commit renews the member's session, because the member may be busy processing records.
     fn restart_session_of_committer(&mut self, now: TimestampMs, request: &OffsetCommitRequest) {
         let state = self.groups.get(request.group_id.as_str()).map(|group| group.state);
         if matches!(state, Some(GroupState::Stable | GroupState::PreparingRebalance)) {
@@ -220,8 +220,8 @@ impl GroupShard {
         Ok(())
     }
 
-    /// Members of a consumer group send their epoch as the generation. One partition that the member doesn't hold
-    /// refuses the whole commit, as in Kafka.
+    /// Members of a consumer group send their epoch as the generation. As in Kafka, the whole commit is refused if one
+    /// of its partitions fails the check.
     fn validate_member_commit(
         &self,
         group: &ConsumerGroup,
@@ -232,7 +232,7 @@ impl GroupShard {
         if request.generation_id < 0 && group.members.is_empty() {
             return Ok(());
         }
-        // The instance id isn't checked: a replaced member is unknown by its member id.
+        // The instance id needs no check, because the member id of a replaced static member is already unknown.
         let member = group.members.get(&request.member_id);
         let member = member.ok_or(ErrorCode::UnknownMemberId)?;
         let is_too_old = committer == Committer::Consumer && request.api_version < FIRST_VERSION_WITH_MEMBER_EPOCHS;

@@ -7,7 +7,7 @@
 //! - for a consumer group: from the commit, in topics that no member is subscribed to;
 //! - for any other group: never.
 //!
-//! A pending offset keeps its partition's committed offset and its group (KAFKA-19163).
+//! While a pending offset exists, neither its partition's committed offset nor its group expires (KAFKA-19163).
 
 use std::borrow::Cow;
 
@@ -20,7 +20,7 @@ use crate::group::consumer::ConsumerGroup;
 use crate::group::record::{CommittedOffset, RecordKey};
 use crate::{CoordinatorRecord, GroupState};
 
-/// Tombstones of one round. The next round follows after a millisecond, so that each append stays small.
+/// The most tombstones in one round of expiry, so that each append stays small. The next round follows after 1 ms.
 const MAX_TOMBSTONES: usize = 2_000;
 
 impl GroupShard {
@@ -95,7 +95,7 @@ impl GroupShard {
         })
     }
 
-    /// Whether the group has no offsets left.
+    /// Writes tombstones for one group's expired offsets. Returns whether the group has no offsets left.
     fn expire_offsets_of(
         &self,
         group_id: &GroupId,

@@ -24,19 +24,19 @@ pub struct OffsetFetchRequest {
     pub topics: Option<Vec<TopicPartitions>>,
     /// The requesting member and its epoch (v9, KIP-848). `None` for administrators and classic members.
     pub member: Option<(String, i32)>,
-    /// What the client needs to know about transactions.
+    /// Whether the client requires stable offsets (KIP-447).
     pub stability: Stability,
 }
 
-/// Whether OffsetFetch may return an offset that a transaction replaces.
+/// Whether OffsetFetch may return an offset that an open transaction is about to replace.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stability {
     /// The last committed offset will do.
     NotRequired,
     /// A partition with a pending offset gets `UNSTABLE_OFFSET_COMMIT` (KIP-447).
     Required,
-    /// The same, at a broker that may have lost the leadership without knowing it. A new committed record proves that no
-    /// other coordinator has newer offsets.
+    /// Like `Required`, on a broker that may have lost the leadership without knowing it. The response waits until a
+    /// new record is committed. That proves that no other coordinator has newer offsets.
     RequiredWithProof,
 }
 
@@ -141,7 +141,8 @@ impl GroupShard {
         effects
     }
 
-    /// A member with a stale epoch must not begin at the offset of the partition's next reader.
+    /// Refuses a member with a stale epoch. It must not start reading at an offset that the partition's next owner
+    /// uses.
     fn validate_offset_fetch(&self, request: &OffsetFetchRequest) -> Result<(), ErrorCode> {
         let (Some((member_id, epoch)), Some(group)) =
             (&request.member, self.consumer_groups.get(request.group_id.as_str()))

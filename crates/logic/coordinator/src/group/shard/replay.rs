@@ -67,7 +67,8 @@ impl GroupShard {
         topics.entry(topic).or_default().insert(partition, offset);
     }
 
-    /// Also removes pending offsets, because compaction removes their records.
+    /// Removes a committed offset. Pending offsets of the key are removed too, because compaction removes their
+    /// records.
     fn replay_offset_tombstone(&mut self, group_id: &str, key: &ReadPartition) {
         self.pending_offsets.remove(group_id, key);
         let (topic, partition) = key;

@@ -119,7 +119,7 @@ fn sync(
             group.park_sync(turn, token, &request.member_id);
             if group.assignment_at.is_some() {
                 // The first assignment of a generation is final (SHARD-4). A leader that repeats its request waits for
-                // it as well.
+                // the commit of that first assignment.
                 group.await_commit(turn);
             } else if group.is_leader(&request.member_id) {
                 let assignments: BTreeMap<_, _> = request
@@ -149,7 +149,8 @@ fn sync(
                 protocol_name: group.protocol.clone(),
                 assignment: member.assignment.clone(),
             };
-            // After loading, a group may be Stable by a record that isn't committed yet.
+            // The response waits for the log, because after loading, the record that made the group Stable may be
+            // uncommitted.
             turn.effects.reply_committed(token, response);
             Ok(())
         }

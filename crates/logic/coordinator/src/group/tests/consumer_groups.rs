@@ -110,7 +110,7 @@ fn a_second_member_gets_its_share_when_the_first_has_given_it_up() {
         (3, Some(0))
     );
     assert_eq!(group.describe().state, ConsumerGroupState::Reconciling);
-    // The first member learns of it, and keeps its epoch until it has revoked the partitions.
+    // The first member gets its smaller assignment, and keeps its epoch until it has revoked the other partitions.
     let (epoch, kept) = group.tell("a", 2, &all);
     let kept = kept.unwrap();
     assert_eq!((epoch, count(&kept)), (2, 2));
@@ -352,7 +352,7 @@ fn a_name_changes_its_protocol_when_nobody_is_there() {
     };
     let token = group.shell.join(knowing);
     assert_eq!(group.shell.joined(token).error, ErrorCode::MemberIdRequired);
-    // Ids whose clients haven't joined don't take the room of others.
+    // Pending member ids don't count towards the group's size limit.
     assert_eq!(group.send(&joining("a", &["t"])).error, ErrorCode::None);
 }
 

@@ -80,7 +80,7 @@ fn a_member_that_is_behind_commits_for_partitions_that_it_has_kept() {
         assert_eq!(commit(&mut group, "a", 2, &kept), ErrorCode::None);
         assert_eq!(commit(&mut group, "a", 1, &kept), ErrorCode::StaleMemberEpoch);
         assert_eq!(commit(&mut group, "a", 4, &kept), ErrorCode::StaleMemberEpoch);
-        // One revoked partition refuses the whole commit.
+        // The whole commit is refused if one of its partitions was revoked.
         assert_eq!(
             commit(&mut group, "a", 2, &[kept[0], got[0]]),
             ErrorCode::StaleMemberEpoch
@@ -141,7 +141,7 @@ fn another_assignor_begins_another_epoch() {
         assert_eq!(answer.error, ErrorCode::None);
         (answer.member_epoch, group.describe().assignor)
     };
-    // It is the default assignor.
+    // `uniform` is the default assignor.
     assert_eq!(ask_for("a", 2, "uniform"), (2, "uniform".into()));
     assert_eq!(ask_for("a", 2, "range"), (3, "range".into()));
     assert_eq!(ask_for("a", 3, "range"), (3, "range".into()));

@@ -79,7 +79,7 @@ impl World {
         }
     }
 
-    /// The fourth is a static member.
+    /// The fourth client is a static member.
     fn instance(at: usize) -> Option<String> {
         (at == 3).then(|| "i3".to_owned())
     }

@@ -150,7 +150,7 @@ fn request(offset: i64) -> OffsetCommitRequest {
 }
 
 proptest! {
-    /// KAFKA-5247, redpanda#10669.
+    /// A regression test for KAFKA-5247 and redpanda#10669.
     #[test]
     fn the_last_committed_record_wins_live_and_after_any_load(
         steps in prop::collection::vec((0..8, 0..3_i64), 1..30),
@@ -200,7 +200,7 @@ fn a_deleted_offset_group_or_topic_does_not_return_with_the_marker() {
     }
 }
 
-/// KAFKA-19163.
+/// A regression test for KAFKA-19163.
 #[test]
 fn nothing_expires_while_an_offset_is_pending() {
     for has_committed in [false, true] {

@@ -15,11 +15,11 @@ use crate::image::MetadataImage;
 use crate::proto::{BrokerChange, DirectoriesOfflineRequest, DirectoriesOfflineResponse, DirectoryIds, ReplicaOf};
 use crate::record::uuid_bytes;
 
-/// The most replicas in one decision. The broker reports the others again.
+/// The most replicas in one decision. The broker reports the remaining ones again.
 const REPLICAS_MAX: usize = 2_000;
 
 /// Decides on failed directories. A replica that is the last member of its ISR stays in it, but doesn't lead (META-3).
-/// Its records return with the disk.
+/// Its records are available again when the disk is back.
 ///
 /// The broker's record comes last. If only a part of the records is committed, the broker reports the other replicas
 /// again.

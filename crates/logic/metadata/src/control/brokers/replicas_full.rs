@@ -13,7 +13,8 @@ use crate::control::{BrokerEpochError, ControlContext, Decision};
 use crate::image::{MetadataImage, replica_records};
 use crate::proto::{BrokerChange, MetadataRecord, PartitionId, ReplicasFullRequest, ReplicasFullResponse};
 
-/// The most full replicas in one decision, and the most with room again. The broker reports the others again.
+/// One decision handles at most this many full replicas, and as many with room again. The broker reports the rest
+/// again.
 const REPLICAS_MAX: usize = 2_000;
 
 /// Decides on full replicas, and on those with room again.

@@ -13,8 +13,8 @@ use crate::proto::{
     MetadataRecord,
 };
 
-/// The quotas of users and client ids. Those with a largest value only accept whole numbers. Many users set the largest
-/// value for "no limit".
+/// The quota keys of users and client ids, each with its maximum. A key with a maximum accepts only whole numbers. Many
+/// users set the maximum for "no limit".
 const CLIENT_KEYS: [(&str, Option<f64>); 4] = [
     ("producer_byte_rate", Some(LONG_MAX)),
     ("consumer_byte_rate", Some(LONG_MAX)),
@@ -110,7 +110,7 @@ fn alter(image: &MetadataImage, change: &ClientQuotaChange) -> Result<Vec<Metada
     let before = image.client_quota(&entity);
     let mut records = Vec::new();
     for ClientQuotaOperation { key, value } in &change.operations {
-        // Like Kafka, it accepts the removal of an unknown key.
+        // As in Kafka, the removal of an unknown key is accepted.
         if let Some(value) = value {
             let known = keys.iter().find(|(name, _)| name == key);
             let (_, largest) = known.ok_or_else(|| AlterClientQuotasError::InvalidKey(key.clone()))?;

@@ -13,8 +13,8 @@ use crate::image::{ConfigMap, ConfigResource};
 #[derive(Debug, Clone, Default)]
 pub struct KafkaConfigRules {
     broker: BrokerDefaults,
-    /// Whether changes of broker resources are for this broker. Then they are checked together with its file and its
-    /// other values.
+    /// Whether broker resources refer to this broker. If so, a change is checked together with the broker's properties
+    /// file and its other values.
     is_for_own: bool,
 }
 
@@ -56,7 +56,7 @@ pub fn stored_value_error(resource: &ConfigResource, key: &str, value: &str) -> 
         ConfigResource::Broker(_) => validate_broker_config(key, value, BrokerScope::Broker),
         ConfigResource::DefaultBroker => validate_broker_config(key, value, BrokerScope::Cluster),
         ConfigResource::Group(_) => validate_group_config(key, value),
-        // A subscription stays as it was stored. Without an invalid `match` it would apply to every client.
+        // A stored subscription is never filtered. If an invalid `match` were dropped, it would apply to every client.
         ConfigResource::ClientMetrics(_) => Ok(()),
     };
     checked.err()

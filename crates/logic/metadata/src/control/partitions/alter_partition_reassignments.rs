@@ -103,8 +103,8 @@ fn reassign(
             if keep_replication_factor && target.len() != from {
                 return Err(ReassignmentError::OtherReplicationFactor { from, to: target.len() });
             }
-            // As in Kafka, a replica that an earlier reassignment has added to the ISR stays until this one is
-            // complete, because writes may wait for it. So does a replica in the ELR, because it can be elected
+            // As in Kafka, a replica that an earlier reassignment has added to the ISR stays until the new reassignment
+            // is complete, because writes may wait for it. A replica in the ELR stays too, because it can be elected
             // (KIP-966).
             let not_in_sync = difference(&partition.adding, &partition.isr);
             let not_there_yet = difference(&not_in_sync, &partition.elr);
@@ -124,7 +124,7 @@ fn reassign(
     Ok(builder.replicas(replicas, adding, removing).build())
 }
 
-/// Whether no electable replica would remain. Electable are the ISR, else the ELR, else the last known ELR.
+/// Whether no electable replica would remain. These are the ISR, or if it is empty the ELR, or else the last known ELR.
 fn removes_every_electable(partition: &PartitionRegistration, replicas: &[types::BrokerId]) -> bool {
     let may_lead = [&partition.isr, &partition.elr, &partition.last_known_elr];
     let may_lead = may_lead.into_iter().find(|members| !members.is_empty());

@@ -21,7 +21,7 @@ pub fn is_waiting_for_reports(partition: &PartitionRegistration) -> bool {
         && !partition.last_known_elr.is_empty()
 }
 
-/// Decides by the reports that the controller has collected. The response leaves out partitions that lack reports.
+/// Elects by the log ends that the replicas have reported. The response leaves out partitions that lack reports.
 pub fn elect_last_known(
     image: &MetadataImage,
     request: &ElectLastKnownRequest,

@@ -361,7 +361,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             .partition
             .leader
             .filter(|leader| self.isr.contains(leader) && self.liveness.may_stay(self.id, *leader));
-        // A leader in controlled shutdown serves its clients until it stops. An unreachable successor couldn't.
+        // A reachable leader in controlled shutdown still serves clients, so it wins over an unreachable successor.
         let clean = self
             .elect_in_sync(|id| self.liveness.takes_writes(self.id, id))
             .or_else(|| self.elect_clean(elr, reachable))

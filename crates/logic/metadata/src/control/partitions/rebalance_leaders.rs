@@ -46,7 +46,7 @@ fn elect_preferred(
     let misplaced = partition.preferred_leader() == Some(preferred)
         && partition.leader.is_some_and(|leader| leader != preferred)
         && partition.isr.contains(&preferred)
-        // This replica is full, so another member leads (META-11).
+        // A full preferred replica isn't elected, so another member leads (META-11).
         && !image.is_replica_full(id, preferred);
     if !misplaced {
         return None;

@@ -14,9 +14,9 @@ use crate::proto::{
     ScramUserResult, UserScramCredential,
 };
 
-/// Every node keeps all users in memory.
+/// The limit exists because every node keeps all users in memory.
 const USERS_MAX: usize = 250_000;
-/// Clients draw salts of up to 64 bytes.
+/// Clients generate salts of up to 64 bytes, far below this limit.
 const SALT_BYTES_MAX: usize = 1_024;
 
 pub(crate) fn alter_scram_credentials(

@@ -7,9 +7,9 @@ use crate::control::{ApiError, Decision};
 use crate::image::MetadataImage;
 use crate::proto::{CreateTokenRequest, DelegationToken, Message};
 
-/// Every node keeps all tokens in memory. Expired ones count until they are removed.
+/// The limit exists because every node keeps all tokens in memory. Expired ones count until they are removed.
 const TOKENS_MAX: usize = 50_000;
-/// One user can't use up the tokens of all others.
+/// Keeps one user from using up the limit for all tokens.
 const TOKENS_OF_REQUESTER_MAX: usize = 10_000;
 const RENEWERS_MAX: usize = 100;
 const TOKEN_BYTES_MAX: usize = 4_096;

@@ -9,7 +9,8 @@ use crate::levels::Level;
 /// The most changes in one request, as Kafka's `MAX_RECORDS_PER_USER_OP`.
 pub(super) const CHANGES_MAX: usize = 10_000;
 
-/// A broker checks this before it sends a request about security, which a controller of release 0.1 wouldn't know.
+/// Checks that the cluster's level allows security requests. A broker calls this before it sends one, because a
+/// controller of release 0.1 wouldn't know the request.
 ///
 /// # Errors
 /// The cluster's level is too low.

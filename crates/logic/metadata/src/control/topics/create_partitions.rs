@@ -59,7 +59,8 @@ pub enum CreatePartitionsError {
 
 /// Decides on new partitions. With `validate_only` there are no records, but the same response.
 ///
-/// The response begins with the topics that are refused without a look at the image. A duplicate name has one result.
+/// The response begins with the duplicate names and the topics with an empty assignment list. A duplicate has one
+/// result.
 pub fn create_partitions(
     image: &MetadataImage,
     request: &CreatePartitionsRequest,

@@ -48,7 +48,7 @@ pub enum CreateTopicError {
     /// Not enough brokers.
     #[error(transparent)]
     Placement(#[from] PlacementError),
-    /// Too few brokers are registered, and the request is to wait for them.
+    /// Too few brokers are registered, and the request asks to wait for them.
     #[error("replication factor {wanted} needs {wanted} brokers, registered: {registered}")]
     WaitForBrokers {
         /// The replication factor.
@@ -56,7 +56,7 @@ pub enum CreateTopicError {
         /// Registered brokers.
         registered: usize,
     },
-    /// No broker is active yet, and the request is to wait for one.
+    /// No broker is active yet, and the request asks to wait for one.
     #[error("no broker is active yet")]
     WaitForActiveBroker,
     /// Too many partitions.
@@ -73,7 +73,8 @@ pub enum CreateTopicError {
 /// Decides on new topics. Each succeeds or fails by itself. With `validate_only` there are no records, and the same
 /// response without topic ids.
 ///
-/// The response begins with the names that are refused for themselves. A duplicate name has one result.
+/// The response begins with the duplicate names and the metadata log's name, which are refused. A duplicate has one
+/// result.
 pub fn create_topics(
     image: &MetadataImage,
     request: &CreateTopicsRequest,

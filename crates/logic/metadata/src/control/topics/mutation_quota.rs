@@ -11,7 +11,8 @@ pub trait MutationMeter {
     /// Charges a client for created or deleted partitions. Returns its throttle time in milliseconds.
     ///
     /// # Errors
-    /// A strict client is already throttled. It isn't charged.
+    /// The client is already throttled, and its request is strict: it is refused instead of delayed. Nothing is
+    /// charged.
     fn charge(
         &mut self,
         image: &MetadataImage,
@@ -24,7 +25,7 @@ pub trait MutationMeter {
     fn take_back(&mut self, image: &MetadataImage, client: &MutationClient, partitions: usize);
 }
 
-/// A strict client sent a request while it was throttled.
+/// A throttled client sent a strict request, which is refused instead of delayed (KIP-599).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("The throttling quota has been exceeded.")]
 pub struct QuotaUsedUp {

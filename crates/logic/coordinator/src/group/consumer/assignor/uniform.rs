@@ -1,5 +1,5 @@
-//! `uniform`: members with equal subscriptions get numbers of partitions that differ by at most one. With different
-//! subscriptions the numbers are as even as these allow. Members keep their partitions as far as possible.
+//! `uniform`: members with equal subscriptions get numbers of partitions that differ by at most one. Otherwise the
+//! numbers are as even as the subscriptions allow. Members keep their partitions as far as possible.
 //!
 //! There are two steps. First, each member keeps its previous partitions, up to its share. Then the free partitions
 //! go to the members with the fewest. With different subscriptions, a third step moves partitions from members with
@@ -120,8 +120,8 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// Moves one partition at a time from the subscriber with the most to the one with the fewest, while they differ
-    /// by two or more. Each move lowers the sum of squares, so that this ends.
+    /// Moves one partition at a time from the subscriber with the most to the one with the fewest, while they differ by
+    /// two or more. The loop ends, because each move lowers the sum of the squared partition counts.
     fn balance(&mut self) {
         let topics: Vec<TopicId> = self.partitions.keys().copied().collect();
         let mut moved = true;
