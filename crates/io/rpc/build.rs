@@ -3,7 +3,7 @@
 use std::path::Path;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    // Read at run time, because checkouts with a common target directory also share this compiled program.
+    // The variable is read at run time, because checkouts with a common target directory share this compiled script.
     let root = Path::new(&std::env::var_os("CARGO_MANIFEST_DIR").ok_or("cargo names the crate's folder")?)
         .join("../../../proto");
     for file in [

@@ -17,7 +17,7 @@ use sasl::scram::{ITERATIONS, ScramCredential, ScramMechanism, token_password};
 
 use crate::failure::Failure;
 
-/// The most tokens whose derived keys are kept.
+/// The limit of the cache for the derived keys of delegation tokens.
 const DERIVED_TOKENS_MAX: usize = 4_096;
 
 /// Returns the current metadata of the role that a listener belongs to.
@@ -25,9 +25,10 @@ pub type Images = Arc<dyn Fn() -> Arc<MetadataImage> + Send + Sync>;
 
 #[derive(Debug, Default)]
 pub(crate) struct ScramCredentials {
-    /// Empty on a broker's listener. The keys are derived at the first login, to keep the start short.
+    /// The SCRAM users of a new cluster. Empty on a broker's listener. Their keys are derived at the first login, to
+    /// keep the start short.
     pub(crate) first_users: Vec<(FirstUser, OnceLock<ScramCredential>)>,
-    /// The user with which this node logs in to this listener of other nodes.
+    /// The user with which this node logs in to the same listener on other nodes.
     pub(crate) own_user: Option<String>,
     /// `delegation.token.secret.key`.
     pub(crate) token_key: Option<Secret>,
@@ -59,12 +60,13 @@ impl ScramCredentials {
         Err(other.map_or(Failure::UnknownUser, |other| Failure::OtherScram(other.name())))
     }
 
-    /// Whether a login of this user rests on the first users alone.
+    /// Whether this user's login is valid only until the node has metadata, because it relies on `first_users`.
     pub(crate) fn is_provisional(&self, image: &MetadataImage, user: &str) -> bool {
         image.cluster_id().is_none() && self.own_user.as_deref() != Some(user)
     }
 
-    /// The credential of a controller's own password, with the salt of `stored`. `None` for other users.
+    /// Derives a credential from this controller's own password, with the salt of `stored`. Returns `None` unless
+    /// `user` is the user with which this controller logs in.
     pub(crate) async fn of_own_login(
         &self,
         user: &str,
@@ -108,7 +110,7 @@ impl ScramCredentials {
     }
 }
 
-/// A credential that only this process uses.
+/// Derives a credential with a random salt. Only this process uses the credential.
 pub(crate) fn derive(mechanism: ScramMechanism, password: &Secret) -> ScramCredential {
     ScramCredential::from_password(mechanism, password, &random_salt(), *ITERATIONS.start())
 }

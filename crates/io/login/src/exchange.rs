@@ -1,7 +1,7 @@
 //! The frames of a SASL login, as in Kafka's `SaslServerAuthenticator` (LOGIN-1).
 //!
-//! A client may send ApiVersions, and then sends SaslHandshake. After version 1 of it, each message of the mechanism
-//! is a SaslAuthenticate request. After version 0, the messages are bare frames, and a failure has no answer.
+//! A client may send ApiVersions, and then sends SaslHandshake. After a handshake of version 1, each message of the
+//! mechanism is a SaslAuthenticate request. After version 0, the messages are bare frames, and a failure has no answer.
 
 use std::time::Duration;
 
@@ -112,7 +112,7 @@ impl<'a> Exchange<'a> {
         self.respond(&response).await
     }
 
-    /// Answers the waiting SaslAuthenticate request with a failure, or a second SaslHandshake.
+    /// Answers the waiting request with an error. It is a SaslAuthenticate request, or an illegal second SaslHandshake.
     pub(crate) async fn refuse(&mut self, message: String) -> Result<(), Failure> {
         match self.request.as_ref().map(|request| ApiKey::try_from(request.api_key)) {
             Some(Ok(ApiKey::SaslHandshake)) => self.answer_handshake(ErrorCode::IllegalSaslState, Vec::new()).await,

@@ -26,7 +26,7 @@ use wire::{ConnectError, Connector, FrameReader, prove_password, scram_nonce, wr
 
 use crate::failure::Failure;
 
-/// As the size of a Kafka request, these bytes would mean more than 1 GB.
+/// The first bytes of a greeting. No Kafka request begins with them, because as a size they would mean more than 1 GB.
 pub(crate) const MAGIC: &[u8; 4] = b"NODE";
 pub(crate) const MECHANISM: ScramMechanism = ScramMechanism::Sha256;
 /// The time for a node's login and greeting.
@@ -36,7 +36,7 @@ const MESSAGE_BYTES_MAX: usize = 16 * 1024;
 /// A refused node tries again many times a second. It logs the refusal only once in this time.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The caller's half.
+/// The calling node's side of the greeting.
 #[derive(Debug)]
 pub(crate) struct Greeter {
     pub(crate) connector: Connector,

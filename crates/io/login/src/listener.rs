@@ -26,7 +26,7 @@ use crate::session::Session;
 pub struct SecuredListener {
     pub(crate) name: String,
     pub(crate) tls: Option<Arc<tls::Server>>,
-    /// Empty without SASL.
+    /// The enabled SASL mechanisms. Empty without SASL.
     pub(crate) offers: Vec<Offer>,
     pub(crate) scram: ScramCredentials,
     pub(crate) login_max_bytes: usize,
@@ -43,9 +43,10 @@ pub struct Authenticated {
     pub stream: Stream,
     /// The peer's identity.
     pub principal: Principal,
-    /// With SASL.
+    /// The session of the SASL login. `None` without SASL.
     pub session: Option<Box<Session>>,
-    /// With TLS: whether the peer has shown a node's certificate, or why not.
+    /// Whether the peer has shown a trusted node certificate. `Err` has the reason if its certificate was refused.
+    /// `None` without TLS.
     pub(crate) node_certificate: Option<Result<(), Option<tls::HandshakeError>>>,
 }
 
@@ -69,7 +70,8 @@ impl Authenticated {
         }
     }
 
-    /// Whether the peer may send Kafka's requests. A node's certificate may be valid only for servers.
+    /// Whether the peer may send Kafka's requests. A peer with a node certificate may not, because that certificate may
+    /// be valid only for servers.
     #[must_use]
     pub fn may_be_client(&self) -> bool {
         self.node_certificate != Some(Ok(()))
@@ -95,7 +97,7 @@ impl SecuredListener {
         api_versions: ApiVersions<'_>,
     ) -> Option<Authenticated> {
         let _ = tcp.set_nodelay(true);
-        // A silent connection takes no place among the pending logins.
+        // A connection counts as a pending login only after it has sent its first byte.
         timeout(DEADLINE, tcp.readable()).await.ok()?.ok()?;
         let mut attempt = Attempt::default();
         // The box keeps the login's state out of the connection's task, which lives much longer.
@@ -140,7 +142,8 @@ impl SecuredListener {
         Ok(peer)
     }
 
-    /// Runs SASL from the handshake on, and answers a failure after the delay. `earlier` is the connection's session so far.
+    /// Runs SASL, beginning with the SaslHandshake request. A failure is answered after `failure_delay`. `earlier` is
+    /// the current session if the client re-authenticates.
     pub(crate) async fn authenticate(
         self: &Arc<Self>,
         exchange: &mut Exchange<'_>,
@@ -231,7 +234,7 @@ impl SecuredListener {
         };
         self.metrics.count_login(&self.name, mechanism, result);
         let (listener, user) = (&self.name, attempt.user.as_deref());
-        // As a string, the reason is escaped. It may quote the client.
+        // The reason may quote the client. It is logged as a string, so that control characters are escaped.
         let log = |failure: Failure| tracing::info!(%address, %listener, %mechanism, user, reason = failure.to_string(), "failed authentication");
         outcome.map_err(log).ok()
     }

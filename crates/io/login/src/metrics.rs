@@ -44,7 +44,7 @@ impl LoginMetrics {
             .inc();
     }
 
-    /// Counts a connection that was closed by LOGIN-4.
+    /// Counts a connection that was closed because its session expired or its credential was deleted (LOGIN-4).
     pub fn count_ended_session(&self, listener: &str) {
         self.ended_sessions
             .get_or_create(&[("listener", listener.to_owned())])

@@ -1,4 +1,4 @@
-//! Loads a node's stores, keys and logins at its start, so that a mistake ends the start.
+//! Loads a node's keystores, truststores, keys and logins at its start, so that a wrong setting fails the start.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -28,10 +28,10 @@ pub struct NodeSecurity {
     pub metrics: LoginMetrics,
     /// Calls the internal services of other nodes.
     pub network: GrpcNetwork,
-    /// Connects to the inter-broker listener of others for Kafka's requests.
+    /// Opens connections for Kafka's requests to the inter-broker listener of other brokers.
     pub broker_client: Connector,
     pub(crate) rules: NodeRules,
-    /// By the name of the listener that they are configured for.
+    /// The users of keystores and truststores, by the name of the listener that the stores are configured for.
     pub(crate) stores: BTreeMap<String, Stores>,
     listeners: BTreeMap<String, Arc<SecuredListener>>,
 }
@@ -88,7 +88,8 @@ impl NodeSecurity {
                     .push(Arc::clone(client));
             }
         }
-        // As in Kafka. It finds most mistakes at the first broker of a rolling restart.
+        // Like Kafka, check that the broker trusts its own certificate. In a rolling restart, this finds most mistakes
+        // at the first broker.
         security
             .to_brokers
             .tls

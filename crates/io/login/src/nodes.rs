@@ -1,4 +1,4 @@
-//! Decides which peers may call the internal services. gRPC sees no byte of the others.
+//! Decides which peers may call the internal services. No byte of a refused peer reaches gRPC.
 //!
 //! - NODE-1: with an authorizer, the peer is a super user or has `ClusterAction` on the cluster, for as long as it is
 //!   connected. Before this node has metadata, only super users pass.
@@ -22,9 +22,9 @@ use crate::failure::Failure;
 use crate::listener::Authenticated;
 use crate::{NodeSecurity, greeting};
 
-/// The first byte of HTTP/2. As the start of a Kafka request, it would mean more than 1 GB.
+/// The first byte of an HTTP/2 connection. No Kafka request begins with it, because its size would exceed 1 GB.
 const HTTP2: u8 = b'P';
-/// Slows down guesses and retries.
+/// The delay before a node is refused. It slows down retries and guesses of the secret.
 const REFUSAL_DELAY: Duration = Duration::from_millis(100);
 
 /// What a node must prove.
@@ -49,7 +49,7 @@ enum NodeRefusal {
     WrongSecret,
 }
 
-/// Whether the first byte after the login begins a call of another node, and no Kafka request.
+/// Whether the first byte after the login begins another node's call rather than a Kafka request.
 #[must_use]
 pub fn begins_like_a_node(first_byte: u8) -> bool {
     first_byte == HTTP2 || first_byte == greeting::MAGIC[0]
@@ -81,7 +81,8 @@ impl NodeSecurity {
             .authorizer
             .clone()
             .filter(|authorizer| !authorizer.is_super_user(&principal));
-        // If a node's super user is deleted by mistake, the cluster keeps running, and the operator can create it again.
+        // Without an authorizer, a node's connection outlasts its user, unless the login was provisional. So the
+        // cluster keeps running if that user is deleted by mistake, and the operator can create the user again.
         let session = session.filter(|session| authorizer.is_some() || session.is_provisional);
         if authorizer.is_none() && session.is_none() {
             return Some((stream, None));
@@ -96,7 +97,7 @@ impl NodeSecurity {
 }
 
 impl NodeRules {
-    /// `None` if the connection ends first, or is no node's.
+    /// Decides whether the peer is admitted as a node. `None` if the connection ends first, or the peer isn't a node.
     async fn judge(&self, peer: &mut Authenticated, host: IpAddr, images: &Images) -> Option<Result<(), NodeRefusal>> {
         let greets = peer.stream.peek_byte().await.ok()?? != HTTP2;
         let signature = if greets {
@@ -114,7 +115,7 @@ impl NodeRules {
             sleep(REFUSAL_DELAY).await;
         }
         if greets {
-            // gRPC notices a broken connection, and a refusal must be logged in any case.
+            // A write error is ignored. gRPC notices a broken connection, and a refusal must be logged in any case.
             let _ = greeting::answer(&mut peer.stream, &verdict).await;
         }
         Some(verdict.map(drop))
@@ -131,7 +132,7 @@ impl NodeRules {
     }
 }
 
-/// NODE-1.
+/// Whether the peer is a super user or has `ClusterAction` (NODE-1). Always true without an authorizer.
 fn has_cluster_action(
     authorizer: Option<&StandardAuthorizer>,
     principal: &Principal,

@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::failure::Failure;
 
-/// With frames of the default limit, so many logins need at most 256 MiB.
+/// The most logins in progress. With the default limit on a frame's size, they need at most 256 MiB together.
 const PLACES: usize = 512;
 const PLACES_PER_ADDRESS: usize = PLACES / 2;
 /// The time for a login. Java's clients give up after 10 to 30 s.

@@ -14,19 +14,20 @@ use crate::{Images, NodeSecurity, SecurityError};
 /// How often the files are compared.
 const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 
-/// All users of the stores of one listener.
+/// The TLS server and the TLS clients that use one listener's keystore and truststore.
 #[derive(Debug, Default)]
 pub(crate) struct Stores {
     /// `None` for the controllers' listener on a node that is only a broker.
     pub(crate) server: Option<Arc<tls::Server>>,
-    /// The connections to this listener of other nodes.
+    /// The clients that connect to the same listener on other nodes.
     pub(crate) clients: Vec<Arc<tls::Client>>,
     /// The error of the last reload, which is logged only once.
     last_error: Mutex<Option<String>>,
 }
 
 impl NodeSecurity {
-    /// Follows changed files and settings until the runtime ends. It returns at once on a node without TLS.
+    /// Reloads the stores whenever their files or settings change, until the runtime ends. Returns at once on a node
+    /// without TLS.
     pub async fn watch_stores(self: Arc<Self>, config: Arc<ServerConfig>, images: Images) {
         while !self.stores.is_empty() {
             sleep(WATCH_INTERVAL).await;
@@ -39,13 +40,14 @@ impl NodeSecurity {
         }
     }
 
-    /// Loads the stores that have changed, because the operator says that the files are complete. It blocks.
+    /// Loads changed stores without waiting for their files to settle, because the operator says that they are
+    /// complete. It blocks.
     pub fn reload_stores_at_once(&self, config: &ServerConfig, configs: &BrokerDefaults) {
         self.reload_stores(config, configs);
         self.reload_stores(config, configs);
     }
 
-    /// A changed file is loaded by the second call that sees the same content.
+    /// Reloads changed stores. A changed file is loaded only when two calls in a row have seen the same content.
     fn reload_stores(&self, config: &ServerConfig, configs: &BrokerDefaults) {
         for (name, stores) in &self.stores {
             let reloaded = settings(config, configs, name).and_then(|settings| stores.reload(&settings));
@@ -96,7 +98,7 @@ impl Stores {
     }
 }
 
-/// The current settings for a listener. Only those of the node's own listeners can change while it runs.
+/// The current TLS settings for a listener. They can change at run time only if this node has the listener itself.
 fn settings(config: &ServerConfig, configs: &BrokerDefaults, name: &str) -> Result<TlsConfig, SecurityError> {
     let mut own = config.listeners.broker.iter().chain(&config.listeners.controller);
     Ok(match own.find(|listener| listener.name == name) {

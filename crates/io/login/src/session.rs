@@ -27,7 +27,8 @@ pub struct Session {
     pub(crate) mechanism: Mechanism,
     pub(crate) user: String,
     pub(crate) token_id: Option<String>,
-    /// The session ends when the node gets metadata, which may have another password.
+    /// Whether the login happened before the node had metadata. Such a session ends when the metadata arrives, because
+    /// the metadata may have another password.
     pub(crate) is_provisional: bool,
     pub(crate) ends_at: Option<Instant>,
     pub(crate) renewed_at: Option<Instant>,
@@ -50,14 +51,15 @@ impl Session {
         Err(reason)
     }
 
-    /// Whether a SaslHandshake request begins a renewal. Otherwise it is a request like any other.
+    /// Whether a SaslHandshake request would begin a re-authentication now. If not, it is handled as an ordinary
+    /// request.
     #[must_use]
     pub fn is_renewable(&self) -> bool {
         self.ends_at.is_some() && self.renewed_at.is_none_or(|at| at.elapsed() >= RENEWAL_INTERVAL_MIN)
     }
 
-    /// Runs the login that `handshake` begins. All earlier requests must be answered. After `None`, which is logged, the
-    /// connection must be closed.
+    /// Re-authenticates the client, beginning with `handshake`. All earlier requests must have been answered. A failure
+    /// is logged and returns `None`, and the caller must then close the connection.
     pub async fn renew(
         &self,
         mut stream: impl AsyncRead + AsyncWrite + Unpin + Send,

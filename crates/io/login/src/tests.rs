@@ -314,7 +314,7 @@ async fn a_node_needs_cluster_action_for_as_long_as_it_is_connected() {
     let node = node.in_cluster();
     let alice = node.call("alice", "").await.unwrap().unwrap();
     let bob = node.call("bob", "").await.unwrap().unwrap();
-    // Allows ClusterAction to bob, and so to no other user.
+    // Allows ClusterAction to bob. The cluster then has an ACL, so other users are denied.
     node.replay(proto::AccessControlEntry {
         resource_type: 4,
         resource_name: "kafka-cluster".to_owned(),

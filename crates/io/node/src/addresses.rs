@@ -1,4 +1,4 @@
-//! Where nodes reach each other, by the configuration.
+//! Derives from the configuration the addresses at which nodes reach each other.
 
 use config::{Endpoint, ServerConfig};
 use controller::raft::{MemberListener, VoterAddress};
@@ -19,14 +19,16 @@ pub(crate) fn voters(config: &ServerConfig) -> Vec<VoterAddress> {
     listed.chain(servers).collect()
 }
 
-/// Where the others reach this controller, in the order of `controller.listener.names`. The list of voters has the address of
-/// the first listener. Otherwise the advertised listener counts, then the listener itself.
+/// The addresses at which other nodes reach this controller, in the order of `controller.listener.names`. The first
+/// listener's address comes from `controller.quorum.voters`, if this node is listed there. Otherwise the advertised
+/// address is used, or else the bound one.
 pub(crate) fn controller_listeners(config: &ServerConfig, host_name: &str) -> Vec<MemberListener> {
     let all = &config.listeners;
     let listed = config.quorum.voters.iter().find(|voter| voter.id == config.node_id);
     let mut listed = listed.map(|voter| &voter.endpoint);
     let has_host = |endpoint: &&Endpoint| !endpoint.host.is_empty() && !endpoint.is_unroutable();
-    // A listener on all interfaces gets the host of another one. Without any, it gets the machine's name, as in Kafka.
+    // A listener on all interfaces is advertised with the host of this node's voter entry, or of an advertised
+    // listener. If neither has a host, the machine's name is used, as in Kafka.
     let mut known = listed
         .into_iter()
         .chain(all.advertised_controller.iter().map(|own| &own.endpoint));

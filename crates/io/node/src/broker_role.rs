@@ -1,4 +1,4 @@
-//! Starts the broker, and ends it in good order.
+//! Starts the broker, and shuts it down cleanly.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,9 +17,10 @@ use crate::environment::NodeEnvironment;
 use crate::error::{NodeError, NodeFault};
 use crate::ports::Ports;
 
-/// Controlled shutdown takes at most this: a leadership that no other replica can take must not keep the process.
+/// The time limit of a controlled shutdown. A leadership that no other replica can take must not keep the process
+/// alive.
 const CONTROLLED_SHUTDOWN: Duration = Duration::from_secs(20);
-/// Without an active controller for this long, no leadership will move.
+/// A controlled shutdown gives up after this time without an active controller, because no leadership can move.
 const CONTROLLER_MISSING: Duration = Duration::from_secs(1);
 
 /// A running broker and its listeners.
@@ -78,7 +79,7 @@ impl<P: Ports> BrokerRole<P> {
         })
     }
 
-    /// Waits until the controller has committed the registration, then marks the directories as this incarnation's.
+    /// Waits until the controller has committed the registration, then records the registration in each log directory.
     pub(crate) async fn registered(&self, identity: &PeerIdentity) -> Result<(), NodeError> {
         let mut session = self.session.clone();
         let epoch = session.wait_for(|state| state.broker_epoch.is_some()).await;
@@ -93,7 +94,7 @@ impl<P: Ports> BrokerRole<P> {
         Ok(())
     }
 
-    /// Waits for a fault that the broker can't go on with.
+    /// Waits for a fault that is fatal for the broker.
     pub(crate) async fn fault(&self) -> NodeFault {
         let (mut faults, mut session) = (self.broker.faults(), self.session.clone());
         tokio::select! {
@@ -120,8 +121,8 @@ impl<P: Ports> BrokerRole<P> {
     }
 }
 
-/// Waits until the controller lets the broker stop. False without an active controller: all nodes stop at once, or the quorum is
-/// lost.
+/// Waits until the controller lets the broker stop. Returns false if there is no active controller, for example because
+/// all nodes stop at once or the quorum is lost.
 async fn leaderships_moved(session: &mut watch::Receiver<SessionState>) -> bool {
     loop {
         let state = session.borrow_and_update().clone();

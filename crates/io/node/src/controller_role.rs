@@ -16,7 +16,8 @@ use crate::environment::NodeEnvironment;
 use crate::error::NodeError;
 use crate::ports::Ports;
 
-/// Starts the quorum's member and serves it. `named`: the cluster that the node's directories belong to.
+/// Starts this node's member of the quorum, and serves its listeners. `named` is the cluster that the node's
+/// directories belong to.
 pub(crate) async fn start<P: Ports>(
     config: &Arc<ServerConfig>,
     environment: &NodeEnvironment,
@@ -101,7 +102,8 @@ fn controller_config(config: &ServerConfig, environment: &NodeEnvironment) -> Co
     }
 }
 
-/// Peers of another cluster are refused as soon as the quorum knows its own cluster.
+/// Passes the cluster id to `identity` as soon as the quorum knows it. From then on, peers of other clusters are
+/// refused.
 async fn learn_cluster(quorum: MetadataQuorum, identity: PeerIdentity) {
     let mut cluster_id = quorum.cluster_id();
     if let Ok(known) = cluster_id.wait_for(Option::is_some).await

@@ -33,7 +33,8 @@ impl NamedCluster {
     }
 }
 
-/// Finds the cluster that the node's directories belong to. An id that Klamm wrote before the broker registered doesn't count.
+/// Finds the cluster that the node's directories belong to. A cluster id counts if the broker has registered with it,
+/// or if another program such as `kafka-storage.sh` wrote it.
 pub(crate) fn named_cluster(config: &ServerConfig, files: &dyn FileSystem) -> Result<NamedCluster, NodeError> {
     let mut named = NamedCluster::default();
     let mut first: Option<(ClusterId, &Path)> = None;
@@ -42,7 +43,7 @@ pub(crate) fn named_cluster(config: &ServerConfig, files: &dyn FileSystem) -> Re
             .and_then(|()| cluster_of(config, files, directory))
             .map_err(|refusal| refused(config, directory, refusal))?;
         let Some(cluster) = cluster else { continue };
-        // A directory that can't be read has no incarnation, either.
+        // A directory whose incarnation file can't be read counts as not registered.
         let is_registered = matches!(Incarnation::read(files, directory), Ok(Some(_)));
         if !is_registered && !MetaProperties::is_foreign(files, directory) {
             continue;
@@ -95,7 +96,8 @@ fn cluster_of(
     directory: &Path,
 ) -> Result<Option<ClusterId>, DirectoryRefusal> {
     let found = match MetaProperties::read(files, directory) {
-        // The broker takes this directory offline and logs it. The others serve, if there are any (promise DISK).
+        // The broker takes this directory offline and logs the error. Its other directories keep serving (promise
+        // DISK).
         Err(_) if !(config.roles.controller && *directory == config.metadata_log_dir) => return Ok(None),
         Err(error @ DirectoryError::Invalid { .. }) => return Err(DirectoryRefusal::Damaged(error.to_string())),
         found => found?,
@@ -150,7 +152,8 @@ pub(crate) fn quorum_error(config: &ServerConfig, files: &dyn FileSystem, error:
         found.and_then(|found| found.cluster_id).as_ref() == Some(cluster)
     };
     let refusal = match error {
-        // The usual advice is another cluster.id, which `meta.properties` would refuse.
+        // The text of `ForeignCluster` advises another cluster.id. That can't help here, because `meta.properties` has
+        // the configured id.
         QuorumError::ForeignCluster { stored, configured, .. } if is_in_meta_properties(&configured) => {
             DirectoryRefusal::MetadataLogOfOtherCluster {
                 log: directory.join(METADATA_LOG),
@@ -195,7 +198,8 @@ pub(crate) fn write_quorum_identity(
     let found = MetaProperties::read(files, directory)
         .map_err(unusable)?
         .unwrap_or_default();
-    // The quorum's id wins: a metadata log that was deleted alone must not come back under the old id.
+    // The quorum's directory id replaces the one in the file. If only the metadata log was deleted, the node must not
+    // come back under its old directory id.
     let wanted = MetaProperties {
         cluster_id: found.cluster_id.clone().or_else(|| cluster_id.cloned()),
         node_id: Some(config.node_id),

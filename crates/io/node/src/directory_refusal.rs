@@ -12,7 +12,7 @@ use types::{BrokerId, ClusterId};
 /// Why a node doesn't start on a directory. Each text says what to do.
 #[derive(Debug, Error)]
 pub enum DirectoryRefusal {
-    /// Its own files can't be read or written.
+    /// The directory's own files, such as `meta.properties`, can't be read or written.
     #[error(transparent)]
     Files(#[from] DirectoryError),
     /// `meta.properties` is damaged.

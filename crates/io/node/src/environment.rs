@@ -1,4 +1,5 @@
-//! What a node takes from outside. Nothing in this crate reads the machine's clock, randomness or identity by itself.
+//! The network, disk, clock and randomness that a node is given. Nothing in this crate reads the machine's clock,
+//! randomness or identity by itself.
 
 use std::sync::Arc;
 
@@ -27,13 +28,13 @@ pub struct NodeEnvironment {
     pub clock: Arc<dyn Clock>,
     /// Where ids and random choices come from.
     pub entropy: Entropy,
-    /// The present boot of the operating system: unsynced writes survive a killed process, but no reboot.
+    /// The id of the operating system's current boot. Unsynced writes survive a killed process, but not a reboot.
     pub boot_id: BootId,
     /// The machine's name. Listeners without a host are advertised under it, as in Kafka.
     pub host_name: String,
     /// Where the node's work runs.
     pub threads: NodeThreads,
-    /// The release that the node names to others.
+    /// The release that the node reports to other nodes.
     pub release: Release,
 }
 
@@ -42,17 +43,17 @@ pub struct NodeEnvironment {
 pub enum Entropy {
     /// The operating system.
     System,
-    /// A seed: the same one gives the same ids. A node needs another seed after it lost its disk, else the new directory gets
-    /// the old one's id.
+    /// A seed. The same seed gives the same ids. A node that has lost its disk needs a new seed, or its new directory
+    /// would get the old directory's id.
     Seed(u64),
 }
 
 /// Where the node's work runs.
 #[derive(Debug, Clone)]
 pub enum NodeThreads {
-    /// On threads of their own: Raft, the writer of its log, and work that blocks on the disk.
+    /// Raft, the writer of its log, and work that blocks on the disk run on dedicated threads.
     Own,
-    /// On the runtime that starts the node, for a simulated disk.
+    /// All work runs on the runtime that starts the node. This is for a simulated disk.
     Simulated {
         /// Work that blocks on the disk waits while this is false.
         disk_answers: watch::Receiver<bool>,
@@ -120,7 +121,7 @@ impl NodeThreads {
                 quorum.log_io = LogIo::Inline;
                 quorum.threads = RaftThreads::Current;
                 quorum.snapshot_entries = *snapshot_entries;
-                // The cache would be on the real disk.
+                // A simulated node has no image cache, because the cache would be on the real disk.
                 quorum.image_cache = None;
             }
         }

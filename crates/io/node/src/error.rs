@@ -14,7 +14,7 @@ use crate::ports::PortError;
 /// Why a node didn't start, or didn't stop cleanly.
 #[derive(Debug, Error)]
 pub enum NodeError {
-    /// A directory can't be used. Another value of the key mends it.
+    /// A directory can't be used. The operator can set `key` to another directory.
     #[error("{key}: {refusal}")]
     Directory {
         /// The key that names the directory.
@@ -23,7 +23,7 @@ pub enum NodeError {
         #[source]
         refusal: DirectoryRefusal,
     },
-    /// A listener can't be bound. Another value of `listeners` mends it.
+    /// A listener can't be bound. The operator can set another address in `listeners`.
     #[error("listeners: {0}")]
     Port(#[source] PortError),
     /// The controller has no listener.
@@ -56,19 +56,19 @@ pub enum NodeFault {
     /// The metadata log can't be trusted any further.
     #[error(transparent)]
     Quorum(#[from] FatalError),
-    /// The broker has a fault that no other directory or node can take over.
+    /// The broker has a fault after which the process can't continue.
     #[error("{0}")]
     Broker(String),
     /// This node's release doesn't support the cluster's level.
     #[error("{0}")]
     Release(String),
-    /// The controller is of another cluster.
+    /// The controller belongs to another cluster.
     #[error("the controller rejects this broker: {code}: {reason}", code = ErrorCode::InconsistentClusterId)]
     OtherCluster {
         /// The controller's text.
         reason: String,
     },
-    /// The controller has another process under this node's id.
+    /// Another process is registered with this node's id.
     #[error(
         "the controller rejects this broker: {code}: {reason}. Another process runs with node.id={node}: give each its own, or \
          stop one of them"

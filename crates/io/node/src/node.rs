@@ -54,13 +54,14 @@ impl<P: Ports> Node<P> {
             node.controller = Some(started.1);
         }
         if config.roles.broker {
-            // The session's heartbeats keep away from a saturated data plane.
+            // The broker's session runs on the quorum's runtime, if any, so that client load can't delay its
+            // heartbeats.
             let session_runtime = node.quorum.as_ref().map(MetadataQuorum::runtime);
             let broker =
                 BrokerRole::start(&config, &environment, node.ports.as_ref(), &identity, session_runtime).await?;
             if let Some(quorum) = &node.quorum {
                 let (quorum, session) = (quorum.clone(), broker.session.clone());
-                // A closed session shows a dead active controller sooner than two missing heartbeats do.
+                // If the active controller dies, the broker's session closes before the quorum misses two heartbeats.
                 tokio::spawn(whenever_closed(session, move || {
                     let quorum = quorum.clone();
                     async move { quorum.suspect_leader().await }
@@ -77,10 +78,10 @@ impl<P: Ports> Node<P> {
         Ok(node)
     }
 
-    /// Waits for a fault that this node can't go on with. The process must end then.
+    /// Waits for a fault that is fatal for this node. The process must end then.
     pub async fn fault(&self) -> NodeFault {
         let of_roles = fault(self.quorum.as_ref(), self.broker.as_ref());
-        // With a broker, the registration has checked the node's release.
+        // Only a node without a broker checks its release here. A broker's release is checked when it registers.
         let (Some(controller), None) = (&self.controller, &self.broker) else {
             return of_roles.await;
         };
@@ -90,7 +91,8 @@ impl<P: Ports> Node<P> {
         }
     }
 
-    /// Ends in good order: leaderships move first, then listeners close, then logs, then the quorum's member.
+    /// Shuts down cleanly. The leaderships move first. Then the listeners close, then the logs, and last this node's
+    /// member of the quorum.
     ///
     /// # Errors
     /// When no log directory could be closed.

@@ -32,7 +32,8 @@ pub trait Ports: Debug + Send + Sync + 'static {
     /// Binds the listeners of one role.
     fn bind(&self, listeners: &[Listener]) -> impl Future<Output = Result<Self::Bound, PortError>> + Send;
 
-    /// Serves the controller's listeners until the process ends. Called on the quorum's runtime, away from the data plane.
+    /// Serves the controller's listeners until the process ends. It is called on the quorum's runtime, so that client
+    /// load can't delay the controller.
     ///
     /// # Errors
     /// When the runtime can't take over a listener.

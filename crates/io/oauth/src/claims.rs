@@ -17,7 +17,8 @@ pub struct ValidToken {
     pub expires_at_ms: i64,
 }
 
-/// The rules for signed and unsecured tokens: a subject, and an expiry that is neither past nor before `iat`.
+/// Checks the rules that signed and unsecured tokens share. A token needs a subject, and an expiry that is neither in
+/// the past nor before `iat`.
 pub(crate) fn check_common(
     jwt: &Jwt<'_>,
     subject_claim: &str,

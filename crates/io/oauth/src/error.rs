@@ -32,13 +32,13 @@ impl OAuthError {
         }
     }
 
-    /// Puts the key or the URL in front.
+    /// Prefixes the error's text with the key or the URL that it is about.
     pub(crate) fn about(self, subject: impl Display) -> Self {
         Self::new(format!("{subject}: {self}"), self.is_refusal)
     }
 }
 
-/// A peer's value for an error: escaped and short.
+/// Quotes a value from a peer for an error message, escaped and shortened.
 pub(crate) fn quote(value: &serde_json::Value) -> String {
     const MAX_CHARS: usize = 200;
     value.to_string().chars().take(MAX_CHARS).collect()

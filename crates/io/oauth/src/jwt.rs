@@ -6,7 +6,8 @@ use serde_json::Value;
 
 use crate::OAuthError;
 
-/// Tokens with hundreds of groups have about 16 KiB. The limit bounds the work before a signature is checked.
+/// The largest accepted token. It bounds the work before the signature is checked. Tokens with hundreds of groups have
+/// about 16 KiB.
 const MAX_TOKEN_BYTES: usize = 128 << 10;
 
 /// A token in compact form. Indexing the header or the claims gives null for a missing name.

@@ -11,22 +11,22 @@ use crate::http::Patience;
 use crate::key_set::KeySet;
 use crate::location::Location;
 
-/// Any client can send an unknown `kid`, so these tokens cause at most one read in this time.
+/// Tokens with an unknown `kid` cause at most one read of the keys in this time, because any client can send them.
 pub(crate) const UNKNOWN_KEY_INTERVAL_MS: u64 = 5000;
 /// The wait after a failed read, unless the regular interval is shorter.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
-/// Keeps the timer's arithmetic in range.
+/// The upper limit of the refresh interval. It prevents an overflow in the timer.
 const MAX_INTERVAL: Duration = Duration::from_hours(24 * 365);
 const QUEUED_REQUESTS: usize = 1024;
 
-/// A login's request to read the keys. Dropping it lets the login continue.
+/// A login's request to read the keys again. The login waits until the request is dropped.
 #[derive(Debug)]
 struct Request {
     now_ms: i64,
     _done: oneshot::Sender<()>,
 }
 
-/// The current keys. Dropping it ends the task.
+/// The current keys. Dropping this value ends the task that refreshes them.
 #[derive(Debug)]
 pub(crate) struct Keys {
     pub(crate) current: watch::Receiver<KeySet>,
@@ -34,11 +34,11 @@ pub(crate) struct Keys {
 }
 
 impl Keys {
-    /// Fails without keys, as Kafka does.
+    /// Reads the keys and starts the task that refreshes them. Like Kafka, it fails if it gets no keys.
     pub(crate) async fn start(config: &JwksConfig, patience: Patience) -> Result<Self, OAuthError> {
         let location = Location::new(&config.url.value, &config.tls, patience)?;
         let mut result = read(&location).await;
-        // The identity provider may be starting at the same time.
+        // A failed read is retried, because the identity provider may be starting at the same time.
         let begin = Instant::now();
         let mut backoff = Duration::from_millis(100);
         while result.as_ref().is_err_and(|error| !error.is_refusal()) && begin.elapsed() < patience.at_start {
@@ -60,7 +60,7 @@ impl Keys {
         Ok(Self { current, requests })
     }
 
-    /// Reads the keys again, unless another unknown `kid` has just caused that.
+    /// Reads the keys again, unless a token with an unknown `kid` has recently caused a read.
     pub(crate) async fn look_for_new(&self, now_ms: i64) {
         let (_done, finished) = oneshot::channel();
         if self.requests.send(Request { now_ms, _done }).await.is_ok() {
@@ -92,7 +92,7 @@ async fn run(
             }
             Err(error) => {
                 tracing::warn!(%error, "can't refresh the JWKS, keeping its old keys");
-                // The waiting logins would otherwise wait for one timeout after another.
+                // Releases all waiting logins. Otherwise each would cause another read, and wait for its timeout.
                 (0..requests.len()).for_each(|_| drop(requests.try_recv()));
                 interval.min(RETRY_INTERVAL)
             }

@@ -17,9 +17,9 @@ use crate::{OAuthError, unsecured};
 
 /// Kafka's `sasl.login.refresh.window.factor`: a token is renewed after this part of its lifetime.
 const RENEW_AT_PERCENT: i64 = 80;
-/// For a token that doesn't state its lifetime.
+/// The assumed lifetime of a token that doesn't state one.
 const DEFAULT_LIFETIME_MS: i64 = 60_000;
-/// Nodes reconnect quickly. After a failure, the identity provider gets this pause.
+/// The pause after a failed request. It protects the identity provider, because nodes reconnect quickly.
 const RETRY_MS: i64 = 1000;
 
 /// Provides tokens.
@@ -42,7 +42,7 @@ struct Grant {
     endpoint: Endpoint,
     authorization: Secret,
     form: String,
-    /// Locked during a request, so that concurrent logins share it.
+    /// The last token or error. The lock is held during a request, so that concurrent logins share one request.
     cache: Mutex<Option<Cached>>,
 }
 
@@ -91,7 +91,7 @@ impl Retriever {
         })
     }
 
-    /// A current token. One from an identity provider is cached, a file is read each time.
+    /// Returns a current token. A token from an identity provider is cached, but a token file is read each time.
     pub async fn token(&self) -> Result<Secret, OAuthError> {
         self.token_at(UNIX_EPOCH.elapsed().map_or(0, |time| time.as_millis() as i64))
             .await
@@ -124,7 +124,8 @@ impl Grant {
             if now_ms < cached.renew_at_ms {
                 return cached.token.clone();
             }
-            // This comes first, because the login may give up before a hanging request does.
+            // The next renewal is postponed before the request, because the login may be cancelled while the request
+            // hangs.
             let pause_ms = RETRY_MS.max((cached.expires_at_ms - now_ms) / 4);
             cached.renew_at_ms = cached.expires_at_ms.min(now_ms + pause_ms);
         }

@@ -52,7 +52,7 @@ impl UnsecuredRules {
 /// A token from the `unsecuredLogin…` options.
 pub(crate) fn create(options: &Options, now_ms: i64) -> Result<Secret, OAuthError> {
     let expires_at_ms = now_ms + 1000 * number(options, "unsecuredLoginLifetimeSeconds", "3600")?;
-    // Validators allow no clock skew by default, so `iat` is a little earlier.
+    // `iat` is set a second into the past, because validators allow no clock skew by default.
     let mut claims = json!({ "iat": (now_ms / 1000 - 1).max(0), "exp": expires_at_ms as f64 / 1000.0 });
     for (key, value) in options {
         let Some((kind, claim)) = key.split_once("Claim_") else {

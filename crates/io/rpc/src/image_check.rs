@@ -14,7 +14,7 @@ use types::MetadataOffset;
 
 /// The pause between two comparisons. An image that was found equal isn't compared again.
 const INTERVAL: Duration = Duration::from_secs(10);
-/// Other tasks run after this many records, so that a large image delays no heartbeat.
+/// The digest yields to other tasks after this many records, so that a large image delays no heartbeat.
 const RECORDS_A_TURN: usize = 256;
 
 /// The state of the comparison.

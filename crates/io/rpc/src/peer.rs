@@ -1,8 +1,8 @@
 //! Checks the caller of every internal service.
 //!
-//! A peer sends its cluster id and its release. They are no secret, and only guard against mistakes.
-//! Nodes of two clusters often connect by mistake, for
-//! example with two compose files in one network. So the error names both cluster ids and a remedy.
+//! A peer sends its cluster id and its release. These aren't secret, and only guard against mistakes. Nodes of two
+//! clusters often connect by mistake, for example with two compose files in one network. So the error names both
+//! cluster ids and a remedy.
 
 use metadata::levels::{LevelMismatch, Release};
 use parking_lot::RwLock;
@@ -38,7 +38,8 @@ pub enum PeerRefusal {
         /// This node's cluster.
         ours: String,
     },
-    /// The peer's release has no level in common with this node, or lacks the cluster's level.
+    /// The peer's release and this node's have no format level in common, or the peer doesn't support the cluster's
+    /// level.
     #[error("node {0} can't join: {1}")]
     Level(BrokerId, LevelMismatch),
     /// The call has no header.
@@ -57,7 +58,7 @@ impl PeerIdentity {
         }
     }
 
-    /// The same node with another release than this build's. The simulation plays older nodes in this way.
+    /// The same identity with another release than this build's. The simulation uses it to imitate older nodes.
     #[must_use]
     pub fn with_release(self, release: Release) -> Self {
         Self {
@@ -109,8 +110,8 @@ impl PeerIdentity {
         }
     }
 
-    /// Checks only the release. Raft messages have their own cluster id, and one of them requests the id of
-    /// this cluster.
+    /// Checks only the caller's release. This is for Raft messages, which carry their own cluster id. One kind of Raft
+    /// message asks for this cluster's id, so it must pass without one.
     ///
     /// # Errors
     /// Why the call is refused.

@@ -1,4 +1,4 @@
-//! Asks the controllers for their releases. Those of the brokers are in the metadata.
+//! Asks the controllers for their releases. The brokers' releases are in the metadata.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ pub async fn controller_releases(
     quorum: &QuorumStatusReply,
     listener: &str,
 ) -> Vec<NodeRelease> {
-    // Observers without an address are brokers.
+    // Observers without an address are brokers, and aren't asked.
     let members = quorum
         .voters
         .iter()

@@ -58,7 +58,7 @@ fn params(common_name: &str, hosts: &[&str]) -> Result<CertificateParams, rcgen:
     let mut params = CertificateParams::new(hosts.iter().map(ToString::to_string).collect::<Vec<_>>())?;
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, common_name);
-    // The clock of a container or a virtual machine may lag.
+    // The validity begins a day ago, because the clock of a container or a virtual machine may lag.
     params.not_before = ASN1Time::now().to_datetime() - DAY;
     params.not_after = params.not_before + DAY * VALID_DAYS;
     Ok(params)

@@ -40,7 +40,8 @@ impl Client {
 
     /// Runs the handshake with `host`, a name or an IP address. The caller sets the deadline.
     ///
-    /// With TLS 1.3, the refusal of our certificate arrives later: see [`HandshakeError::inside`].
+    /// With TLS 1.3, the server's refusal of this client's certificate arrives after the handshake: see
+    /// [`HandshakeError::inside`].
     pub async fn connect(&self, host: &str, mut tcp: TcpStream) -> Result<Stream, HandshakeError> {
         let host = host.trim_matches(['[', ']']).to_owned();
         let (setup, is_node) = (self.setup.current(), self.is_node);
@@ -78,7 +79,7 @@ fn connection(
     if is_node {
         config.alpn_protocols = vec![NODE_ALPN.to_vec()];
     }
-    // The name serves only SNI, which rustls omits for addresses. The verifier has the real host.
+    // rustls uses this name only for SNI, which it omits for IP addresses. The verifier checks the real host.
     let name = ServerName::try_from(host).unwrap_or_else(|_| IpAddr::from(Ipv4Addr::UNSPECIFIED).into());
     UnbufferedClientConnection::new(Arc::new(config), name)
 }

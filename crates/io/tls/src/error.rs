@@ -58,7 +58,7 @@ impl HandshakeError {
         }
     }
 
-    /// The text may quote the peer's certificate. Its control characters must not reach a log.
+    /// Creates a refusal. The text may quote the peer's certificate, so its control characters must not reach a log.
     pub(crate) fn refusal(text: impl Display) -> Self {
         const MAX_CHARS: usize = 2000;
         let printable = |c: char| if c.is_control() { char::REPLACEMENT_CHARACTER } else { c };

@@ -142,7 +142,8 @@ fn from_java(pattern: &str) -> String {
     result + rest
 }
 
-/// `$12` takes as many digits as name a group. Kafka keeps a number without a group as text.
+/// Parses a rule's replacement. In `$12`, the second digit belongs to the group number only if group 12 exists. As in
+/// Kafka, a reference to a missing group stays as text.
 fn parse_replacement(text: &str, pattern: &Regex) -> Option<Vec<Piece>> {
     let digit = |c: Option<&char>| Some(c?.to_digit(10)? as usize);
     let mut pieces = Vec::new();

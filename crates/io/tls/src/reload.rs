@@ -31,7 +31,8 @@ impl Reloadable {
         })
     }
 
-    /// The peers have the same stores. So a keystore of a new authority must wait for the truststore that has it.
+    /// Marks the stores as used between nodes, which all have the same stores. A keystore from a new authority is then
+    /// refused until the truststore has that authority.
     pub(crate) fn between_nodes(self) -> Self {
         Self {
             is_between_nodes: true,
@@ -47,7 +48,8 @@ impl Reloadable {
         let mut last_seen = self.last_seen.lock();
         let sources = Sources::read(config)?;
         let fingerprint = sources.fingerprint();
-        // A half-written PEM file is valid if it ends between two certificates. Only a second look shows that it grows.
+        // A half-written PEM file is valid if it ends between two certificates. So a changed file is loaded only when
+        // two refreshes in a row have seen the same content.
         let is_settled = std::mem::replace(&mut *last_seen, fingerprint) == fingerprint;
         let current = self.current();
         if current.config == *config && (current.fingerprint == fingerprint || !is_settled) {
@@ -76,7 +78,8 @@ impl Reloadable {
     }
 }
 
-/// Kafka's rules: the subject stays, and alternative names may only be added. A new certificate must also be valid now.
+/// Checks that a new certificate may replace the old one. By Kafka's rules, the subject stays, and alternative names
+/// may only be added. The new certificate must also be valid now.
 fn check_succession(old: &[Certificate<'_>], new: &[Certificate<'_>], config: &TlsConfig) -> Result<(), String> {
     for new in new.iter().filter(|new| old.iter().all(|old| old.der != new.der)) {
         new.check_dates(UnixTime::now())?;

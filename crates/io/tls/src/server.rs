@@ -99,7 +99,7 @@ impl Server {
         self.0.current().keystore.expires_at()
     }
 
-    /// Unsupported protocols and cipher suites, and certificates that are invalid or expire soon.
+    /// Warnings about unsupported protocols and cipher suites, and about certificates that are invalid or expire soon.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let setup = self.0.current();

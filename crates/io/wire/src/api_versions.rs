@@ -1,7 +1,7 @@
 //! The response to an `ApiVersions` request with an unsupported version (KIP-511).
 //!
-//! Newer clients than those of Kafka 4.4 start with a version above 5. They all understand version 0, and repeat the
-//! request in a version from its range. So this response must equal Kafka's: error 35, one entry, response header 0.
+//! Clients newer than Kafka 4.4 start with a version above 5. They all understand version 0, and repeat the request in
+//! a version from its range. So this response must equal Kafka's: error 35, one entry, response header 0.
 
 use bytes::{BufMut, BytesMut};
 use kafka_protocol::messages::ApiKey;

@@ -82,7 +82,7 @@ pub(crate) fn request_codec_version(api_key: i16, version: i16) -> i16 {
 }
 
 /// Replaces the null metrics of a PushTelemetry request by empty ones, before the decode guard checks the request.
-/// Clients without metrics send either. Other metrics aren't copied, because they may have a megabyte.
+/// Clients without metrics send either. A request with metrics isn't copied, because it may have a megabyte.
 pub(crate) fn without_null_metrics(api_key: i16, body: Bytes) -> Bytes {
     let is_null = api_key == ApiKey::PushTelemetry as i16 && body.get(BEFORE_METRICS) == Some(&0);
     if !is_null {

@@ -3,8 +3,8 @@
 //! The operator's commands use it with Klamm and with Apache Kafka. Brokers use gRPC among each other.
 //!
 //! The client trusts its broker more than a broker trusts its clients, so the codec decodes responses without a decode
-//! guard. Three checks detect a wrong peer before: the limit on the frame size, the connection's first bytes, and the
-//! correlation id.
+//! guard. Three checks detect a wrong peer before decoding: the limit on the frame size, the connection's first bytes,
+//! and the correlation id.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ use crate::{ClientError, ConnectError, Connector, FrameError, FrameReader, NotKa
 /// 10 MB.
 const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
 
-/// Replaces a timeout that is too long for the clock: a day.
+/// The timeout of one day that is used if the requested one would overflow the clock.
 const TIMEOUT_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The client's software name in `ApiVersions`.

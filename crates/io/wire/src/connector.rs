@@ -130,7 +130,8 @@ impl Connector {
     /// See [`ConnectError`].
     pub async fn open(&self, address: &str, client_id: &str) -> Result<Opened, ConnectError> {
         let tcp = TcpStream::connect(address).await?;
-        // Otherwise a small request may wait for the acknowledgement of the previous one. A failure only costs time.
+        // Without TCP_NODELAY, a small request may wait for the acknowledgement of the previous one. A failure to set
+        // the option only costs time.
         let _ = tcp.set_nodelay(true);
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         self.log_in(tcp, host, client_id).await

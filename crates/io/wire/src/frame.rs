@@ -2,8 +2,8 @@
 //!
 //! Memory use depends on the received bytes, never on the declared size (WIRE-1). A connection that announces 100 MB
 //! and sends nothing costs one small buffer. Reserved memory isn't touched before bytes arrive for it. If several
-//! frames arrive together, one read splits them without copies. A large frame takes its whole buffer along, and the
-//! only owner can reuse it.
+//! frames arrive together, one read splits them without copies. A large frame gets the reader's whole buffer, so that
+//! the frame's owner can reuse the memory.
 //!
 //! Other protocols are recognized, because a wrong port is a common mistake of operators. Otherwise a browser, a health
 //! check or a TLS client on a plaintext port would seem to send a frame of a gigabyte.
@@ -19,8 +19,8 @@ pub const SOCKET_REQUEST_MAX_BYTES_DEFAULT: usize = 100 * 1024 * 1024;
 const SIZE_BYTES: usize = 4;
 /// The room for a read if the size of the next frame is unknown. Most requests fit into it.
 const READ_BYTES: usize = 8 * 1024;
-/// The buffer grows at most by this multiple of the received part of a frame. So half a read is enough to reserve the
-/// room for a producer's usual batch.
+/// The buffer grows by at most this multiple of the bytes of a frame that have arrived. So 4 KiB of received bytes are
+/// enough to reserve 1 MiB, the room for a producer's usual batch.
 const GROWTH: usize = 256;
 /// The largest step by which the buffer grows for a large frame.
 const GROWTH_BYTES_MAX: usize = 1024 * 1024;
@@ -122,8 +122,8 @@ impl FrameReader {
         }
         self.buffer.advance(SIZE_BYTES);
         if size > READ_BYTES && self.buffer.len() == size {
-            // The frame takes the whole buffer. With a shared buffer, the next frame would search for free memory in
-            // this one.
+            // The frame takes the whole buffer. If the reader kept a share of it, the read of the next frame would
+            // search this buffer for free memory.
             return Ok(Some(std::mem::take(&mut self.buffer).freeze()));
         }
         Ok(Some(self.buffer.split_to(size).freeze()))

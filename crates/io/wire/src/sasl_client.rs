@@ -33,9 +33,9 @@ const LOGIN_INTERVAL_MIN: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(crate) struct SaslClient {
     login: SaslLogin,
-    /// With OAUTHBEARER.
+    /// The source of tokens. Only OAUTHBEARER has one.
     tokens: Option<Retriever>,
-    /// With SCRAM, from the first login on.
+    /// The password with its cached salted form. It is set at the first SCRAM login.
     password: OnceLock<Arc<Mutex<ScramPassword>>>,
 }
 
@@ -43,7 +43,7 @@ pub(crate) struct SaslClient {
 struct Exchange<'a> {
     stream: &'a mut Stream,
     client_id: &'a str,
-    /// From the last response. 0: unlimited.
+    /// The session's lifetime from the last response. 0 means unlimited.
     session_lifetime_ms: u64,
 }
 
@@ -53,8 +53,8 @@ pub fn scram_nonce() -> String {
     Alphanumeric.sample_string(&mut rand::rng(), 24)
 }
 
-/// [`ScramClient::prove`] on a thread that may block. Only this thread locks the password. A task could hold the
-/// lock for ever, because commands block their runtime in calls of librdkafka.
+/// Runs [`ScramClient::prove`] on a thread that may block. Only that thread locks the password. An async task could
+/// hold the lock for ever, because Klamm's commands block their runtime in calls of librdkafka.
 ///
 /// # Errors
 /// The server's challenge is malformed.

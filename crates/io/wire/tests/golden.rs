@@ -104,7 +104,7 @@ fn api_versions_requests_of_every_served_version_are_read() {
     }
 }
 
-/// Newer clients than Kafka 4.4's start with a version above 5. The bytes after the correlation id can have any format.
+/// Clients newer than Kafka 4.4 start with a version above 5. The bytes after the correlation id can have any format.
 #[test]
 fn api_versions_of_an_unknown_version_get_a_correlation_id_and_the_fallback() {
     for version in [6, 99, i16::MAX, -1] {

@@ -64,13 +64,13 @@ pub enum InvalidAcl {
     /// The field with this name is too long.
     #[error("The {0} is longer than {NAME_BYTES_MAX} bytes")]
     TooLong(&'static str),
-    /// The cluster has another name.
+    /// The ACL is for the cluster, but its resource name isn't `kafka-cluster`.
     #[error("The only valid name for the CLUSTER resource is kafka-cluster")]
     ClusterName,
     /// A principal without a type.
     #[error("The principal `{0}` has no type: write `User:{0}`")]
     Principal(String),
-    /// A host with `/` that is no range.
+    /// A host with `/` that isn't a valid CIDR range.
     #[error("The host `{0}` is no CIDR range such as 10.0.0.0/8 or 2001:db8::/32")]
     Range(String),
 }
@@ -119,7 +119,7 @@ impl Acl {
 }
 
 impl fmt::Display for Acl {
-    /// As in Kafka's audit log.
+    /// Formats the ACL as Kafka's audit log does.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,

@@ -1,6 +1,6 @@
 //! The decision on one action of one client.
 
-// `core::net` has addresses, and unlike `std::net` no sockets.
+// This pure crate uses `core::net`, which has addresses but, unlike `std::net`, no sockets.
 use core::net::IpAddr;
 
 use crate::{Acls, Operation, Permission, Principal, Resource, ResourceType, Verdict, WILDCARD};
@@ -84,7 +84,7 @@ impl StandardAuthorizer {
             self.decide(acls, requester, Action { operation, resource })
                 .is_allowed()
         };
-        // A DENY of one name leaves other names with the same prefix.
+        // Only prefixed ACLs count here. A DENY of one literal name still allows other names with the same prefix.
         let allows_prefix = |prefix| {
             let mut verdict = Verdict::NoMatch;
             acls.tree(resource_type)

@@ -9,7 +9,7 @@ use crate::{Acl, Operation, Permission, Requester, Verdict, WILDCARD};
 /// Up to this number of ACLs, a scan is faster than a binary search.
 const SCANNED_MAX: usize = 4;
 
-/// Both lists are sorted by user, so that the ACLs of other users cost little.
+/// The ACLs of one resource pattern. Both lists are sorted by user, so that the ACLs of other users cost little.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Entries {
     of_everyone: Vec<Entry>,
@@ -92,7 +92,8 @@ fn order(left: &Acl, right: &Acl) -> Ordering {
     (left.user(), left).cmp(&(right.user(), right))
 }
 
-/// An ALLOW also lets the client see what it may change. A DENY implies nothing.
+/// The bits of the operations that an ACL decides. An ALLOW of Read, Write, Delete or Alter implies Describe, and one
+/// of AlterConfigs implies DescribeConfigs. A DENY implies nothing.
 fn decided_operations(acl: &Acl) -> i32 {
     use Operation::{All, Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Write};
     let implied = match (acl.permission, acl.operation) {

@@ -1,6 +1,6 @@
 //! The addresses that an ACL applies to (KIP-1276).
 
-// `core::net` has addresses, and unlike `std::net` no sockets.
+// This pure crate uses `core::net`, which has addresses but, unlike `std::net`, no sockets.
 use core::net::IpAddr;
 
 use crate::WILDCARD;

@@ -60,7 +60,7 @@ impl ResourceType {
 }
 
 impl fmt::Display for ResourceType {
-    /// In the words of Kafka's error messages.
+    /// Formats the type as Kafka's error messages do.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Topic => "Topic",

@@ -2,7 +2,8 @@
 
 use crate::{Operation, ResourceType};
 
-/// An operation on each named resource of a type. For some requests an operation on the cluster replaces it.
+/// The permission that a request needs: an operation on each resource that it names. For some requests, a permission on
+/// the cluster is enough instead.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rule {
     /// The operation.

@@ -25,7 +25,7 @@ const HOSTS: [(&str, &[usize]); 10] = [
 ];
 
 fn pick<T: Copy>(random: &mut StdRng, values: &[T]) -> T {
-    // The first value is frequent, so that ACLs and actions often meet.
+    // The first value is chosen often, so that ACLs often match actions.
     if random.random() {
         values[0]
     } else {
@@ -113,7 +113,7 @@ fn compare(random: &mut StdRng, acls: &Acls, listed: &BTreeSet<Acl>, seed: u64) 
         );
     }
 
-    // If any topic is writable, then one of these is.
+    // If any topic is writable, then a topic with one of these names is writable.
     let names = listed
         .iter()
         .flat_map(|acl| [acl.resource_name.clone(), format!("{}z", acl.resource_name)]);

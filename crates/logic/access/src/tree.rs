@@ -7,14 +7,14 @@ use std::sync::Arc;
 use crate::Acl;
 use crate::entries::Entries;
 
-/// Stands for the name that the labels from the root to this node form.
+/// A node of the tree. It stands for the name that results from joining the labels from the root to this node.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Node {
-    /// Empty only at the root.
+    /// This node's part of the name. It is empty only at the root.
     label: Vec<u8>,
-    /// With the first byte of their labels.
+    /// The children, each with the first byte of its label.
     children: Vec<(u8, Arc<Node>)>,
-    /// At the root, these are the ACLs of `*`.
+    /// The ACLs that have this node's name as their prefix. At the root, these are the ACLs of `*`.
     prefixed: Entries,
     literal: Entries,
 }

@@ -36,7 +36,7 @@ impl Verdict<'_> {
 }
 
 impl fmt::Display for Verdict<'_> {
-    /// As in Kafka's audit log.
+    /// Formats the verdict as Kafka's audit log does.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::SuperUser => f.write_str("SuperUser"),

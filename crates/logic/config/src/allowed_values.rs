@@ -5,7 +5,7 @@ use std::fmt;
 use crate::validator::Validator;
 
 impl fmt::Display for Validator {
-    /// Empty where the type alone decides.
+    /// Writes nothing if the validator allows every value of the type.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Any => Ok(()),

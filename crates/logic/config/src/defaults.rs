@@ -68,7 +68,7 @@ impl BrokerDefaults {
         next
     }
 
-    /// The values that win, as a single set of properties.
+    /// The effective values of all layers, as a single set of properties.
     pub(crate) fn merged(&self) -> Properties {
         let mut merged = self.file.clone();
         for (key, value) in self.cluster.iter().chain(self.broker.iter()) {

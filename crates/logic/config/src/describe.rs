@@ -16,7 +16,7 @@ use crate::topic::validate_topic_config;
 use crate::topic_keys::{BrokerSynonym, TOPIC_KEYS, broker_synonyms};
 use crate::value;
 
-/// The source of a value. Those of broker keys are in order of precedence.
+/// The source of a value. The sources of broker keys are listed in order of precedence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum ConfigSource {
     /// The topic's own configuration.
@@ -90,8 +90,8 @@ where
     topic_entries(overrides, |name, chain| places_of(name, chain, broker), broker)
 }
 
-/// Like [`describe_topic`], for the response to CreateTopics. As in Kafka, this response also has sources that only set
-/// a synonym in another unit.
+/// Like [`describe_topic`], for the response to CreateTopics. As in Kafka, this response also counts a source that only
+/// sets a synonym in another unit, such as `log.retention.hours`.
 #[must_use]
 pub fn effective_topic<K, V>(overrides: impl IntoIterator<Item = (K, V)>, broker: &BrokerDefaults) -> Vec<ConfigEntry>
 where

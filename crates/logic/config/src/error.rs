@@ -72,8 +72,8 @@ impl ConfigError {
     }
 }
 
-/// Hides a key that looks like Base64 or a quoted value. If a backslash is missing, each further line of a private key or of a
-/// JAAS entry is read as a key.
+/// Hides a key that looks like Base64 or a quoted value. Such a key may be part of a secret: if a backslash is missing,
+/// each further line of a private key or of a JAAS entry is read as a key.
 #[must_use]
 pub fn shown_key(key: &str) -> &str {
     let is_base64 = key

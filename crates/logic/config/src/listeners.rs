@@ -95,8 +95,9 @@ impl Endpoint {
         matches!(self.host.as_str(), "0.0.0.0" | "::")
     }
 
-    /// Whether no other socket can listen at `other` when one listens here. Two that both mean every address collide, and so
-    /// do one of them and a single address of its family.
+    /// Whether a socket that listens here prevents another one from listening at `other`. On the same port, that is so
+    /// if the hosts are the same, or if `other` means all addresses. It is also so if this host means all addresses of
+    /// the family of `other`.
     pub(crate) fn excludes(&self, other: &Self) -> bool {
         let is_v6 = |endpoint: &Self| endpoint.host.contains(':');
         let means_all = |endpoint: &Self| endpoint.host.is_empty() || endpoint.is_unroutable();
@@ -339,7 +340,8 @@ impl Protocols {
         Self { entries }
     }
 
-    /// A broker without TLS and SASL on its `own` listeners doesn't need an entry for the controllers.
+    /// The security protocol of the controller listener `name`. The protocol map needs an entry for it only if one of
+    /// the broker's `own` listeners has TLS or SASL.
     fn of_controllers(&self, reader: &mut Reader<'_>, name: &str, own: &[Listener]) -> SecurityProtocol {
         let is_secured = own
             .iter()

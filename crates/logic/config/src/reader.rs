@@ -62,7 +62,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// The value unless there are errors, and the warnings. A mistake that several listeners share is reported once.
+    /// Returns `value` or the errors, and the warnings. A mistake that several listeners share is reported once.
     pub(crate) fn finish<T>(self, value: T) -> (Result<T, ConfigErrors>, Vec<Warning>) {
         let errors = distinct(self.errors);
         let result = if errors.is_empty() {

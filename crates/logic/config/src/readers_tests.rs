@@ -46,7 +46,8 @@ const CHECKED_HERE: &[&str] = &[
     "listener.security.protocol.map",
 ];
 
-/// Keys without effect with a name or field that also occurs for another purpose. A secured node refuses the policies.
+/// Keys without effect whose name or field the product also uses for another purpose. For example, a secured node reads
+/// the two policy keys only to refuse them.
 const SAME_NAME: &[&str] = &[
     "alter.config.policy.class.name",
     "create.topic.policy.class.name",
@@ -188,7 +189,8 @@ impl Sources {
     fn read() -> Self {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
         let mut sources = Self::default();
-        // Security keys change fields only on a secured listener, so their names count. `security/tests.rs` checks the fields.
+        // Security keys change fields only on a secured listener, so this test only looks for their names in the
+        // sources. `security/tests.rs` checks the fields.
         sources.gather(&root.join("crates/logic/config/src/security"));
         sources.fields.clear();
         for place in PRODUCT {

@@ -38,7 +38,7 @@ enum Purpose {
     Transactions,
 }
 
-/// Four connections to each of a thousand peers.
+/// The most cached connections. It allows four connections to each of a thousand peers.
 const MAX_CHANNELS: usize = 4_096;
 
 /// The connections to peers. They are opened at the first call, and again after a failure.
@@ -56,7 +56,8 @@ impl GrpcNetwork {
         Self::default()
     }
 
-    /// Logs in on connections to controllers and to brokers. `None`: gRPC begins at once.
+    /// Like `new`, with a login for connections to controllers and one for brokers. With `None`, gRPC begins without a
+    /// login.
     #[must_use]
     pub fn with_logins(to_controllers: Option<Arc<dyn NodeLogin>>, to_brokers: Option<Arc<dyn NodeLogin>>) -> Self {
         Self {
@@ -75,7 +76,7 @@ impl GrpcNetwork {
             .map_err(|error| unreachable_peer(to, &error.to_string()))?
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-            // The pushes of a leader come in this direction, and each frame costs both ends a system call.
+            // A follower receives the leader's records here. Large frames save system calls on both ends.
             .max_frame_size(FRAME_BYTES)
             .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
             .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)

@@ -38,7 +38,7 @@ impl Service<Uri> for Dialer {
     }
 
     fn call(&mut self, uri: Uri) -> Self::Future {
-        // It tries all addresses of a name within the timeout.
+        // The connector tries all addresses of a name within the timeout.
         let mut connector = HttpConnector::new();
         connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
         connector.set_nodelay(true);
@@ -46,7 +46,8 @@ impl Service<Uri> for Dialer {
         Box::pin(async move {
             let tcp = connector.call(uri).await?.into_inner();
             Ok(TokioIo::new(match login {
-                // tonic polls this only while a call waits. A login may take longer than a heartbeat's deadline.
+                // The login gets its own task, because tonic polls this future only while a call waits. A login may
+                // take longer than a heartbeat's deadline.
                 Some(login) => tokio::spawn(async move { login.log_in(&to, tcp).await }).await??,
                 None => Stream::plain(tcp),
             }))

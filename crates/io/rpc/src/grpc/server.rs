@@ -96,8 +96,8 @@ impl GrpcServer {
     /// Serves a connection after its login. `slot` counts it until it ends. The connection is closed if the HTTP/2
     /// preface doesn't follow in time.
     pub async fn serve(&self, mut stream: Connection, slot: ConnectionSlot, permission: Option<Permission>) {
-        // The connection comes from another listener than tonic's, so it lacks this option. Without it, a call takes 40
-        // ms longer.
+        // tonic sets TCP_NODELAY only on connections from its own listener. Without the option, a call takes 40 ms
+        // longer.
         let _ = stream.tcp().set_nodelay(true);
         // tonic would wait for the preface without a timeout.
         let mut start = [0; PREFACE.len()];

@@ -1,4 +1,4 @@
-//! Alternates between the socket, in the caller's task, and rustls, on a lane.
+//! Drives a handshake. The socket's I/O runs in the caller's task, and the computations of rustls run on a `Lane`.
 
 use rustls::client::{ClientConnectionData, UnbufferedClientConnection};
 use rustls::pki_types::CertificateDer;
@@ -75,7 +75,7 @@ impl<S: Side> Handshake<S> {
         received: Vec<u8>,
         begin: impl FnOnce() -> Result<S, Error> + Send + 'static,
     ) -> Result<Box<Self>, HandshakeError> {
-        // Otherwise the first request waits until the peer acknowledges the last message of the handshake.
+        // Without TCP_NODELAY, the first request waits until the peer acknowledges the last message of the handshake.
         tcp.set_nodelay(true).map_err(HandshakeError::interrupted)?;
         let first_step = move || {
             let side = begin().map_err(HandshakeError::from_rustls)?;
@@ -122,7 +122,7 @@ impl<S: Side> Handshake<S> {
 
     fn step(mut self: Box<Self>) -> Box<Self> {
         self.failure = self.process_records().err();
-        // After a failure, this collects the alert.
+        // After a failure, this loop collects the alert for the peer.
         while self.side.state().wants_write() && self.process_once() == Ok(true) {}
         self
     }

@@ -7,7 +7,7 @@ use tokio::sync::{OnceCell, mpsc, oneshot};
 
 use crate::HandshakeError;
 
-/// Further handshakes wait in their own tasks, in the order of their arrival.
+/// The length of a handshake thread's queue. Further handshakes wait in their own tasks, in the order of their arrival.
 const QUEUED_JOBS: usize = 256;
 
 type Job = Box<dyn FnOnce() + Send>;

@@ -7,7 +7,7 @@ use tokio::net::TcpStream;
 
 use crate::HandshakeError;
 
-/// Twice the largest message that rustls accepts.
+/// The most bytes that a peer may send in a handshake: twice the largest message that rustls accepts.
 const MAX_HANDSHAKE_BYTES: usize = 128 << 10;
 const READ_BYTES: usize = 4 << 10;
 /// How long a refused peer has to read the alert and close.

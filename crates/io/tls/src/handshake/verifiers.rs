@@ -41,12 +41,14 @@ impl ClientVerifier {
         self.setup.config.client_auth
     }
 
-    /// `None` if the client sent no certificate. It has proved to own the key only when the handshake has succeeded.
+    /// The result of the certificate's check, or `None` if the client sent no certificate. The client has proved that
+    /// it owns the key only after the handshake has succeeded.
     pub(crate) fn verdict(&self) -> Option<Verdict> {
         self.verdict.get().cloned()
     }
 
-    /// Checks the chain of a resumed session. Each session issues a new ticket, so tickets could outlive a certificate.
+    /// Checks the certificate chain again when a session is resumed. Each resumption issues a new ticket, so a client
+    /// could otherwise keep connecting after its certificate has expired.
     pub(crate) async fn resume(
         self: Arc<Self>,
         chain: Vec<CertificateDer<'static>>,

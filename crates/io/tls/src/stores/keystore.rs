@@ -1,4 +1,4 @@
-//! The own keys with their chains, and the choice among them.
+//! This side's private keys with their certificate chains, and the choice of a key for a handshake.
 
 use std::sync::Arc;
 
@@ -17,10 +17,10 @@ use crate::certificate::{Certificate, date};
 /// A certificate that expires within two weeks gets a warning.
 const WARNING_SECONDS: u64 = 14 * 24 * 60 * 60;
 
-/// The own keys. The default has none.
+/// This side's private keys. The default has none.
 #[derive(Debug, Default)]
 pub(crate) struct Keystore {
-    /// The key and the file, for errors.
+    /// The configuration key and the file, for error messages.
     pub(crate) name: String,
     keys: Vec<Arc<CertifiedKey>>,
 }
@@ -105,7 +105,8 @@ fn certified(KeyEntry { key, mut chain }: KeyEntry) -> Result<Arc<CertifiedKey>,
 }
 
 impl ResolvesServerCert for Keystore {
-    /// Without a usable key it returns any key, so that rustls reports the missing signature scheme.
+    /// Selects the server's key. If none is usable, it returns the first, so that rustls reports the missing signature
+    /// scheme.
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         self.usable(hello.signature_schemes())
             .next()
@@ -115,7 +116,8 @@ impl ResolvesServerCert for Keystore {
 }
 
 impl ResolvesClientCert for Keystore {
-    /// Prefers a key whose issuer the server trusts. Otherwise it sends another, so that the refusal can name it.
+    /// Selects the client's key, and prefers one whose issuer the server trusts. Otherwise it selects an untrusted one,
+    /// so that the server's refusal can name the certificate.
     fn resolve(&self, issuers: &[&[u8]], schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
         let is_trusted =
             |key: &CertifiedKey| parsed(&key.cert).any(|link| issuers.contains(&link.x509.issuer().as_raw()));

@@ -70,7 +70,8 @@ fn key(block: Block, password: Option<&str>) -> Result<PrivateKeyDer<'static>, S
 }
 
 fn blocks(bytes: &[u8]) -> Result<Vec<Block>, String> {
-    // Removing the NULs makes UTF-16 readable, which PowerShell writes. Variables often have `\n` as two characters.
+    // Removing the NULs makes UTF-16 readable, which PowerShell writes. Environment variables often have `\n` as two
+    // characters.
     let text = String::from_utf8_lossy(bytes)
         .replace('\0', "")
         .replace("\\n", "\n")

@@ -35,7 +35,7 @@ pub(super) fn trusted_certificates(
     password: Option<&str>,
 ) -> Result<Vec<CertificateDer<'static>>, String> {
     let archive = open(bytes, password, "ssl.truststore.password")?;
-    // openssl doesn't mark certificates as trusted. In a file without keys they have no other purpose.
+    // openssl doesn't mark certificates as trusted. So all certificates of a file without keys count as trusted.
     let trusted = archive
         .certs
         .iter()
@@ -43,7 +43,7 @@ pub(super) fn trusted_certificates(
     Ok(trusted.map(|bag| bag.cert.as_der().to_vec().into()).collect())
 }
 
-/// The file doesn't order its certificates. A chain follows the issuers' names.
+/// Builds a chain by following the issuers' names, because the file doesn't order its certificates.
 fn chain<'a>(mut next: Option<&'a CertificateBag>, all: &'a [CertificateBag]) -> Vec<CertificateDer<'static>> {
     let mut chain: Vec<CertificateDer<'static>> = Vec::new();
     while let Some(CertificateBag { cert, .. }) = next {

@@ -11,7 +11,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use super::{jks, pem, pkcs12};
 use crate::TlsError;
 
-/// All public authorities together have about 200 KiB.
+/// The largest store file. All public authorities together have about 200 KiB.
 const MAX_FILE_BYTES: u64 = 8 << 20;
 
 /// A private key with the certificates that belong to it.
@@ -46,7 +46,7 @@ impl<'a> Sources<'a> {
 
 /// One store, not yet parsed.
 pub(crate) struct Source<'a> {
-    /// The key and the file, for errors.
+    /// The configuration key and the file, for error messages.
     pub(crate) name: String,
     bytes: Vec<u8>,
     password: Option<&'a str>,

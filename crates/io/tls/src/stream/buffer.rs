@@ -50,7 +50,7 @@ impl Buffer {
         &mut self.bytes
     }
 
-    /// Returns the large vector unless more than one record is queued.
+    /// Gives the large vector back to the thread's spares, unless more than one record is queued.
     pub(super) fn shrink(&mut self) {
         let queued = self.bytes().len();
         if self.bytes.capacity() >= CAPACITY && queued <= MAX_RECORD {

@@ -14,7 +14,7 @@ use super::buffer::Buffer;
 use super::record::{Cipher, whole_record};
 use crate::HandshakeError;
 
-/// A peer could keep a thread busy with records that have no data, and no quota would count them.
+/// The limit for records without data. A peer could keep a thread busy with them, and no quota would count them.
 const MAX_RECORDS_WITHOUT_DATA: usize = 64;
 /// The limit of rustls for handshake messages. Only session tickets are large.
 const MAX_MESSAGE_BYTES: usize = 64 << 10;
@@ -29,7 +29,7 @@ enum End {
 /// Decrypts records.
 pub(super) struct Reader {
     cipher: Cipher,
-    /// Has `plaintext` decrypted bytes, then `trailer` bytes of the same record, then encrypted records.
+    /// Holds `plaintext` decrypted bytes, then `trailer` bytes of the same record, then encrypted records.
     buffer: Buffer,
     plaintext: usize,
     trailer: usize,
@@ -37,7 +37,7 @@ pub(super) struct Reader {
     message: Vec<u8>,
     records_without_data: usize,
     end: Option<End>,
-    /// The peer has asked for a KeyUpdate before our next data.
+    /// Whether the peer has asked this side to send a KeyUpdate before its next data.
     pub(super) wants_key_update: bool,
 }
 
@@ -89,7 +89,7 @@ impl Reader {
         result.map_ok(|()| self.buffer.bytes()[..self.plaintext].first().copied())
     }
 
-    /// The error that has ended the connection for both directions.
+    /// Fails if an error has ended the connection for both directions.
     pub(super) fn check(&self) -> io::Result<()> {
         match self.end {
             None | Some(End::Closed) => Ok(()),
@@ -108,7 +108,7 @@ impl Reader {
     pub(super) fn explain(&mut self, error: io::Error, tcp: &TcpStream, keys: &mut KeySchedule) -> io::Error {
         let is_reset = matches!(error.kind(), io::ErrorKind::BrokenPipe | io::ErrorKind::ConnectionReset);
         if is_reset && !self.decrypt_buffered(keys) {
-            // This bypasses tokio, which may not have noticed the alert yet.
+            // This read bypasses tokio, which may not have noticed the alert yet.
             let mut bytes = [0; 512];
             let count = io::Read::read(&mut &*SockRef::from(tcp), &mut bytes).unwrap_or(0);
             self.buffer.grow().extend_from_slice(&bytes[..count]);
@@ -172,7 +172,7 @@ impl Reader {
             }
             (ContentType::Alert, &[_level, alert]) => match alert.into() {
                 AlertDescription::CloseNotify => return Err(End::Closed),
-                // Java sends it before each close_notify.
+                // Java sends this alert before each close_notify.
                 AlertDescription::UserCanceled => {}
                 alert => return Err(End::Alert(alert)),
             },
@@ -186,7 +186,8 @@ impl Reader {
         Ok(())
     }
 
-    /// A peer that only receives may update its keys in proportion to our data.
+    /// Resets the count of records without data after a write. A peer that only receives may send key updates in
+    /// proportion to the data that it gets.
     pub(super) fn note_write(&mut self) {
         self.records_without_data = 0;
     }
@@ -204,7 +205,7 @@ impl Reader {
             };
             match (kind.into(), body) {
                 (HandshakeType::NewSessionTicket, _) if matches!(keys, KeySchedule::Client(_)) => {}
-                // It must end its record, because all that follows has the new key.
+                // A KeyUpdate must be the last message in its record, because everything after it uses the new key.
                 (HandshakeType::KeyUpdate, &[request @ (0 | 1)]) if after.is_empty() => {
                     self.cipher = keys
                         .next_for_reading()

@@ -1,4 +1,4 @@
-//! The records against those of rustls, and against a peer that breaks the rules.
+//! Tests the stream's records against those of rustls, and against a peer that breaks the rules.
 
 use std::io::IoSlice;
 

@@ -15,12 +15,12 @@ use super::record::{Cipher, MAX_PLAINTEXT, MAX_RECORD};
 
 /// One key encrypts at most 2^24 full records, the limit of rustls for AES-GCM (RFC 8446, section 5.5).
 const MAX_BYTES_PER_KEY: u64 = (MAX_PLAINTEXT as u64) << 24;
-/// A record also uses the key for its tag and for a partial block.
+/// The bytes that each record adds to the count for its key, besides its data: the tag and a partial block.
 const KEY_BYTES_PER_RECORD: u64 = 32;
 const WARNING_LEVEL: u8 = 1;
 
 thread_local! {
-    /// Joins the slices that share a record.
+    /// A scratch buffer that joins the slices which share a record.
     static JOINED: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
@@ -29,7 +29,7 @@ pub(super) struct Writer {
     cipher: Cipher,
     /// Records that the socket hasn't taken yet.
     buffer: Buffer,
-    /// At 0, the next data needs a new key.
+    /// How many more bytes the current key may encrypt. At 0, the next data needs a new key.
     pub(super) bytes_left_for_key: u64,
     is_closed: bool,
 }
@@ -134,7 +134,7 @@ impl Writer {
                 "the connection has sent 256 GiB, and TLS 1.2 can't update its key",
             ));
         }
-        // The length is 1, and the peer needn't update its own key.
+        // The bytes mean that the body's length is 1, and that the peer needn't update its own key.
         let message = [HandshakeType::KeyUpdate.into(), 0, 0, 1, 0];
         self.cipher.seal(ContentType::Handshake, &message, self.buffer.grow())?;
         self.cipher = keys.next_for_writing()?;

@@ -72,7 +72,7 @@ fn a_truststore_needs_a_password_only_if_it_is_encrypted() {
     fails(check("trust.p12", None), "set ssl.truststore.password");
     fails(check("trust.jks", KEY), "password is wrong");
     fails(check("shared.key", None), "has no certificate");
-    // The chain of a key is not trusted.
+    // The authorities in the chain of a key don't count as trusted.
     fails(check("keytool.jks", STORE), "would refuse each other");
     fails(check("openssl.p12", STORE), "would refuse each other");
 }

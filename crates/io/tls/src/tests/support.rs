@@ -43,7 +43,7 @@ pub(crate) fn table<const N: usize>(name: &str) -> Vec<[String; N]> {
     rows
 }
 
-/// The certificates with these names, which spaces separate.
+/// The certificates with these names, which are separated by spaces.
 pub(crate) fn pem(names: &str) -> String {
     let all = table::<2>("certificates.tsv");
     names

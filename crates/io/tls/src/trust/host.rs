@@ -6,7 +6,8 @@ use x509_parser::prelude::GeneralName;
 
 use crate::certificate::{Certificate, ip_address};
 
-/// An address must be an alternative name. A host name may be the CN if the certificate has no DNS name.
+/// Checks that the certificate names `host`. An IP address must be among its alternative names. A host name may also
+/// match the CN if the certificate has no DNS name.
 pub(crate) fn check_host(leaf: &Certificate<'_>, host: &str) -> Result<(), String> {
     let address = host.parse::<IpAddr>().ok();
     let common_name = leaf.common_name().filter(|_| !leaf.has_dns_name());

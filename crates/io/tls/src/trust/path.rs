@@ -6,14 +6,14 @@ use rustls::pki_types::UnixTime;
 use super::{Distrust, name_constraints, signatures, usage};
 use crate::certificate::Certificate;
 
-/// Bounds the work for a chain whose certificates have signed each other.
+/// The most signatures that one search checks. It bounds the work for certificates that have signed each other.
 const MAX_SIGNATURES: usize = 32;
 
 /// The input of a search.
 pub(super) struct Search<'a> {
     pub(super) anchors: &'a [Certificate<'a>],
     pub(super) intermediates: &'a [Certificate<'a>],
-    /// For errors.
+    /// The truststore's name, for error messages.
     pub(super) truststore: &'a str,
     pub(super) allows_sha1: bool,
     pub(super) now: UnixTime,
@@ -54,7 +54,8 @@ impl<'a> Search<'a> {
             let result = self.check_link(&path, issuer, signatures).and_then(|()| {
                 self.extend(&path, issuer, signatures)?;
                 usage::check_issuer(issuer)?;
-                // Only now, because a peer's own authority could have thousands of constraints.
+                // Name constraints are checked only after the issuer has proved to be trusted, because a peer's own
+                // authority could have thousands of them.
                 name_constraints::check(issuer, &path)?;
                 Ok(check_path_length(issuer, &path[1..])?)
             });

@@ -15,7 +15,8 @@ use crate::stores::Source;
 
 /// Java's `jdk.tls.maxCertificateChainLength`.
 const MAX_CHAIN: usize = 10;
-/// Java refuses handshake messages above 32 KiB.
+/// The size limit for the trusted subjects that a server sends to clients. Java refuses handshake messages above 32
+/// KiB.
 const MAX_HINT_BYTES: usize = 24 << 10;
 
 /// The trusted certificates. As in Java, their own dates aren't checked.
@@ -75,7 +76,8 @@ impl Truststore {
         Ok(())
     }
 
-    /// The subjects by which a client selects its certificate. Empty: any certificate.
+    /// The trusted subjects that a server sends, so that a client can select its certificate. Empty means any
+    /// certificate.
     pub(crate) fn hints(&self) -> &[DistinguishedName] {
         &self.hints
     }
@@ -148,7 +150,8 @@ fn webpki_accepts(chain: &[CertificateDer<'_>], anchor: &Certificate<'_>, purpos
     .is_ok()
 }
 
-/// Java also checks the key usage of issuers, the CA flag of the anchor, and name constraints for a host in the CN.
+/// Adds the checks that Java has and webpki lacks: the key usage of issuers, the CA flag of the anchor, and name
+/// constraints for a host in the CN.
 fn check_beyond_webpki(path: &VerifiedPath<'_>, anchor: &Certificate<'_>) -> Result<(), String> {
     let leaf = path.end_entity().der();
     let leaf = Certificate::parse(&leaf)?;

@@ -11,7 +11,8 @@ use crate::certificate::Certificate;
 pub(crate) enum Purpose {
     Server,
     Client,
-    /// A calling node. A server's certificate is enough, because public authorities issue no others.
+    /// A node that calls another node. A server certificate is enough, because public authorities issue no client
+    /// certificates.
     Node,
 }
 
@@ -67,7 +68,8 @@ pub(super) fn check_issuer(issuer: &Certificate<'_>) -> Result<(), String> {
     Ok(())
 }
 
-/// A root of version 1 can't have the CA flag. Any other trusted certificate without it stands only for itself.
+/// Checks that a trusted certificate may issue others. It needs the CA flag, unless it is a root of X.509 version 1,
+/// which can't have the flag.
 pub(super) fn check_anchor(anchor: &Certificate<'_>) -> Result<(), String> {
     if anchor.x509.version() == X509Version::V1 && anchor.names_as_issuer(anchor) {
         return Ok(());

@@ -3,7 +3,7 @@
 //! A schema only has what the decode guard needs: the versions and the sizes of fields. The source is Kafka's message
 //! definitions. Tests compare each schema with the codec in every supported version.
 
-/// "In no version", for flexible encoding and for null.
+/// A version that is never reached. It marks a request that is never flexible, or a field that is never nullable.
 pub(super) const NEVER: i16 = i16::MAX;
 
 /// The fields of one request.
@@ -87,7 +87,7 @@ impl Field {
         }
     }
 
-    /// It is a tagged field.
+    /// Makes the field a tagged field.
     pub(super) const fn tagged(self, tag: u32) -> Self {
         Self { tag: Some(tag), ..self }
     }

@@ -43,7 +43,8 @@ fn any_bytes_are_refused_or_decoded_within_bounds() {
 /// Runs the inputs of one seed. Returns the APIs of those that were decoded.
 fn decoded_apis(seed: u64) -> BTreeSet<i16> {
     let mut random = StdRng::seed_from_u64(seed);
-    // Both are valid requests of many versions: zeroes before compact lengths exist, ones after.
+    // Both inputs are valid requests of many versions. Zeroes are empty fields in old versions, ones in flexible
+    // versions.
     let mut kept: Vec<Vec<u8>> = vec![vec![0; 64], vec![1; 64]];
     let mut apis = BTreeSet::new();
     for _ in 0..INPUTS_PER_SEED {

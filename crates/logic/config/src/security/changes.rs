@@ -115,7 +115,7 @@ pub(crate) fn is_of_tls_listener(key: &str, configs: &BrokerDefaults) -> bool {
     with_tls.any(|listener| key == format!("listener.name.{}.{name}", listener.name.to_ascii_lowercase()))
 }
 
-/// The node's listeners with TLS or SASL, and its protocol to the controllers.
+/// The node's listeners with TLS or SASL, and the security protocol with which it connects to the controllers.
 fn secured_listeners(properties: &Properties) -> (Vec<Listener>, SecurityProtocol) {
     let roles = ProcessRoles {
         broker: true,

@@ -8,9 +8,9 @@ use super::{OAuthLogin, TlsConfig};
 /// The security of outgoing connections. The default is PLAINTEXT.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ClientSecurity {
-    /// With SSL and SASL_SSL.
+    /// The TLS settings. Only SSL and SASL_SSL have them.
     pub tls: Option<TlsConfig>,
-    /// With SASL_PLAINTEXT and SASL_SSL.
+    /// The login. Only SASL_PLAINTEXT and SASL_SSL have one.
     pub sasl: Option<SaslLogin>,
 }
 

@@ -28,7 +28,7 @@ impl FirstUser {
     /// Parses entries that are separated by commas or line breaks. Of two for the same user and mechanism, the later one counts.
     ///
     /// # Errors
-    /// The number of the wrong entry and its mistake, without a part of the text.
+    /// The number of the wrong entry and its mistake, without quoting the text, which has passwords.
     pub fn parse_list(text: &str) -> Result<Vec<Self>, String> {
         let is_separator = |letter: char| letter == ',' || letter.is_whitespace();
         let (mut users, mut rest) = (Vec::<Self>::new(), text.trim_matches(is_separator));
@@ -146,7 +146,8 @@ impl SecurityConfig {
         }
     }
 
-    /// Reads the key, and adds the node's own logins. Their passwords win, because the cluster can't form without them.
+    /// Reads the configured first users, and adds the users with which the node itself logs in. The node's own
+    /// passwords win, because the cluster can't form without them.
     pub(super) fn read_first_users(&mut self, view: &mut View<'_, '_>) {
         match FirstUser::parse_list(view.given(KEY).unwrap_or_default().value) {
             Ok(users) => self.first_users = users,

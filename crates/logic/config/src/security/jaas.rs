@@ -35,7 +35,7 @@ pub fn login_module(mechanism: Mechanism) -> String {
 }
 
 impl Jaas {
-    /// `None` after an error.
+    /// Finds the login modules for a mechanism. Returns `None` after it has reported an error.
     pub(super) fn read(view: &mut View<'_, '_>, mechanism: Mechanism) -> Option<Self> {
         let mut jaas = Self {
             origin: view.own_key(JAAS_KEY),
@@ -45,12 +45,12 @@ impl Jaas {
             let parsed = parse_module(given.value).map_err(|error| view.invalid_secret(&given.key, error));
             jaas.modules.push(parsed.ok()?);
         } else if let Some(file) = system_property(view.sources, FILE_PROPERTY) {
-            // Java also takes a URL, and a second = to ignore its own files.
+            // Java also accepts a `file:` URL, and a second `=` that makes it ignore its default login files.
             let path = file.trim_start_matches('=').trim_start_matches("file:");
             let section = Self::from_file(view, path).map_err(|error| view.reader.invalid(FILE_PROPERTY, path, error));
             jaas = section.ok()?.unwrap_or(jaas);
         }
-        // A section for several mechanisms may have the module of GSSAPI.
+        // The Kerberos module is ignored, because a section for several mechanisms may include GSSAPI.
         jaas.modules
             .retain(|module| !module.class.ends_with(".Krb5LoginModule"));
         let built_in = Mechanism::ALL.map(login_module);

@@ -17,7 +17,7 @@ pub struct SecurityConfig {
     pub to_brokers: ClientSecurity,
     /// How this node connects to the first listener of `controller.listener.names`.
     pub to_controllers: ClientSecurity,
-    /// `None`: every client may do everything.
+    /// The authorizer's settings. With `None`, every client may do everything.
     pub authorizer: Option<AuthorizerConfig>,
     /// `None`: delegation tokens are disabled.
     pub tokens: Option<TokenConfig>,
@@ -30,9 +30,9 @@ pub struct SecurityConfig {
 /// The security of one listener.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ListenerSecurity {
-    /// With SSL and SASL_SSL. It has a keystore.
+    /// The TLS settings, always with a keystore. Only SSL and SASL_SSL have them.
     pub tls: Option<TlsConfig>,
-    /// With SASL_PLAINTEXT and SASL_SSL at least one, otherwise none.
+    /// The enabled mechanisms. SASL_PLAINTEXT and SASL_SSL have at least one, other protocols none.
     pub mechanisms: Vec<EnabledMechanism>,
     /// `sasl.server.max.receive.size`.
     pub login_max_bytes: usize,

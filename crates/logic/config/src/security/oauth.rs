@@ -13,7 +13,7 @@ use super::{Setting, TlsConfig};
 pub enum OAuthValidation {
     /// A token must be signed with a key of the identity provider.
     Jwks(Box<JwksConfig>),
-    /// Unsigned tokens are believed, for development. It has the `unsecuredValidator…` options of JAAS.
+    /// Unsigned tokens are accepted, for development. The map has the `unsecuredValidator…` options of JAAS.
     Unsecured(BTreeMap<String, String>),
 }
 
@@ -65,6 +65,6 @@ pub enum TokenSource {
     },
     /// A file that another program keeps current.
     File(PathBuf),
-    /// An unsigned token, for development. It has the `unsecuredLogin…` options of JAAS.
+    /// An unsigned token, for development. The map has the `unsecuredLogin…` options of JAAS.
     Unsecured(BTreeMap<String, String>),
 }

@@ -75,7 +75,8 @@ impl ClientSecurity {
             protocol
         });
         let security = Self::read(view, protocol.unwrap_or_default(), "sasl.mechanism");
-        // Files for PLAINTEXT often have leftovers. Without a protocol, a misspelt `security.protocol` is still an error.
+        // Files for PLAINTEXT often have leftover security keys, which aren't errors. A misspelt `security.protocol` is
+        // still an error if no protocol is set.
         let is_plaintext = protocol.is_none_or(|it| it == SecurityProtocol::Plaintext);
         for (key, supported) in FIXED.iter().filter(|_| !is_plaintext) {
             if let Some(given) = view
@@ -102,7 +103,8 @@ impl ClientSecurity {
     }
 }
 
-/// An unknown key may ask for a protection, as `ssl.crl.location` does, so it is an error.
+/// Reports the security keys that weren't read. An unknown key is an error, because it may ask for a protection, as
+/// `ssl.crl.location` does.
 fn check_unused(view: &mut View<'_, '_>, is_plaintext: bool) {
     let mut idle = Vec::new();
     for (key, value) in view

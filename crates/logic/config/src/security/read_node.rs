@@ -65,7 +65,7 @@ impl SecurityConfig {
         mechanism_key: &str,
     ) -> ClientSecurity {
         let client = ClientSecurity::read(&mut view.of_listener(listener), protocol, mechanism_key);
-        // After an error, a mechanism may be enabled and yet missing here.
+        // The check is skipped after an earlier error, because an enabled mechanism may then be missing from the list.
         if let (Some(login), Some(own)) = (&client.sasl, self.listeners.get(listener))
             && view.reader.errors.is_empty()
             && own
@@ -139,7 +139,8 @@ fn tokens(view: &mut View<'_, '_>) -> Option<TokenConfig> {
     })
 }
 
-/// On a node without security these settings only cause a warning.
+/// Refuses settings that only seem to protect the node: Java policy classes, and secrets with an unreplaced variable.
+/// On a node without security they only cause a warning.
 fn refuse_false_protection(view: &mut View<'_, '_>) {
     for key in ["create.topic.policy.class.name", "alter.config.policy.class.name"] {
         if let Some(given) = view.given(key) {

@@ -15,7 +15,7 @@ const ANONYMOUS: &str = "ANONYMOUS";
 const PROTOCOL_MAP: &str = "listener.security.protocol.map";
 
 pub(super) fn warn(reader: &mut Reader<'_>, config: &SecurityConfig, node: &ServerConfig) {
-    // After an error, some keys weren't read, and the settings are incomplete.
+    // The review is skipped after an error, because some keys weren't read and the settings are incomplete.
     if !reader.errors.is_empty() {
         return;
     }
@@ -97,7 +97,8 @@ fn warn_of_listener(reader: &mut Reader<'_>, name: &str, listener: &ListenerSecu
     }
 }
 
-/// `client` is how this node connects to the listener `name` of other nodes. Their settings are usually the same as its own.
+/// Warns if any program could act as a node on the listener `name`, or if other nodes would refuse `client`, with which
+/// this node connects to it. Other nodes usually have the same settings as this one.
 fn warn_of_connection(reader: &mut Reader<'_>, config: &SecurityConfig, name: &str, client: &ClientSecurity) {
     let needs_secret = config.cluster_secret.as_ref().is_some_and(|secret| secret.is_required);
     if client.sasl.is_none() && !needs_secret && client.tls.as_ref().is_none_or(|tls| tls.truststore.is_none()) {
@@ -123,7 +124,8 @@ fn warn_of_connection(reader: &mut Reader<'_>, config: &SecurityConfig, name: &s
     }
 }
 
-/// Controllers must elect a leader before they can read ACLs, so `is_between_controllers` needs a super user.
+/// Warns if other nodes' authorizers may refuse this node's principal. Between controllers it must be a super user,
+/// because controllers must elect a leader before they can read ACLs.
 fn warn_of_principal(
     reader: &mut Reader<'_>,
     config: &SecurityConfig,
@@ -144,7 +146,7 @@ fn warn_of_principal(
             },
         ) => Some(user.as_str()),
         None if client.tls.is_none() || ignores_certificate => Some(ANONYMOUS),
-        // The name is in a certificate or a token.
+        // The user's name isn't known here, because it is in a certificate or a token.
         Some(_) | None => None,
     };
     let may_be_super_user = authorizer

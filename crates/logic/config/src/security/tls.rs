@@ -51,7 +51,7 @@ pub enum ClientAuth {
 /// The `ssl.*` settings. The default is a client that trusts the system's authorities.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TlsConfig {
-    /// The own key and certificate chain.
+    /// This side's private key and certificate chain.
     pub keystore: Option<Setting<Store>>,
     /// `ssl.key.password`. Without it, the keystore's password applies.
     pub key_password: Option<Secret>,

@@ -15,7 +15,7 @@ pub(super) struct View<'r, 'a> {
     pub(super) sources: &'r dyn ProviderSources,
     /// The listener's name in lower case. `None` for a client, and for the keys of the whole node.
     pub(super) listener: Option<String>,
-    /// The most specific one is last.
+    /// The prefixes under which keys are looked up. The most specific one is last.
     prefixes: Vec<String>,
 }
 
@@ -45,7 +45,7 @@ impl<'r, 'a> View<'r, 'a> {
         view
     }
 
-    /// A client has only one mechanism, so its keys have no prefix.
+    /// The view for one mechanism of a listener. A client has only one mechanism, so its keys get no prefix.
     pub(super) fn of_mechanism(&mut self, mechanism: Mechanism) -> View<'_, 'a> {
         let prefix = match self.listener {
             Some(_) => self.own_key(&format!("{}.", mechanism.name().to_ascii_lowercase())),
@@ -102,7 +102,7 @@ impl<'r, 'a> View<'r, 'a> {
         given.map(|text| value::list(text).into_iter().map(str::to_owned).collect())
     }
 
-    /// Applies one of the reader's typed getters to the key that wins.
+    /// Applies one of the reader's typed getters to the most specific key that is set.
     pub(super) fn get<T>(&mut self, key: &str, getter: fn(&Reader<'a>, &str) -> T) -> T {
         let written = self.written(key);
         getter(self.reader, written.as_ref().map_or(key, |setting| &setting.key))

@@ -200,7 +200,8 @@ impl ServerConfig {
 
     /// Like [`Self::from_properties`], with Java's options in `KAFKA_OPTS` and the JAAS file that they name.
     ///
-    /// The warnings also come with errors. If a required key is missing, one of them may name its misspelt form.
+    /// The warnings are returned even if there are errors. If a required key is missing, one of them may name its
+    /// misspelt form.
     pub fn with_sources(
         properties: &Properties,
         sources: &dyn ProviderSources,

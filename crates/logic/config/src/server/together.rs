@@ -6,7 +6,7 @@ use crate::nearest::nearest;
 use crate::reader::Reader;
 use crate::without_effect::OF_ONE_LISTENER;
 
-/// Keys for one thing. The first that is given counts, as in Kafka.
+/// Groups of keys for the same setting. In each group, the first key that is set counts, as in Kafka.
 const SYNONYMS: &[&[&str]] = &[
     &["log.dirs", "log.dir"],
     &["log.retention.ms", "log.retention.minutes", "log.retention.hours"],
@@ -55,7 +55,8 @@ impl ServerConfig {
         }
     }
 
-    /// The node takes the port for metrics first, and would then blame another process for it.
+    /// Refuses a port that both `klamm.http.listener` and a listener use. The node binds the HTTP port first, so the
+    /// listener's error would wrongly blame another process.
     fn check_http_port(&self, reader: &mut Reader<'_>) {
         let Some(http) = &self.http_listener else { return };
         let mut all = self.listeners.broker.iter().chain(&self.listeners.controller);
@@ -68,8 +69,8 @@ impl ServerConfig {
         }
     }
 
-    /// The own entry among the voters is advertised for the first controller listener. With the port of a listener with another
-    /// security protocol, other nodes couldn't connect.
+    /// Checks the port of this node's entry in `controller.quorum.voters`, which is advertised for the first controller
+    /// listener. If it belongs to a listener with another security protocol, other nodes can't connect.
     fn check_voter_port(&self, reader: &mut Reader<'_>) {
         let own = &self.listeners.controller;
         let first = own
@@ -89,7 +90,8 @@ impl ServerConfig {
         }
     }
 
-    /// `listener.name.NAME.KEY` acts for a listener of this node, whose name is written in lower case there, as in Kafka.
+    /// Warns of `listener.name.NAME.KEY` if `NAME` isn't the lower-case name of one of this node's listeners. As in
+    /// Kafka, such a key has no effect.
     fn warn_of_other_listeners(&self, reader: &mut Reader<'_>) {
         if reader.is_wrong("listeners") {
             return;
@@ -120,7 +122,7 @@ impl ServerConfig {
         }
     }
 
-    /// The default is a directory for temporary files, which many systems empty.
+    /// Warns if the logs are in the default directory. It is one for temporary files, which many systems empty.
     fn warn_of_default_directory(&self, reader: &mut Reader<'_>) {
         let is_used = self.roles.broker || reader.given("metadata.log.dir").is_none();
         let is_given = ["log.dirs", "log.dir"].iter().any(|key| reader.given(key).is_some());
@@ -174,7 +176,7 @@ impl ServerConfig {
     }
 }
 
-/// Names the keys that lose against another one for the same thing.
+/// Warns of keys that have no effect because another key for the same setting takes precedence.
 fn warn_of_overruled(reader: &mut Reader<'_>) {
     for synonyms in SYNONYMS {
         let mut given = synonyms.iter().filter(|key| reader.given(key).is_some());
@@ -189,7 +191,8 @@ fn warn_of_overruled(reader: &mut Reader<'_>) {
     }
 }
 
-/// The key with the finest unit counts. Its table row already checks `log.retention.ms`.
+/// Checks the retention time. The key with the finest unit counts. `log.retention.ms` is already checked by its row in
+/// the table.
 fn check_retention(reader: &mut Reader<'_>) {
     let given = ["log.retention.ms", "log.retention.minutes", "log.retention.hours"];
     let Some(key) = given.into_iter().find(|key| reader.given(key).is_some()) else {

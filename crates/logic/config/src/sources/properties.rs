@@ -73,7 +73,7 @@ impl Properties {
                 Ok(())
             }
             Some(_) | None => {
-                // The text after a wrong separator may be a secret.
+                // The error shows only the key, because the text after a wrong separator may be a secret.
                 let key = assignment.split_inclusive(['=', ':', ' ']).next().unwrap_or_default();
                 Err(ConfigError::invalid("--override", key, "expected key=value"))
             }

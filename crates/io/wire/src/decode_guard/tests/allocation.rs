@@ -11,7 +11,7 @@ thread_local! {
 struct Counting;
 
 fn add(bytes: isize) {
-    // A thread that ends has no cells. Its allocations don't matter here.
+    // A thread that is ending has lost its thread-local counters. Its allocations don't matter here.
     let _ = ALLOCATED.try_with(|allocated| {
         allocated.set(allocated.get() + bytes);
         let _ = PEAK.try_with(|peak| peak.set(peak.get().max(allocated.get())));

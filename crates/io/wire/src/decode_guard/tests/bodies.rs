@@ -2,7 +2,8 @@
 
 use super::super::schema::{Field, Kind, Schema};
 
-/// Random bytes that determine a body. Zeros follow after their end, so that shrinking them results in small bodies.
+/// Random bytes that determine a body. After the last byte, reads return zeros, so that shrinking the bytes results in
+/// small bodies.
 pub(super) struct Entropy<'a> {
     bytes: std::slice::Iter<'a, u8>,
 }
