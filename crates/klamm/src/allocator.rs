@@ -14,7 +14,7 @@ use std::thread::available_parallelism;
 const KEPT_BYTES: i32 = 16 << 20;
 /// Only larger blocks are mapped separately by the kernel. Normal buffers are smaller.
 const OWN_MAPPING_BYTES: i32 = 32 << 20;
-/// The number of cores per heap. Threads have their own caches for small blocks.
+/// The node uses one heap for this many cores. That is enough, because threads have their own caches for small blocks.
 const CORES_PER_HEAP: usize = 2;
 /// The highest number of heaps, because each may keep [`KEPT_BYTES`].
 const HEAPS_MAX: usize = 8;

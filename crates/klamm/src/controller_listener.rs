@@ -41,7 +41,7 @@ impl ControllerListener {
 
     async fn serve(self: Arc<Self>, tcp: TcpStream, address: SocketAddr, slot: ConnectionSlot) -> Option<()> {
         let peer = match self.security.listener(&self.name) {
-            // Nodes send no ApiVersions.
+            // The callback for ApiVersions returns nothing, because nodes never send that request.
             Some(secured) => {
                 secured
                     .accept(tcp, address, &self.images, &|_, _| Box::pin(async { None }))

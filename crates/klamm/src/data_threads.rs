@@ -35,7 +35,7 @@ const HIGH_LOAD: f64 = 0.75;
 const LOW_LOAD: f64 = 0.4;
 /// The load must be low for this time before a worker is suspended.
 const LOW_LOAD_TIME: Duration = Duration::from_secs(1);
-/// The number of attempts to suspend a worker after a request.
+/// How often the task tries to suspend a worker each time the observing thread asks for it.
 const ATTEMPTS: u32 = 32;
 
 /// A measurement of the runtime's workers.
@@ -130,7 +130,7 @@ struct Suspended {
 }
 
 impl Workers {
-    /// A task that blocks its worker after a request.
+    /// A task that suspends the worker on which it runs, each time the observing thread asks for it.
     async fn suspend_on_request(self: Arc<Self>) {
         loop {
             self.suspend.notified().await;
@@ -251,7 +251,7 @@ fn observe(runtime: &Handle, workers: &Workers) {
             elapsed: now - measured_at,
             cpu: used.saturating_sub(cpu),
             active,
-            // Suspended workers have the same counts as occupied ones.
+            // A suspended worker never waits for tasks, so it looks occupied. It must not count.
             occupied: occupied.saturating_sub(workers.count - active),
         };
         (measured_at, cpu, before) = (now, used, counts);

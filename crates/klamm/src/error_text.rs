@@ -42,7 +42,7 @@ pub(crate) fn port_error(key: &'static str, error: &anyhow::Error) -> anyhow::Er
 /// The error for an unusable directory. `key` is the configuration key of the directory.
 pub(crate) fn directory_error(key: &'static str, error: &anyhow::Error) -> anyhow::Error {
     let mut what = explain(error);
-    // The error of an offline directory has only the operating system's text, not its error.
+    // The error of an offline directory contains no `io::Error`, only its text. So `explain` hasn't added the user.
     if io_kind(error) != Some(io::ErrorKind::PermissionDenied) && what.contains(DENIED) {
         add_user(&mut what);
     }

@@ -87,8 +87,8 @@ impl NodeHealth {
         reasons
     }
 
-    /// A broker is ready if it is unfenced, the controller answers its heartbeats, and it has applied the metadata of
-    /// the last answer.
+    /// A broker is ready if it is unfenced and the controller answers its heartbeats. It must also have applied the
+    /// metadata up to the offset in the last answer.
     async fn broker_not_ready(&self, broker: &BrokerContext, reasons: &mut Vec<String>) {
         let session = broker.session.borrow().clone();
         if let Some(code) = session.rejected {

@@ -62,7 +62,7 @@ async fn bind_host(endpoint: &Endpoint, backlog: u32) -> io::Result<TcpListener>
     Err(last)
 }
 
-/// `one_family`: an IPv6 socket takes no IPv4 connections.
+/// Opens a listening socket. With `one_family`, an IPv6 socket accepts no IPv4 connections.
 fn listen(address: SocketAddr, one_family: bool, backlog: u32) -> io::Result<TcpListener> {
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
     if address.is_ipv6() {

@@ -159,7 +159,7 @@ fn accepted(page: &mut String) {
     let keys = BROKER_TABLES.iter().copied().chain([TOPIC_KEYS]).flatten();
     let mut gathered: Vec<(&str, Vec<&str>)> = Vec::new();
     for key in keys.filter(|key| key.support == Support::Accepts) {
-        // Advice is given only for values that differ from the default, as this one does.
+        // Advice is given only for a value that differs from the default, so this passes a made-up value.
         let Some(advice) = without_effect(key.name, "another value") else {
             continue;
         };

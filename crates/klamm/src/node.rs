@@ -60,7 +60,7 @@ fn boot_id() -> BootId {
     #[expect(clippy::disallowed_methods, reason = "the binary is where the environment is read")]
     let given = std::env::var("KLAMM_BOOT_ID").ok();
     let read = || std::fs::read_to_string(Path::new("/proc/sys/kernel/random/boot_id")).ok();
-    // With a random id, every start counts as one after a power cut. This is safe, but slow.
+    // With a random id, every start is treated like a start after a power cut. This is safe, but slow.
     let id = given
         .or_else(read)
         .unwrap_or_else(|| random_uuid(rand::random).to_string());

@@ -21,13 +21,14 @@ use crate::node;
 use crate::settings::{Settings, SettingsSource};
 use crate::systemd::report_start;
 
-/// The Raft library warns of each lost heartbeat, and reports an orderly stop as an error. The quorum itself logs silent voters and
-/// the reason why the process ends. The network libraries warn of each stream that a silent peer left open. No operator can act on
-/// that, and the node logs the silent peer.
+/// The default log filter. It silences libraries whose warnings an operator can't act on.
+///
+/// The Raft library warns of each lost heartbeat, and reports an orderly stop as an error. The network libraries warn
+/// of each stream that a silent peer left open. Klamm itself logs silent voters and peers, and why the process ends.
 const DEFAULT_LOG: &str = "info,openraft=off,h2=error,hyper_util=error,tonic=error,tower=error,sled=error";
 
-/// Each request that waits for a stalled disk may hold a thread until the disk's directory goes offline. With too few threads,
-/// the reactor would wait, too.
+/// The limit of blocking threads. Each request that waits for a stalled disk may hold one until the disk's directory
+/// goes offline. With too few threads, the runtime's workers would have to wait, too.
 const THREADS_MAX: usize = 4_096;
 
 /// `timeout` signals its child twice, once directly and once through the process group. Signals within this time count as one.
@@ -168,7 +169,7 @@ impl StopSignals {
         }
     }
 
-    /// Waits for Ctrl-C during a stop. Other signals don't shorten one, as in Kafka.
+    /// Waits for Ctrl-C during a shutdown. As in Kafka, other signals don't shorten the shutdown.
     async fn repeated(&mut self) {
         let one_wish = async {
             loop {

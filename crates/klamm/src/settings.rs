@@ -11,7 +11,7 @@ use config::{
 
 use crate::first_users_file;
 
-/// Variables that name a file with the value of a key, as secrets are mounted into containers.
+/// Variables that name a file whose content is the value of a key. Containers get their secrets as such files.
 const SECRET_FILES: [(&str, &str); 2] = [
     ("KLAMM_BOOTSTRAP_SCRAM_FILE", "klamm.bootstrap.scram"),
     ("KLAMM_CLUSTER_SECRET_FILE", "klamm.cluster.secret"),
@@ -28,7 +28,8 @@ pub(crate) struct SettingsSource<'a> {
     pub(crate) strict: bool,
 }
 
-/// The configuration and its warnings. The warnings also help after an error: a misspelt key makes the right one missing.
+/// The configuration and its warnings. The warnings are kept after an error, because they can explain it: a required
+/// key may be missing because it is misspelt.
 #[derive(Debug)]
 pub(crate) struct Settings {
     pub(crate) config: Result<ServerConfig>,
@@ -76,7 +77,7 @@ impl Settings {
         for assignment in source.overrides {
             self.gathered.add_override(assignment)?;
         }
-        // `kafka-server-stop` needs the overrides even if it can't read the node's secrets.
+        // An error in the secrets is returned only now, because `kafka-server-stop` needs the overrides even then.
         secrets?;
         if self.gathered.properties().is_empty() {
             let place = source.file.map(|path| format!("{} is empty", path.display()));

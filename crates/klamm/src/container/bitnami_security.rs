@@ -11,13 +11,13 @@ use config::security::{Mechanism, login_module};
 use super::variables::NodeVariables;
 use crate::settings::read_secret;
 
-/// The places of mounted files. The first one wins.
+/// The folders in which Bitnami's image looks for mounted files. The first folder that has the file wins.
 const FOLDERS: [&str; 2] = ["bitnami/kafka/config", "opt/bitnami/kafka/config"];
 const LOGIN_FILE_OPTION: &str = "-Djava.security.auth.login.config=";
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
 const DEFAULT_MECHANISMS: &str = "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512";
 
-/// The beginnings of the variables.
+/// The prefixes of the names of Bitnami's security variables.
 const VARIABLES: [&str; 8] = [
     "KAFKA_CERTIFICATE_PASSWORD",
     "KAFKA_CLIENT_PASSWORDS",
@@ -47,7 +47,8 @@ struct NodeLogin {
 }
 
 impl NodeVariables {
-    /// Removes a variable and returns its value. The content of the file in `NAME_FILE` wins.
+    /// Removes a variable and returns its value. If the variable `<name>_FILE` names a file, its content is returned
+    /// instead.
     fn take(&mut self, name: &str) -> Result<Option<String>> {
         let (mut value, file_variable) = (self.variables.remove(name), format!("{name}_FILE"));
         if let Some(path) = self.variables.remove(&file_variable).filter(|path| !path.is_empty()) {
@@ -56,7 +57,7 @@ impl NodeVariables {
         Ok(value.filter(|value| !value.is_empty()))
     }
 
-    /// A file that this user can't reach counts as mounted, so that reading it reports the reason.
+    /// The path of a mounted file. An inaccessible file counts as mounted, so that reading it reports the reason.
     fn mounted(&self, name: &str) -> Option<PathBuf> {
         let mut paths = FOLDERS.iter().map(|folder| self.mounts.root.join(folder).join(name));
         paths.find(|path| path.try_exists().unwrap_or(true))
@@ -216,7 +217,8 @@ impl NodeVariables {
         })
     }
 
-    /// The node itself adds the user with which it logs in at the controllers.
+    /// Adds the SCRAM users of clients and brokers to `klamm.bootstrap.scram`. The user for the controllers' listener
+    /// is left out, because the node adds that user itself.
     fn add_scram_users(&mut self, clients: &[User], broker: &NodeLogin) -> Result<()> {
         let mechanisms = self.mechanisms(MECHANISMS).into_iter();
         let mut entries: Vec<String> = mechanisms

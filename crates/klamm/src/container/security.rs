@@ -1,6 +1,6 @@
-//! The images' own variables for TLS and SASL: those of Apache's and Confluent's image here, Bitnami's in `bitnami_security`.
+//! Translates the TLS and SASL variables of Apache's and Confluent's images. `bitnami_security` translates Bitnami's.
 //!
-//! As in those images, they apply only to listeners with such a protocol. A variable that stays unused causes a warning.
+//! As in those images, the variables apply only to listeners with TLS or SASL. An unused variable causes a warning.
 
 use anyhow::{Result, ensure};
 use config::SecurityProtocol;
@@ -20,7 +20,7 @@ const SECRET_FILES: [(&str, &str); 5] = [
     ("KAFKA_SSL_TRUSTSTORE_CREDENTIALS", "ssl.truststore.password"),
 ];
 
-/// What the variables say before they are translated.
+/// Security choices that are read from the variables before the translation removes or renames them.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct SecurityWishes {
     has_bitnamis_defaults: bool,
@@ -38,7 +38,7 @@ impl NodeVariables {
         }
     }
 
-    /// Replaces the variables by keys. The listeners must be complete.
+    /// Replaces the TLS and SASL variables by configuration keys. Call it after all listeners are set.
     pub(super) fn translate_security(&mut self, wishes: SecurityWishes) -> Result<()> {
         let has_tls = !self.listeners_with(SecurityProtocol::has_tls).is_empty();
         ensure!(
@@ -65,7 +65,8 @@ impl NodeVariables {
     }
 
     fn translate_secret_files(&mut self) -> Result<()> {
-        // The images' scripts run only for such a listener name, and then overwrite the keys.
+        // The images' scripts read these variables only if an advertised listener contains `SSL://`. In that case, the
+        // variables overwrite keys that are already set.
         let overwrites = self
             .get("advertised.listeners")
             .is_some_and(|list| list.contains("SSL://"));
@@ -85,7 +86,7 @@ impl NodeVariables {
         Ok(())
     }
 
-    /// The names of the listeners with such a protocol that the node opens or connects to, in lower case.
+    /// The lower-case names of the listeners that the node opens or connects to, and whose protocol `fits` accepts.
     pub(super) fn listeners_with(&self, fits: fn(SecurityProtocol) -> bool) -> Vec<String> {
         let lower = |key| self.get(key).unwrap_or_default().to_ascii_lowercase();
         let mut names: Vec<String> = ports(&lower("listeners")).map(|(name, _)| name.to_owned()).collect();

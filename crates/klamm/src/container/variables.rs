@@ -10,7 +10,7 @@ use config::{Endpoint, Properties, SecurityProtocol, properties_from_environment
 
 /// The image's volume, and the default of `log.dirs`.
 pub(super) const DATA_VOLUME: &str = "/var/lib/kafka/data";
-/// `KAFKA_LOG_DIRS` as the Dockerfile sets it. The last dot tells this default from a value of the user.
+/// `KAFKA_LOG_DIRS` as the Dockerfile sets it. The final dot distinguishes this default from a value that the user set.
 const MARKED_DATA_VOLUME: &str = "/var/lib/kafka/data/.";
 
 /// Variables that only Bitnami's start scripts read.
@@ -23,7 +23,7 @@ const BITNAMI_SWITCHES: [&str; 3] = [
 const VOTERS: &str = "controller.quorum.voters";
 const OFFSETS_REPLICAS: &str = "offsets.topic.replication.factor";
 
-/// Gives the Dockerfile's `KAFKA_LOG_DIRS` its plain form, for a container that runs `klamm server` directly.
+/// Removes the final dot from the Dockerfile's `KAFKA_LOG_DIRS`, for a container that runs `klamm server` directly.
 pub(crate) fn without_image_mark((name, value): (String, String)) -> (String, String) {
     let is_marked = name == "KAFKA_LOG_DIRS" && value == MARKED_DATA_VOLUME;
     (name, if is_marked { DATA_VOLUME.to_owned() } else { value })
@@ -48,7 +48,8 @@ pub(super) struct NodeVariables {
     pub(super) variables: BTreeMap<String, String>,
     /// Whether the configuration was written for ZooKeeper.
     pub(super) replaces_zookeeper: bool,
-    /// Whether the configuration is also valid with the default listener, so that a published port may lead to 9092.
+    /// Whether the node also listens on port 9092 (`--keep-default-port`). The container's published port may map to
+    /// 9092 instead of the advertised port.
     pub(super) keeps_default_port: bool,
     /// The images' variables for TLS and SASL that have no effect.
     pub(super) unused: Vec<String>,
@@ -219,7 +220,8 @@ impl NodeVariables {
             self.set("listeners", &format!("{listeners},{name}://localhost:{port}"));
         }
         let map_key = "listener.security.protocol.map";
-        // Beside TLS or SASL, the controller's listener needs an entry. The one that is added here is on localhost.
+        // If any listener has TLS or SASL, the protocol map needs an entry for the controller's listener. A controller
+        // listener that was added above is on localhost only.
         let is_secured = !self
             .listeners_with(|protocol| protocol != SecurityProtocol::Plaintext)
             .is_empty();

@@ -117,7 +117,8 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
     cluster.stop()
 }
 
-/// The files for `--secure`. A cluster keeps its choice, because only a new cluster takes its first users.
+/// Prepares the files for `--secure`. An existing cluster can't switch that option on or off, because the first users
+/// are created only with a new cluster.
 fn security(arguments: &DevArguments, layout: &Layout, data: &Path) -> anyhow::Result<Option<LocalSecurity>> {
     let is_secured = data.join(local_security::FOLDER).exists();
     let is_new = !is_secured && !data.join("node1.properties").exists();
@@ -133,7 +134,7 @@ fn security(arguments: &DevArguments, layout: &Layout, data: &Path) -> anyhow::R
         .transpose()
 }
 
-/// Clients with a fixed address wouldn't find the cluster, or would find another one.
+/// Prints a note if the first port isn't the expected one. Clients with a fixed address would miss this cluster.
 fn note_other_port(arguments: &DevArguments, layout: &Layout, data: &Path) {
     let expected = arguments.port.unwrap_or(DEFAULT_PORT);
     let first = layout.nodes.first().map_or(expected, |node| node.client);

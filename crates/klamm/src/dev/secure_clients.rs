@@ -1,4 +1,5 @@
-//! The settings that `klamm dev --secure` prints for clients. They name the password's file, because output ends in logs.
+//! The client settings that `klamm dev --secure` prints. They name the password's file instead of the password, because
+//! the output may end up in logs.
 
 use std::path::Path;
 
@@ -38,7 +39,7 @@ Go (franz-go):
     )
 }
 
-/// Commands that show a refusal, and the ACL that ends it.
+/// Example commands that show a denied operation, and then add the ACL that allows it.
 pub(super) fn commands(security: &LocalSecurity) -> String {
     let [admin, app] = [ADMIN, APP].map(|user| word(&security.client_properties(user)));
     format!(
@@ -51,7 +52,7 @@ pub(super) fn commands(security: &LocalSecurity) -> String {
     )
 }
 
-/// The path as one word of a shell.
+/// The path in quotes, so that a shell reads it as one word.
 fn word(path: &Path) -> String {
     format!("'{}'", path.to_string_lossy().replace('\'', r"'\''"))
 }

@@ -30,7 +30,7 @@ pub(crate) struct MetricEntry {
 /// All metrics, ordered by name.
 pub(crate) fn catalog() -> Vec<MetricEntry> {
     let broker = BrokerMetrics::default();
-    // A family without members isn't encoded.
+    // A metric with labels is encoded only if it has a series, so this adds one.
     let api = ApiLabels { api: "Produce" };
     broker.requests.get_or_create(&api).inc();
     broker.request_seconds.get_or_create(&api).observe(Duration::ZERO);
@@ -109,7 +109,7 @@ fn in_repository(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path)
 }
 
-/// No command writes `names.txt`, so a released name can't vanish unnoticed.
+/// `names.txt` is edited by hand only, so a released metric name can't vanish unnoticed.
 #[test]
 fn names_labels_and_types_are_the_golden_ones() {
     let golden = fs::read_to_string(in_repository("crates/klamm/src/metrics/names.txt")).unwrap();

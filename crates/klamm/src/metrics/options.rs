@@ -1,4 +1,4 @@
-//! The query of `/metrics`, with which a scrape chooses its names.
+//! The query parameters of `/metrics`, with which a scrape chooses the names of the metrics.
 
 use super::row::Origin;
 

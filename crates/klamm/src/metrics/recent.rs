@@ -45,7 +45,8 @@ impl Baselines {
         }
     }
 
-    /// The totals to subtract from `now`: at least [`WINDOW`] old, or those of the start.
+    /// Returns the earlier totals to subtract from `now`. They are at least [`WINDOW`] old, or from the process's
+    /// start.
     pub(super) fn advance(&mut self, now: &Totals) -> Totals {
         if now.at.duration_since(self.newer.at) >= WINDOW {
             self.older = std::mem::replace(&mut self.newer, now.clone());

@@ -1,6 +1,7 @@
-//! A row of the table, and how it becomes series.
+//! One row of the metrics table (`table`), and the code that turns the row into series.
 //!
-//! SERIES-1: a fact about the cluster, a partition or a group is reported by one node. So sums over all nodes are right.
+//! SERIES-1: a fact about the cluster, a partition or a group is reported by one node. So sums over all nodes are
+//! right.
 
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -54,13 +55,13 @@ pub(super) enum Source {
     Process(fn(&Scrape) -> Option<f64>),
     Broker(fn(&Scrape, &BrokerSnapshot) -> Option<f64>),
     Controller(fn(&Scrape, &ControllerSnapshot) -> f64),
-    /// 0 on standby controllers.
+    /// Reported by every controller. The value is 0 on standby controllers.
     ActiveController(fn(&MetadataImage) -> usize),
     Volume(fn(&VolumeSnapshot) -> u64),
     Topic(fn(&TopicTraffic) -> &AtomicU64),
     Replica(fn(&ReplicaGauges) -> f64),
     Leader(fn(&ReplicaSnapshot) -> Option<f64>),
-    /// As `Leader`, and the first broker reports the partitions without a leader.
+    /// Reported by the partition's leader. The unfenced broker with the lowest id reports partitions without a leader.
     Partition(fn(&PartitionRegistration) -> f64),
     GroupPartition(fn(&PartitionLag) -> Option<i64>),
     /// The sum over a topic's partitions, if all are known.
@@ -176,7 +177,8 @@ impl Source {
             Self::Replica(value) => replicas().try_for_each(|replica| out.put(&place(replica), value(&replica.gauges))),
             Self::Leader(value) => leaders().try_for_each(|replica| out.put(&place(replica), value(replica))),
             Self::Partition(value) => {
-                // By the image alone, so that no partition is both led and leaderless.
+                // Only the image decides which broker leads, so that no partition is reported as both led and
+                // leaderless.
                 let local = broker.map(|broker| broker.local);
                 for replica in replicas().filter(|replica| replica.registration.leader == local) {
                     out.put(&place(replica), value(&replica.registration))?;
@@ -276,7 +278,7 @@ struct SeriesWriter<'a> {
 }
 
 impl SeriesWriter<'_> {
-    /// An unknown value has no series.
+    /// Writes one series with these label values. Writes nothing if `value` is `None`.
     fn put(&mut self, values: &[Label<'_>], value: impl Into<Option<f64>>) -> fmt::Result {
         let Some(value) = value.into() else { return Ok(()) };
         if values.is_empty() {

@@ -50,7 +50,7 @@ impl ControllerSnapshot {
 #[derive(Debug)]
 pub(super) struct Scrape {
     pub(super) options: ScrapeOptions,
-    /// A metadata image of this node differs from the active controller's.
+    /// Whether a metadata image of this node differs from the active controller's.
     pub(super) image_differs: bool,
     pub(super) broker: Option<BrokerSnapshot>,
     /// Kafka's `BrokerState`.
@@ -63,7 +63,8 @@ pub(super) struct Scrape {
 }
 
 impl Scrape {
-    /// The metadata, on the one broker that reports series without a leader: the unfenced broker with the lowest id.
+    /// The image, if this is the unfenced broker with the lowest id. That broker reports the series that belong to no
+    /// partition leader.
     pub(super) fn image_if_first(&self) -> Option<&MetadataImage> {
         let broker = self.broker.as_ref()?;
         let first = broker.image.brokers().find(|broker| !broker.fenced)?;
@@ -74,7 +75,8 @@ impl Scrape {
         amount / (self.now.at - self.earlier.at).as_secs_f64()
     }
 
-    /// The same threads serve the network and handle requests, and the cores limit them.
+    /// The share of the cores' time that the process didn't use. It stands for the idle share of both network and
+    /// request threads, because the same threads do both jobs.
     pub(super) fn idle_share(&self) -> Option<f64> {
         let used = self.per_second(self.now.cpu_seconds - self.earlier.cpu_seconds);
         Some((1.0 - used / available_parallelism().ok()?.get() as f64).max(0.0))
@@ -84,7 +86,7 @@ impl Scrape {
         self.per_second((self.now.writes.records - self.earlier.writes.records) as f64)
     }
 
-    /// NaN without recent commits.
+    /// The mean latency of recent metadata commits, or NaN if there were none.
     pub(super) fn commit_latency_ms(&self) -> f64 {
         let (now, earlier) = (self.now.writes, self.earlier.writes);
         (now.commit_time - earlier.commit_time).as_secs_f64() * 1e3 / (now.entries - earlier.entries) as f64

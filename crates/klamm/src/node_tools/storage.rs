@@ -93,8 +93,8 @@ impl Format {
         }
         let (cluster, node) = (&self.cluster_id, config.node_id);
         for directory in blank {
-            // The comment tells this file from one that a node wrote (`MetaProperties::is_foreign`). Only then does the
-            // id bind a new cluster.
+            // The comment line distinguishes this file from one that a node wrote (`MetaProperties::is_foreign`). A new
+            // cluster adopts the cluster id only from such a foreign file.
             let text = format!(
                 "# kafka-storage format\ncluster.id={cluster}\ndirectory.id={}\nnode.id={node}\nversion=1\n",
                 new_id()

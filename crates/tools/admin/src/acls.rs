@@ -10,12 +10,12 @@ use wire::protocol::StrBytes;
 use crate::connection::Cluster;
 use crate::error_advice::accepted;
 
-/// The codes that only filters have.
+/// The codes for ANY and MATCH. They are valid in filters only, not in ACLs.
 const ANY: i8 = 1;
 const MATCH: i8 = 2;
 const UNKNOWN: &str = "an ACL has a type or an operation that this version doesn't know";
 
-/// The responses have different types with the same fields.
+/// Builds an `Acl` from a response. It is a macro, because the responses have different types with the same fields.
 macro_rules! acl_of {
     ($resource:ident, $entry:ident) => {
         Acl {
@@ -94,7 +94,7 @@ pub fn parse_operation(text: &str) -> Result<Operation> {
         .with_context(|| format!("{text} isn't one of {}", names(Operation::VALUES)))
 }
 
-/// Refuses an operation that the type lacks. Brokers accept such an ACL, but it never applies.
+/// Refuses an operation that the resource type doesn't have. Brokers accept such an ACL, but it never applies.
 pub fn check_operation(resource_type: ResourceType, operation: Operation) -> Result<()> {
     let own = resource_type.operations();
     ensure!(

@@ -1,4 +1,4 @@
-//! One connection to each broker. Some requests only the partition's leader or the group's coordinator can answer.
+//! One connection to each broker, because some requests must go to a partition's leader or a group's coordinator.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -125,10 +125,11 @@ impl ClusterState {
         failed.map_or(Ok(()), Err)
     }
 
-    /// Waits until `brokers` brokers are registered, all replicas of these topics are in sync and have a leader, and
-    /// every voter of the metadata quorum is caught up. A node with a wiped disk must be a voter again before the
-    /// next disk is wiped.
-    /// Every bootstrap server is checked, because a restarted broker may still have old metadata.
+    /// Waits until the cluster is healthy. That is, `brokers` brokers are registered, all partitions of these topics
+    /// have a leader and a full ISR, and every voter of the metadata quorum is caught up.
+    ///
+    /// A node with a wiped disk must be a voter again before the next disk is wiped. Every bootstrap server is checked,
+    /// because a restarted broker may still have old metadata.
     pub fn wait_until_whole(
         &self,
         topics: &[&str],
@@ -346,13 +347,13 @@ fn first_problem(metadata: &MetadataResponse, brokers: usize) -> Option<String> 
     None
 }
 
-/// A voter that hasn't been caught up since the first check. After a node's disk was wiped, its old directory stays
-/// in the list for a while, with a time before that check. Until the new directory replaces it, the node is an
-/// observer. `since` is a time of the leader's clock.
+/// Names a voter that hasn't been caught up since the first check. `since` is the time of that check on the leader's
+/// clock. After a node's disk was wiped, its old directory stays a voter for a while, with an older caught-up time. The
+/// node is also listed as an observer until its new directory replaces the old one.
 fn lagging_voter(quorum: &QuorumState, since: &mut i64) -> Option<String> {
     let voters = &quorum.current_voters;
-    // The leader is always caught up, so the maximum is its current time. It can go back: the clock may be reset, or
-    // the leader change.
+    // The leader is always caught up, so the maximum is the leader's current time. That time can go back if the clock
+    // is reset or the leader changes.
     let now = voters.iter().map(|voter| voter.last_caught_up_timestamp).max()?;
     *since = now.min(*since);
     let observes = |id| quorum.observers.iter().any(|observer| observer.replica_id == id);

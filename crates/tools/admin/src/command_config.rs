@@ -22,7 +22,7 @@ pub(crate) struct CommandConfig {
     pub(crate) bootstrap: Option<String>,
 }
 
-/// The properties in this file, or else in that of `KLAMM_COMMAND_CONFIG`. Without both, there are none.
+/// Reads the properties from `file`, or else from the file in `KLAMM_COMMAND_CONFIG`. Empty if neither is given.
 pub fn read(file: Option<&Path>) -> Result<Properties> {
     match (file, std::env::var_os(VARIABLE).filter(|path| !path.is_empty())) {
         (Some(file), _) => read_client_properties(file),
@@ -51,7 +51,7 @@ impl CommandConfig {
         })
     }
 
-    /// Reads the option of Klamm's own commands. An empty name means PLAINTEXT.
+    /// Reads the file that `--command-config` names in Klamm's own commands. An empty name means PLAINTEXT.
     pub(crate) fn parse(file: &str) -> Result<Self, String> {
         if file.is_empty() {
             return Ok(Self::default());

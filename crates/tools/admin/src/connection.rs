@@ -25,7 +25,7 @@ const BOOTSTRAP_VARIABLE: &str = "KLAMM_BOOTSTRAP";
 /// The `client.id` of the tools.
 pub const CLIENT_ID: &str = "klamm-cli";
 
-/// The broker's time limit is shorter than the client's by this time, so that its response arrives.
+/// The timeout in a request is this much shorter than the client's own, so that the broker's error arrives in time.
 const ANSWER_MARGIN_MS: u32 = 1_000;
 
 /// The bootstrap servers, the timeout and the security of a command.
@@ -55,7 +55,7 @@ impl Connection {
         }
     }
 
-    /// The same security with other brokers or another timeout.
+    /// A connection with the same TLS and SASL settings, but other brokers or another timeout.
     pub fn redirected(&self, bootstrap: String, timeout: Duration) -> Self {
         Self {
             command_config: self.command_config.clone(),
@@ -75,7 +75,7 @@ impl Connection {
         Ok(self)
     }
 
-    /// Sets the reaction to a refusal for the clients of [`Self::create`].
+    /// Sets how the clients from [`Self::create`] react to a refused login or certificate.
     pub fn on_refusal(self, on_refusal: OnRefusal) -> Self {
         Self { on_refusal, ..self }
     }
@@ -152,11 +152,12 @@ impl Connection {
         while let Some(attempt) = attempts.join_next().await {
             match attempt {
                 Ok(Ok(client)) => {
-                    // An unfinished attempt may hold the lock of the OAuth token, and the caller may block this runtime.
+                    // Stop the other attempts now. One of them may hold the lock of the OAuth token, and could never
+                    // release it if the caller blocks this runtime.
                     attempts.shutdown().await;
                     return Ok(Cluster { client, timeout });
                 }
-                // As in Java, the first refusal ends the command.
+                // As in Java, the first refused login or certificate ends the command.
                 Ok(Err(ClientError::Security(error))) if error.is_refusal() => bail!("{error}"),
                 Ok(Err(error)) => failures.push(error.to_string()),
                 Err(error) => failures.push(error.to_string()),

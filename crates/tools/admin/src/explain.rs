@@ -13,7 +13,7 @@ pub fn explain(error: &anyhow::Error) -> String {
     text
 }
 
-/// Adds the user of this process to the text of a denied access.
+/// Adds the user of this process to a "permission denied" message.
 pub fn add_user(text: &mut String) {
     text.push_str(&format!("; this process runs as {}, which needs access", user()));
 }

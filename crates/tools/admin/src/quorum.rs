@@ -54,7 +54,7 @@ pub struct QuorumReplica {
 }
 
 impl QuorumReplica {
-    /// The voter for the rule that decides whether a node can stop.
+    /// This replica as input for the check whether a node can stop safely.
     pub fn as_voter(&self) -> StopVoter {
         let (heard, caught_up) = match self.role {
             QuorumRole::Leader => (Some(0), Some(0)),
@@ -167,7 +167,8 @@ pub async fn describe_quorum(cluster: &mut Cluster) -> Result<QuorumDescription>
     })
 }
 
-/// The directory to add or remove: `given`, or the node's only directory with (`votes`) or without a vote.
+/// The directory to add or remove. Without `given`, it is the node's only directory that is a voter (`votes` is true)
+/// or an observer (`votes` is false).
 pub fn directory_of(quorum: &QuorumDescription, node: i32, votes: bool, given: Option<&str>) -> Result<DirectoryId> {
     if let Some(text) = given {
         return DirectoryId::parse(text)

@@ -76,7 +76,7 @@ impl StopSignal {
     }
 }
 
-/// SIGHUP: the terminal was closed. Under `nohup` a process goes on without it, as a JVM does.
+/// Listens for SIGHUP, which means that the terminal was closed. Under `nohup` the signal is ignored, as in a JVM.
 #[derive(Debug)]
 pub struct Hangup(Option<Signal>);
 
@@ -102,7 +102,7 @@ impl Hangup {
     }
 }
 
-/// By the mask of ignored signals in a process's status; SIGHUP is its lowest bit.
+/// Reads the mask of ignored signals in the text of `/proc/self/status`. SIGHUP is the lowest bit.
 fn is_hangup_ignored(status: &str) -> bool {
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok())

@@ -107,7 +107,8 @@ impl ConsumeArgs {
 
     fn read(&self, session: &mut Session, consumer: &BaseConsumer<Quiet>) -> Result<(u64, Throughput)> {
         let mut ended = vec![false; session.topic.partitions as usize];
-        // With gaps between offsets, the topic has fewer records. Then the end offsets end the run.
+        // If the offsets have gaps, the topic has fewer records than this. The run then ends at the partitions' end
+        // offsets.
         let wanted = stored(consumer, session)?.min(self.count.unwrap_or(u64::MAX));
         let (mut records, mut bytes) = (0, 0);
         let stop = session.stop.clone();

@@ -17,7 +17,7 @@ const SIGNIFICANT_DIGITS: u8 = 2;
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Latencies {
     histogram: Histogram<u64>,
-    /// The histogram rounds its maximum and its mean.
+    /// The exact sum and maximum are kept here, because the histogram rounds its mean and its maximum.
     sum_us: u64,
     max_us: u64,
 }

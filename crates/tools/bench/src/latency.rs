@@ -19,8 +19,8 @@ use super::produce::{PARTITIONS, SIZE};
 use super::sender::{DELIVERY_TIMEOUT_MS, SETTINGS, Sender};
 use super::target::{Session, Target};
 
-/// The default of Kafka's own producer. librdkafka has no such limit. If a broker handles a connection's requests one
-/// after the other, it would get more and more requests with a single record each, instead of fewer and larger ones.
+/// The limit of requests in flight, as in Kafka's own producer. librdkafka has no such limit by default. Without it, a
+/// broker that handles requests one by one would get ever more requests with a single record each.
 const IN_FLIGHT: &str = "5";
 /// Records without a key go to the same partition for this time, as with Kafka's own producer. Without it, librdkafka
 /// chooses a random partition for each record, so no two records would share a request.

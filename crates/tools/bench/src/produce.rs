@@ -22,7 +22,7 @@ pub(super) const PARTITIONS: u32 = 12;
 pub(super) const SIZE: u32 = 1024;
 /// The number of records between two progress updates.
 const SHOW_EVERY: u64 = 1_024;
-/// The number of records that share a timestamp. One reading of the clock for each would take a tenth of the client's
+/// The number of records that share a timestamp. Reading the clock for each record would take a tenth of the client's
 /// time.
 const CLOCK_EVERY: u64 = 16;
 

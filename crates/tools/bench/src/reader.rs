@@ -18,7 +18,7 @@ const SETTINGS: [(&str, &str); 7] = [
     ("group.id", "klamm-bench-without-group"),
     ("enable.auto.commit", "false"),
     ("enable.partition.eof", "true"),
-    // The end of a partition is reported soon. Records are returned at once in any case.
+    // A short wait, so that the end of a partition is reported soon. It doesn't delay records.
     ("fetch.wait.max.ms", "100"),
     ("allow.auto.create.topics", "false"),
     // The value of librdkafka's own benchmark, so that the client's queue isn't the limit.

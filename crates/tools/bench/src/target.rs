@@ -16,7 +16,7 @@ use rdkafka::ClientConfig;
 const PREFIX: &str = "klamm-bench";
 /// The time limit until all replicas of a new topic are in sync.
 const IN_SYNC_WITHIN: Duration = Duration::from_secs(120);
-/// The time limit until all brokers know a new topic. In Apache Kafka, the response can come earlier.
+/// The time limit until all brokers know a new topic. Apache Kafka can answer CreateTopics before they do.
 const KNOWN_WITHIN: Duration = Duration::from_secs(3);
 /// The pause between two checks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);

@@ -20,7 +20,7 @@ const PARTITIONS: u32 = 1_000;
 /// The value of the record in each partition.
 const PAYLOAD: &[u8] = b"x";
 
-/// The client updates its metadata quickly and retries quickly.
+/// Client properties for quick metadata updates and quick retries.
 const CLIENT: [(&str, &str); 6] = [
     ("linger.ms", "5"),
     ("message.timeout.ms", "600000"),

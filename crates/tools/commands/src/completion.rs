@@ -20,7 +20,7 @@ pub struct CompletionArgs {
 impl CompletionArgs {
     /// Prints the script. `whole` is the definition of the program with all its commands.
     pub fn run(self, mut whole: clap::Command) -> Result<()> {
-        // Into memory first: the generator panics when standard output is closed early.
+        // The script is generated into memory first, because the generator panics if standard output is closed early.
         let mut script = Vec::new();
         generate(self.shell, &mut whole, "klamm", &mut script);
         let mut out = io::stdout().lock();

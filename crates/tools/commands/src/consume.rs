@@ -172,7 +172,8 @@ impl ConsumeArgs {
         loop {
             let received = tokio::select! {
                 biased;
-                // Polled first: while records keep arriving, the branches after them are never polled.
+                // Signals are polled first. While records keep arriving, the branches after the records' branch never
+                // run.
                 signal = &mut interrupted => {
                     signal.context("can't listen for Ctrl-C")?;
                     return gathered.flush(consumer);
@@ -232,8 +233,8 @@ impl ConsumeArgs {
         }
     }
 
-    /// Waits until assigned partitions were unreadable at two checks in a row, and returns them with the reasons.
-    /// `before` are the unreadable ones of the previous check. The checks are one `--timeout` apart.
+    /// Waits until assigned partitions are unreadable at two checks in a row, and returns them with the reasons.
+    /// `before` has the partitions that were unreadable at the previous check. The checks are one `--timeout` apart.
     async fn wait_for_unreadable(
         &self,
         consumer: &StreamConsumer<Quiet>,

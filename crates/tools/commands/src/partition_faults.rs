@@ -15,14 +15,14 @@ use types::ErrorCode;
 use wire::messages::DescribeLogDirsRequest;
 
 const MIN_ISR: &str = "min.insync.replicas";
-/// Faults named in one message.
+/// The most faults that one message names.
 const NAMED: usize = 5;
 
 /// A topic, and the faults of the brokers that lead its partitions.
 #[derive(Debug)]
 pub(super) struct TopicHealth {
     topic: TopicDescription,
-    /// `None`: the cluster didn't say.
+    /// The topic's `min.insync.replicas`, or `None` if the cluster didn't report it.
     min_isr: Option<usize>,
     /// Leaders that refuse or don't answer connections.
     unreachable: BTreeSet<i32>,
@@ -59,7 +59,7 @@ impl TopicHealth {
                     continue;
                 }
             }
-            // A leader that hides its directories may still take records.
+            // An error is ignored, because a leader that refuses DescribeLogDirs may still accept records.
             let directories = describe_log_dirs(brokers, leader).await.unwrap_or_default();
             let full = directories.iter().filter(|one| one.usable_bytes == Some(0));
             let led = full.flat_map(|directory| &directory.replicas).filter(|replica| {
@@ -117,7 +117,7 @@ impl TopicHealth {
     }
 }
 
-/// What to say of a partition that the topic doesn't have.
+/// The error message if the topic doesn't have this partition.
 pub(super) fn missing_partition(topic: &TopicDescription, partition: i32) -> Option<String> {
     let partitions = || topic.partitions.iter().map(|one| one.partition);
     let last = partitions().max()?;

@@ -27,7 +27,7 @@ pub(super) const OPTIONS: &[OptionSpec] = &[
     value("metrics", "m1,m2", "Prefixes of metric names."),
 ];
 
-/// Each configuration of a subscription, after its option.
+/// Pairs of an option and the subscription's configuration that it sets.
 const CONFIGS: [(&str, &str); 3] = [("interval", "interval.ms"), ("match", "match"), ("metrics", "metrics")];
 
 pub(super) async fn run(options: &Options) -> Result<ExitCode> {

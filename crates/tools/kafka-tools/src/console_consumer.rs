@@ -305,7 +305,8 @@ async fn assign(
     Ok(true)
 }
 
-/// The topic's partitions. A missing topic is requested, which may create it, and waited for. `None`: the time is over.
+/// The topic's partitions. If the topic is missing, this requests its automatic creation and waits for it. Returns
+/// `None` if the topic is still missing after `patience`.
 pub(super) async fn partitions_of(
     topic: &str,
     patience: Duration,
@@ -371,7 +372,7 @@ async fn read(
     while limit.is_none_or(|limit| *count < limit) {
         let received = tokio::select! {
             biased;
-            // Polled first: while records keep arriving, the branches after them are never polled.
+            // Signals are polled first. While records keep arriving, the branches after the records' branch never run.
             _ = terminated.recv() => {
                 gathered.flush(consumer)?;
                 return Ok(End::Signal(143));
@@ -420,7 +421,7 @@ async fn read(
     Ok(End::Done)
 }
 
-/// Whether the topic doesn't exist, which passes when the topic is created.
+/// Whether the error means that the topic doesn't exist. The error ends when the topic is created.
 pub(super) fn is_missing(error: &KafkaError) -> bool {
     matches!(
         error.rdkafka_error_code(),

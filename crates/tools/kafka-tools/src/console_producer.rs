@@ -87,7 +87,7 @@ pub(super) const OPTIONS: &[OptionSpec] = &[
     ),
 ];
 
-/// Options that set a property of the producer with another name.
+/// Pairs of an option and the producer property that it sets.
 const NAMED: [(&str, &str); 9] = [
     ("batch-size", "batch.size"),
     ("max-partition-memory-bytes", "batch.size"),

@@ -20,7 +20,8 @@ pub(super) fn note_advice(error: &Error) {
     }
 }
 
-/// The advice for Klamm's own commands names options that these tools don't have.
+/// The error's text without its advice. The advice is for Klamm's own commands, and names options that these tools
+/// lack.
 fn without_advice(error: &Error) -> String {
     let text = format!("{error:#}");
     text.strip_suffix(CONNECT_ADVICE).unwrap_or(&text).trim_end().to_owned()

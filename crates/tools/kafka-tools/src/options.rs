@@ -68,7 +68,7 @@ pub(super) const fn several(name: &'static str, described: &'static str, help: &
 }
 
 impl OptionSpec {
-    /// The same with a second name.
+    /// Adds a second name to the option.
     pub(super) const fn or(self, alias: &'static str) -> Self {
         Self {
             alias: Some(alias),
@@ -189,7 +189,7 @@ impl Options {
             .map_err(|_| UsageError::of(format!("Cannot parse argument '{text}' of option {name}")))
     }
 
-    /// The given ones of these options, in the order of the command line.
+    /// Those options in `names` that were given, in the order of the command line.
     pub(super) fn given<'a>(&'a self, names: &'a [&str]) -> impl Iterator<Item = &'static str> + 'a {
         let found = self.found.iter().map(|(name, _)| *name);
         found.filter(move |name| names.contains(name))
@@ -205,7 +205,7 @@ impl Options {
         self.line.join(" ")
     }
 
-    /// Refuses a command line without one of these options.
+    /// Refuses the command line unless it has all of these options.
     pub(super) fn require(&self, names: &[&str]) -> Result<()> {
         let missing = names.iter().find(|name| !self.has(name));
         missing.map_or(Ok(()), |name| {
@@ -213,7 +213,7 @@ impl Options {
         })
     }
 
-    /// The given one of these options. None and several are errors.
+    /// Returns the one option in `names` that was given. It is an error if none or several were given.
     pub(super) fn one_of<'a>(&self, names: &[&'a str]) -> Result<&'a str> {
         let mut given = names.iter().filter(|name| self.has(name));
         match (given.next(), given.next()) {
@@ -235,7 +235,7 @@ impl Options {
         })
     }
 
-    /// Refuses `names` without one of `with`.
+    /// Refuses each option in `names` unless an option in `with` is given, too.
     pub(super) fn only_with(&self, names: &[&str], with: &[&str]) -> Result<()> {
         let alone = names
             .iter()

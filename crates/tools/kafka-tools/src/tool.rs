@@ -23,7 +23,7 @@ name to this program.\nThey are kafka-acls, -broker-api-versions, -client-metric
 const KAFKA_VERSION: &str = "4.3.1";
 const RUN_CLASS: &str = "kafka-run-class";
 
-/// The names of all tools, also of those that only say why they aren't served.
+/// The names of all tools, including unsupported ones, which only print why they are unsupported.
 pub fn names() -> impl Iterator<Item = &'static str> {
     let served = TOOLS.iter().map(|tool| tool.name).chain([RUN_CLASS]);
     served.chain(UNSERVED.iter().map(|(name, _)| *name))

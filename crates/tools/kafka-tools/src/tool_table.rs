@@ -212,7 +212,7 @@ pub(super) const LIKE_ARGPARSE: [&str; 3] = [
 const SHARE_GROUPS: &str = "Klamm has no share groups yet";
 const JAVA_CLIENT: &str = "it is a client in Java, so run it from Apache Kafka's distribution";
 
-/// The other scripts, each with the reason. The scripts that format, start and stop a node belong to the binary.
+/// Kafka's unsupported scripts, each with the reason. The crate `klamm` has those that format, start and stop a node.
 pub(super) const UNSERVED: &[(&str, &str)] = &[
     ("connect-distributed", JAVA_CLIENT),
     ("connect-mirror-maker", JAVA_CLIENT),

@@ -59,7 +59,7 @@ impl Printed {
         self.records == 0
     }
 
-    /// Whether it must be flushed before the next record.
+    /// Whether the buffer must be flushed before the next record.
     pub fn is_full(&self) -> bool {
         self.bytes.len() >= BUFFER_BYTES || self.records >= RECORDS_MAX
     }

@@ -95,7 +95,8 @@ async fn fetch_offsets(
     Ok(committed)
 }
 
-/// Asks for the leader of each partition. Call it after the coordinator has answered: a dead coordinator was a leader, too.
+/// Asks for the leader of each partition. Call it after the coordinator has answered, because a coordinator that died
+/// meanwhile may have led partitions, too.
 pub async fn current_leaders(brokers: &mut Brokers) -> Result<BTreeMap<TopicPartition, i32>> {
     retrying(brokers, async |brokers| Ok(leaders(&brokers.refresh(None).await?))).await
 }

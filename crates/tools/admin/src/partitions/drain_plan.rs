@@ -22,7 +22,7 @@ pub struct Candidate {
 /// A partition, with the size of its replica on the drained broker.
 #[derive(Debug, Clone)]
 pub struct PlacedPartition {
-    /// The brokers with a replica. The first is the preferred leader.
+    /// The topic and the partition's number.
     pub place: TopicPartition,
     /// The brokers with a replica, the preferred leader first.
     pub replicas: Vec<i32>,

@@ -25,7 +25,7 @@ pub enum ElectionType {
 pub enum Election {
     /// The partition has a new leader.
     Elected,
-    /// The right replica is the leader already.
+    /// The replica that would be elected is the leader already.
     NotNeeded,
     /// The election failed.
     Failed(Error),

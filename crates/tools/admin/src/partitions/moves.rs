@@ -20,8 +20,8 @@ use crate::progress::Progress;
 
 /// The pause between two checks.
 const PAUSE: Duration = Duration::from_millis(200);
-/// Metadata of a broker may be older than the controller's. It is requested again for this time after a reassignment
-/// has ended.
+/// After a reassignment has ended, metadata is requested again for up to this time, because a broker's metadata may be
+/// older than the controller's.
 const SETTLED_WITHIN: Duration = Duration::from_secs(10);
 /// From this version of AlterPartitionReassignments on, a request can forbid a different replication factor
 /// (KIP-860).
@@ -120,7 +120,7 @@ pub async fn carry_out(connection: &Connection, brokers: &mut Brokers, moves: Mo
 struct UnderWay<'a> {
     targets: &'a BTreeMap<TopicPartition, Vec<i32>>,
     moving: BTreeSet<TopicPartition>,
-    /// Partitions that left the controller's list and aren't on their targets yet, with the time since when.
+    /// Partitions that left the controller's list and aren't on their targets yet, each with the time when it left.
     settling: BTreeMap<TopicPartition, Instant>,
     done: BTreeSet<TopicPartition>,
     missed: BTreeMap<TopicPartition, Error>,

@@ -22,7 +22,7 @@ use super::route::Route;
 /// The properties that give a client brokers while it is created.
 const BROKER_KEYS: [&str; 3] = ["bootstrap.servers", "metadata.broker.list", "test.mock.num.brokers"];
 
-/// The route of each client by its context, whose address is all that the callback gets.
+/// The route of each client, found by the address of the client's context. The callback gets only that address.
 static ROUTES: Mutex<Vec<(Weak<dyn Send + Sync>, Route)>> = Mutex::new(Vec::new());
 
 /// Creates a client whose connections all take this route.

@@ -44,7 +44,7 @@ pub(crate) fn create<C: ClientContext + 'static, T: LibrdkafkaClient<C>>(
             .iter()
             .any(|start| key.starts_with(start))
     };
-    // Checked first, because librdkafka's error would contain the value.
+    // This check comes before librdkafka's own, whose error message would contain the value, perhaps a password.
     if let Some(key) = config.config_map().into_keys().find(is_security)
         && (!connector.is_plaintext() || config.create_native_config().is_err())
     {

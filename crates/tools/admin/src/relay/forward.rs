@@ -36,7 +36,7 @@ pub(super) async fn forward_bytes(
     let responses = async {
         let mut buffer = Vec::with_capacity(BUFFER_BYTES);
         while from_broker.read_buf(&mut buffer).await? > 0 {
-            // If the client has closed, its last requests are still sent.
+            // A write error is ignored, so that the last requests of a closed client still reach the broker.
             let _ = to_client.write_all(&buffer).await;
             buffer.clear();
         }
@@ -98,7 +98,7 @@ impl Requests {
         let responses = async {
             let mut reader = FrameReader::new(FRAME_BYTES_MAX);
             while let Some(response) = reader.next(&mut from_broker).await? {
-                // If the client has closed, its last requests are still sent.
+                // A write error is ignored, so that the last requests of a closed client still reach the broker.
                 let _ = write(&mut to_client, response).await;
                 in_flight.send_modify(|count| *count = count.saturating_sub(1));
             }

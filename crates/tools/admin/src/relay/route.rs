@@ -16,7 +16,7 @@ use wire::{ConnectError, Connector};
 use super::forward::{BUFFER_BYTES, Requests, forward_bytes};
 use crate::output::{note, report_error};
 
-/// The time limit for a connection with its login. librdkafka waits as long for its first response.
+/// The time limit to connect and log in. librdkafka waits just as long for its first response.
 const LOGIN_WITHIN: Duration = Duration::from_secs(10);
 /// The time limit of [`finish`].
 const FINISH_WITHIN: Duration = Duration::from_secs(30);

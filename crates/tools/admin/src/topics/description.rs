@@ -187,7 +187,7 @@ async fn by_metadata(cluster: &mut Cluster, names: &[String]) -> Result<Vec<Topi
     Ok(topics)
 }
 
-/// Topics are also described if partitions have no leader.
+/// Fails on a topic's error code. LEADER_NOT_AVAILABLE is accepted, so that topics without leaders are described, too.
 fn check(name: &str, code: i16) -> Result<()> {
     let code = if code == ErrorCode::LeaderNotAvailable.code() {
         0

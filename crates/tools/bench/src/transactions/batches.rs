@@ -10,7 +10,7 @@ use crate::payloads::Payloads;
 /// The bytes of values in a full batch.
 const BATCH_BYTES: u32 = 100_000;
 
-/// A transactional batch that lacks its producer and its time.
+/// A transactional batch whose producer id, sequence and timestamp aren't filled in yet.
 #[derive(Clone)]
 pub(super) struct Template {
     header: BatchHeader,
@@ -41,7 +41,7 @@ impl Template {
         })
     }
 
-    /// The batch of `producer` at `sequence`, which advances past it.
+    /// Builds the batch for `producer`, starting at `sequence`. Advances `sequence` by the number of records.
     pub(super) fn batch(&self, producer: ProducerIdAndEpoch, sequence: &mut i32, now: TimestampMs) -> Result<Bytes> {
         let header = BatchHeader {
             producer_id: producer.id,

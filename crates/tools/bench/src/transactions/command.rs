@@ -71,7 +71,7 @@ struct Measured {
     offsets: bool,
     protocol: &'static str,
     interrupted: bool,
-    /// Each producer's first transaction comes before the measurement and doesn't count.
+    /// The number of measured transactions. Each producer's first one comes before the measurement and doesn't count.
     transactions: u64,
     transactions_per_second: f64,
     #[serde(flatten)]

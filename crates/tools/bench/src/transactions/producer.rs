@@ -67,7 +67,7 @@ pub(super) struct Producer<'a> {
     group_coordinator: Option<Client>,
     leaders: BTreeMap<&'a str, Client>,
     sequences: BTreeMap<usize, i32>,
-    /// Batches go to the partitions in turn.
+    /// Selects the partition of the next batch. Batches go to the partitions in turn.
     turn: usize,
     /// The partition whose offset this producer commits, and the offset.
     consumed: (i32, i64),

@@ -33,7 +33,7 @@ pub struct AddArgs {
 
 impl AddArgs {
     pub(super) async fn run(self, permission: Permission) -> Result<()> {
-        // Brokers accept these mistakes, but the ACL would never apply.
+        // Brokers accept the mistakes that are checked here, but the ACL would never apply.
         let user = user_name(&self.user);
         ensure!(
             user == WILDCARD || !(user.is_empty() || user.ends_with('*')),

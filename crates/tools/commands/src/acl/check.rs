@@ -95,7 +95,8 @@ fn decide(acls: &[Acl], user: &str, host: Option<IpAddr>, action: Action<'_>) ->
         host: host.to_owned(),
         ..acl.clone()
     };
-    // A host name matches no client, but its ACL still counts as one on the resource.
+    // If the client's host is unknown, ACLs for specific hosts get a host name, which matches no client. They aren't
+    // dropped, because the authorizer treats a resource without any ACL differently.
     let known: Acls = acls
         .iter()
         .map(|acl| with_host(acl, if is_open(acl) { "elsewhere" } else { &acl.host }))

@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::description::{ClusterDescription, LogDirState, NodeDescription, PartitionHealth, QuorumState};
 
-/// Partitions named in one problem. The JSON output lists all of them separately.
+/// The most partitions that one problem names. The JSON output lists all of them separately.
 const NAMED: usize = 5;
 
 /// A problem and its next step.
@@ -172,7 +172,7 @@ impl Advisor<'_> {
         })
     }
 
-    /// Connections to an address that several brokers advertise reach one of them only.
+    /// Finds addresses that several brokers advertise. Connections to such an address reach only one of the brokers.
     fn shared_addresses(&self) -> Vec<Care> {
         let mut by_address: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
         for node in self.cluster.nodes.iter().filter(|node| node.fenced == Some(false)) {
@@ -254,7 +254,7 @@ impl Advisor<'_> {
         if count == 0 || count % 2 == 1 {
             return None;
         }
-        // Suggest a silent voter first, and the leader only if there is no other voter.
+        // Choose the voter to remove: one that doesn't answer if possible, and the leader only if there is no other.
         let spare = voters.iter().max_by_key(|voter| {
             let leads = voter.role == QuorumRole::Leader;
             (!leads, !voter.as_voter().answers, voter.node)

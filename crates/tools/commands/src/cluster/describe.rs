@@ -77,7 +77,7 @@ fn render(cluster: &ClusterDescription) -> String {
         lines.push(format!("- {}", care.problem));
         lines.push(format!("  next: {}", care.next));
     }
-    // The nodes stay last, because scripts read them from the end.
+    // The table of nodes must stay last, because scripts read it from the end of the output.
     lines.extend([String::new(), nodes(cluster)]);
     lines.join("\n")
 }

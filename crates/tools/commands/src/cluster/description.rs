@@ -67,14 +67,14 @@ pub(super) enum QuorumState {
 pub(super) struct NodeDescription {
     pub(super) id: i32,
     pub(super) roles: Vec<&'static str>,
-    /// The broker's address for clients. Of a node that is only a controller, the address for other nodes.
+    /// The broker's address for clients. For a node that is only a controller, it is the address for other nodes.
     pub(super) address: Option<String>,
     pub(super) rack: Option<String>,
     /// Whether the controller has fenced the broker. `None`: the node isn't a broker.
     pub(super) fenced: Option<bool>,
     /// Why this command couldn't connect to the broker's address.
     pub(super) unreachable: Option<String>,
-    /// The active controller's connections to the broker's inter-broker address are refused.
+    /// Whether the active controller's connections to the broker's inter-broker address are refused.
     pub(super) unreachable_for_brokers: bool,
     pub(super) log_dirs: Vec<LogDirHealth>,
     pub(super) quorum: Option<QuorumPlace>,
@@ -180,7 +180,8 @@ impl ClusterDescription {
         }
         self.nodes.sort_unstable_by_key(|node| node.id);
         let (voters, others): (Vec<_>, Vec<_>) = quorum.replicas.into_iter().partition(|replica| replica.role.votes());
-        // The quorum gives the addresses of controllers only. The old directory of a wiped voter is a voter still.
+        // Only controllers have an address in the quorum, so this leaves out brokers. It also leaves out a node with a
+        // wiped disk whose old directory is still a voter.
         let observers = others
             .iter()
             .filter(|other| other.address.is_some() && voters.iter().all(|voter| voter.node != other.node));

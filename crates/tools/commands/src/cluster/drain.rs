@@ -17,9 +17,9 @@ use clap::Args;
 use serde::Serialize;
 use wire::messages::MetadataResponse;
 
-/// Partitions named in messages. The JSON output has all of them.
+/// The most partitions that a message names. The JSON output has all of them.
 const NAMED: usize = 20;
-/// Topics created during the drain may place new replicas on the broker, so it is checked again up to this many times.
+/// The most rounds of moves. Topics created during the drain may place new replicas on the broker.
 const ROUNDS_MAX: usize = 5;
 
 /// `klamm cluster drain`.

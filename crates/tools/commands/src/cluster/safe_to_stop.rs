@@ -15,7 +15,7 @@ use serde::Serialize;
 use types::BrokerId;
 
 const MIN_ISR: &str = "min.insync.replicas";
-/// Partitions named in the text output. The JSON output has all of them.
+/// The most partitions that the text output names. The JSON output has all of them.
 const NAMED: usize = 20;
 
 /// `klamm cluster safe-to-stop`.

@@ -30,7 +30,7 @@ pub struct VersionsArgs {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Versions {
-    /// The cluster's level.
+    /// The cluster's level: the set of formats that all its nodes write.
     pub(super) level: u32,
     /// The highest level of any node.
     pub(super) newest_level: u32,
@@ -73,7 +73,7 @@ impl VersionsArgs {
 }
 
 impl Versions {
-    /// Asks the brokers in turn, because those of release 0.1 don't know the question.
+    /// Asks the brokers in turn until one reports the versions. Brokers of release 0.1 can't report them.
     pub(super) async fn ask(brokers: &mut Brokers) -> Result<Self> {
         let topic = TopicData::default()
             .with_topic_name(TopicName(CLUSTER_METADATA_TOPIC.into()))
@@ -105,7 +105,8 @@ impl Versions {
 
     fn of(reported: ClusterVersions) -> Self {
         let mut nodes: BTreeMap<i32, NodeVersion> = BTreeMap::new();
-        // A controller has answered just now, so its release replaces that of the node's last registration.
+        // Controllers come last, so that their release wins. A controller has answered just now, while a broker's
+        // release is from its last registration.
         for (role, members) in [("broker", reported.brokers), ("controller", reported.controllers)] {
             for member in members {
                 let id = member.node_id;

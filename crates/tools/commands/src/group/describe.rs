@@ -167,7 +167,7 @@ fn text(group: &DescribedGroup) -> String {
     format!("{head}\n{}", table(&header, rows))
 }
 
-/// A duration with two or three digits.
+/// Formats a duration in a unit that keeps the number short.
 fn age(ms: u64) -> String {
     match ms {
         0..1_000 => format!("{ms} ms"),

@@ -218,7 +218,7 @@ impl ResetOffsetsArgs {
                 })?;
                 from.offset.saturating_add(records)
             } else if since.is_some() {
-                // No record is that young: use the end, like Kafka's tool.
+                // No record is at or after that time, so use the end offset, like Kafka's tool.
                 found(&at_time, place)?.unwrap_or(end)
             } else {
                 end

@@ -97,7 +97,7 @@ impl AlterArgs {
     async fn add_partitions(&self, cluster: &mut Cluster, count: i32) -> Result<()> {
         let before = describe_one(cluster, &self.name).await?.partitions.len();
         if usize::try_from(count).is_ok_and(|count| count == before) {
-            // Repeating the command must not fail.
+            // The topic has this many partitions already. That is no error, so that the command can be repeated.
             return Ok(());
         }
         let topic = CreatePartitionsTopic::default()

@@ -6,7 +6,7 @@ use admin::clients::InputLines;
 use anyhow::{Context as _, Result, ensure};
 use sasl::Secret;
 
-/// A longer input is no password.
+/// The size limit of the input. A longer input can't be a password.
 const INPUT_BYTES_MAX: u64 = 4_096;
 
 /// Asks twice on a terminal. Otherwise the password is the only line of standard input.

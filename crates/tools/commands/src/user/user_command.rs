@@ -115,7 +115,7 @@ impl PasswordArgs {
         self.set(&mut cluster, held, "changed the password of user").await
     }
 
-    /// Sets the password for these credentials, unless the options name others.
+    /// Sets the password for each mechanism in `credentials`, or only for the one that `--mechanism` names.
     async fn set(self, cluster: &mut Cluster, mut credentials: Credentials, done: &str) -> Result<()> {
         if let Some(only) = self.mechanism {
             credentials = [(only, credentials.remove(&only).unwrap_or(DEFAULT_ITERATIONS))].into();

@@ -51,7 +51,7 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     match execute(options, &entities).await {
         Ok(()) => Ok(ExitCode::SUCCESS),
         Err(error) if error.is::<Refusal>() => {
-            // The new values can be passwords.
+            // The values of `--add-config` are hidden, because they can contain passwords.
             let line = options
                 .values("add-config")
                 .fold(options.line(), |line, added| line.replace(added, "[hidden]"));

@@ -158,7 +158,7 @@ impl Entities {
         Ok(())
     }
 
-    /// The first type, which decides between quotas and configurations.
+    /// The first entity type. It decides whether the command works on quotas or on configurations.
     pub(super) fn first(&self) -> EntityType {
         self.types.first().copied().unwrap_or(EntityType::Topics)
     }

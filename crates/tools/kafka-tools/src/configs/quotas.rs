@@ -22,7 +22,8 @@ const USER_QUOTAS: [&str; 4] = [
 ];
 const IP_QUOTAS: [&str; 1] = ["connection_creation_rate"];
 
-/// Entities with their quotas. An entity maps the types' names in the protocol to names, `None` for the default.
+/// Entities with their quotas. An entity maps each entity type (by its protocol name) to a name, or to `None` for the
+/// default.
 type Quotas = Vec<(BTreeMap<String, Option<String>>, BTreeMap<String, f64>)>;
 
 /// The type's name in the protocol.

@@ -1,4 +1,5 @@
-//! The CSV format of `--export` and `--from-file`: `topic,partition,offset`, after the group if there are several.
+//! The CSV format of `--export` and `--from-file`: `topic,partition,offset`. With several groups, each line starts with
+//! the group.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,7 +13,7 @@ use anyhow::{Context as _, Result, bail};
 /// The new offsets of each group.
 pub(super) type Plan = BTreeMap<String, BTreeMap<TopicPartition, i64>>;
 
-/// The CSV library of Kafka's tool quotes longer words even if they don't need it.
+/// The CSV library of Kafka's tool quotes words longer than this, even if they don't need quotes.
 const UNQUOTED_MAX: usize = 24;
 
 /// Reads a file. Lines without a group belong to the only group on the command line.

@@ -154,7 +154,8 @@ fn current_assignment(bytes: &[u8]) -> Result<Object> {
             topic_partitions(id, epochs.keys()).with("assignmentEpochs", Value::from_iter(epochs.into_values()))
         })
     };
-    // The stored code follows the version and two epochs. The decoder keeps only the codes that it knows.
+    // The member's state is read from the raw bytes, because the decoder keeps only the state codes that it knows. The
+    // code follows the version and two epochs.
     let state = bytes
         .get(size_of::<i16>() + 2 * size_of::<i32>())
         .map(|code| *code as i8);

@@ -26,7 +26,7 @@ pub(super) fn dump_aborted(path: &Path, out: &mut impl Write) -> Result<()> {
     Ok(())
 }
 
-/// Prints a line for each entry of the file, which has one for each kept batch of a producer.
+/// Prints a line for each entry of the snapshot. A producer has one entry for each of its remembered batches.
 pub(super) fn dump_snapshot(path: &Path, out: &mut impl Write) -> Result<()> {
     let producers = decode_snapshot(&fs::read(path)?).unwrap_or_else(|error| {
         note(&format!("Snapshot is corrupt: {error}"));

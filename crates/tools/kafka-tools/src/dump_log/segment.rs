@@ -10,7 +10,8 @@ use anyhow::{Context as _, Result, ensure};
 use bytes::Buf as _;
 use records::{BATCH_HEADER_BYTES, Batch, BatchHeader, LOG_OVERHEAD_BYTES};
 
-/// Kafka takes a tail of up to this size, which ends with the magic byte, as the end of the log.
+/// The size of a batch header up to and including the magic byte. If no more bytes than this remain in a file, Kafka
+/// treats that as the end of the log.
 const UP_TO_MAGIC_BYTES: u64 = 17;
 
 /// The offset in the name of a segment's file.

@@ -75,7 +75,7 @@ pub(super) async fn execute(state: &mut ClusterState, plan: &[PlannedReplicas], 
     start_directory_moves(state, plan, Duration::from_millis(timeout_ms)).await
 }
 
-/// Starts moves between directories. A broker creates a new replica with a delay, so the request is repeated until then.
+/// Starts moves between directories. The request is repeated while a broker hasn't created its new replica yet.
 async fn start_directory_moves(state: &mut ClusterState, plan: &[PlannedReplicas], timeout: Duration) -> Result<()> {
     let mut pending = planned_directories(plan);
     let until = Instant::now() + timeout;

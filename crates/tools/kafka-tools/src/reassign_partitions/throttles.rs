@@ -29,7 +29,7 @@ pub(super) async fn clear(state: &mut ClusterState, plan: &[PlannedReplicas]) ->
         joined(&brokers)
     ))?;
     let changes = [LEADER_RATE, FOLLOWER_RATE, DIRECTORIES_RATE].map(ConfigChange::delete);
-    // A broker changes its own configurations, so dead brokers are skipped.
+    // A change of a broker's configuration must go to that broker, so dead brokers are skipped.
     let brokers = brokers.iter().filter(|broker| live.contains(broker));
     let changes = brokers.map(|broker| {
         (

@@ -65,7 +65,8 @@ async fn coordinated(
     brokers: &mut Brokers,
     producers: BTreeSet<ProducerId>,
 ) -> Result<BTreeSet<(ProducerId, TopicPartition)>> {
-    // No broker lists the transactions of an offline coordinator. They would seem to hang, but may be committed.
+    // No broker lists the transactions of an offline coordinator. They would seem to hang, although they may be
+    // committed.
     for ((topic, index), leader) in current_leaders(brokers).await? {
         ensure!(
             topic != STATE_TOPIC || leader >= 0,

@@ -121,7 +121,7 @@ fn translate(key: &str, value: &str) -> Result<(String, String)> {
         "buffer.memory" => ("queue.buffering.max.kbytes", (number()? / 1024).to_string()),
         "max.request.size" => ("message.max.bytes", value.to_owned()),
         "fetch.max.wait.ms" => ("fetch.wait.max.ms", value.to_owned()),
-        // The system's default is -1 in Java, and 0 in librdkafka.
+        // The value that selects the operating system's default is -1 in Java, and 0 in librdkafka.
         "send.buffer.bytes" => ("socket.send.buffer.bytes", number()?.max(0).to_string()),
         "receive.buffer.bytes" => ("socket.receive.buffer.bytes", number()?.max(0).to_string()),
         "batch.size" if value == "0" => (key, "1".to_owned()),

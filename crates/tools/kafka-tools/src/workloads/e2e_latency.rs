@@ -46,7 +46,7 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
     optional("record-header-size", "bytes", "The size of its value, or -1 for null."),
 ];
 
-/// In the order of the deprecated positional arguments.
+/// The required options, in the order of the deprecated positional arguments.
 const REQUIRED: [&str; 5] = [
     "bootstrap-server",
     "topic",
@@ -139,7 +139,7 @@ struct Shape {
 
 impl Shape {
     fn of(options: &Options) -> Result<Self> {
-        /// librdkafka's consumer reads no more.
+        /// librdkafka's consumer can't read a record with more headers than this.
         const MAX_HEADERS: usize = 100_000;
         let size = |name| options.number::<u32>(name).map(|size| size.unwrap_or(0) as usize);
         let has_value = options.value("record-header-size")? != Some("-1");

@@ -15,7 +15,7 @@ pub(super) const MAX_RECORD_BYTES: usize = 1_000_000_000;
 pub(super) enum Payloads {
     /// Random capital letters, new for each record, so that batches compress like those of Kafka's tool.
     Letters(Vec<u8>),
-    /// A random one of these, which are at least one.
+    /// A random value from this list, which is never empty.
     OneOf(Vec<String>),
     /// The number of the record.
     Monotonic(String),

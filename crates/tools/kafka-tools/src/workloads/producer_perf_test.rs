@@ -150,7 +150,7 @@ struct Stats {
 
 impl Stats {
     fn add(&mut self, sent: &Sent, outcome: Outcome) {
-        /// More equal lines wouldn't help.
+        /// The number of errors that are printed. More lines with the same error wouldn't help.
         const ERRORS_SHOWN: u64 = 5;
         if let Err(error) = outcome {
             self.failed += 1;

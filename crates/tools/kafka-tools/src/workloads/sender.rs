@@ -45,7 +45,7 @@ impl<T: Send + Sync> ProducerContext for Reports<T> {
     }
 }
 
-/// Each record has a tag of type `T`, which is reported exactly once.
+/// A producer. Each record carries a tag of type `T`, which is reported exactly once with the record's result.
 pub(super) struct Sender<T: Send + Sync + 'static>(ThreadedProducer<Reports<T>>);
 
 impl<T: Send + Sync> Sender<T> {
@@ -72,8 +72,8 @@ impl<T: Send + Sync> Sender<T> {
             unreachable: UnreachableNote::default(),
         };
         let sender = Self(connection.create(config, reports)?);
-        // librdkafka closes its bootstrap connection after the first response. A second response makes it request its
-        // producer id at once. Otherwise the first records wait up to 500 ms for a timer.
+        // Metadata is requested twice, because librdkafka closes its bootstrap connection after the first response. The
+        // second response makes it request its producer id at once. Otherwise the first records wait up to 500 ms.
         for _ in 0..2 {
             sender.0.client().fetch_metadata(Some(topic), PATIENCE)?;
         }
@@ -107,7 +107,7 @@ impl<T: Send + Sync> Sender<T> {
 
     /// Waits for all results, which takes `delivery.timeout.ms` at most.
     pub(super) fn flush(&self) {
-        // A longer flush would report results on a second thread, out of order.
+        // The timeout is zero, because a waiting flush would also report results on this thread, out of order.
         while self.0.flush(Duration::ZERO).is_err() {
             park_timeout(PAUSE);
         }

@@ -20,7 +20,8 @@ pub(super) struct Transactions {
 }
 
 impl Transactions {
-    /// Either option or the property `transactional.id` enables transactions. The property is taken out.
+    /// Transactions are enabled by either transaction option, or by the property `transactional.id`. That property is
+    /// removed from `properties`.
     pub(super) fn of(options: &Options, properties: &mut JavaProperties) -> Result<Option<Self>> {
         let duration = options.number("transaction-duration-ms")?;
         ensure!(

@@ -55,7 +55,8 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
     }));
     let reported = Arc::clone(&pending);
     let consumer = subscribe(&connection, &config, topic, move |consumer, rebalance| {
-        // Records are committed before their partitions are revoked. The next record notices a closed standard output.
+        // Offsets are committed before their partitions are revoked. An error from a closed standard output is ignored
+        // here, because printing the next record reports it.
         let _ = reported
             .lock()
             .flush(consumer)
