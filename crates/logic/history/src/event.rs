@@ -120,7 +120,7 @@ pub enum Event {
         partition: u32,
         /// The offset.
         offset: u64,
-        /// The difference to a valid record.
+        /// Why the record isn't valid.
         why: String,
     },
     /// A broker refused a reader's position as out of range. librdkafka doesn't say for which partition.

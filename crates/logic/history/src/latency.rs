@@ -2,14 +2,14 @@
 
 use hdrhistogram::Histogram;
 
-/// One digit means 16 bins between two powers of two. The curves of a report need no more.
+/// The histogram's precision. One digit gives 16 bins between two powers of two, which is enough for a report's curves.
 const SIGNIFICANT_DIGITS: u8 = 1;
 
 /// A histogram of latencies.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Latencies {
     histogram: Histogram<u64>,
-    /// The histogram rounds its maximum up.
+    /// The exact maximum. It is stored separately, because the histogram rounds its maximum up.
     max_us: u64,
 }
 
@@ -48,7 +48,7 @@ impl Latencies {
         self.max_us
     }
 
-    /// The latency that this many thousandths of all operations didn't exceed; at most 6 % too long.
+    /// The latency that `per_mille` thousandths of all operations didn't exceed. The result is at most 6 % too long.
     pub fn per_mille_us(&self, per_mille: u64) -> u64 {
         let value = self.histogram.value_at_quantile(per_mille as f64 / 1e3);
         value.min(self.max_us)

@@ -14,7 +14,8 @@ use crate::violations::{Property, Violations};
 
 /// The most records in one event, so that a damaged history file can't allocate all memory.
 const RUN_MAX: u32 = 1_000_000;
-/// The limit of partitions times clients and groups, for the same reason.
+/// The limit for the number of partitions multiplied by the number of clients and groups. Like `RUN_MAX`, it bounds
+/// memory.
 const LANES_MAX: usize = 10_000_000;
 
 /// An impossible history, for example from a damaged file.

@@ -24,8 +24,8 @@
 //! * TXN-4: a copy job with its offsets in the transaction has each input in its output once.
 //! * TXN-5: the last stable offset passes no open transaction, and reaches the end after the transaction timeout. It
 //!   never goes back within a leadership, which these clients can't see.
-//! * TXN-6: all replicas give read_committed the same records. A replayed coordinator equals the live one, which
-//!   clients see only through the other properties.
+//! * TXN-6: all replicas give read_committed the same records. A coordinator that replays its log reaches the same
+//!   state as the live coordinator. Clients can check this second part only through the other properties.
 //! * TXN-7: no transactions read from each other in a cycle.
 //!
 //! Offsets start at 0 and have no gaps, because each run has its own topic, without compaction. Transactions have a

@@ -17,7 +17,7 @@ pub(crate) enum Seen {
 
 const NOTHING: u64 = u64::MAX;
 const FOREIGN: u64 = u64::MAX - 1;
-/// The bits of the sequence in a packed [`Seen`]. The producer has the others.
+/// The number of bits for the sequence in a packed [`Seen`]. The remaining bits hold the producer.
 pub(crate) const SEQUENCE_BITS: u32 = 48;
 
 /// One partition.
@@ -102,7 +102,7 @@ pub(crate) struct Reader {
 /// A group in one partition.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct GroupPartition {
-    /// The acknowledged commits: their time, and the highest offset until then. Both ascend.
+    /// The acknowledged commits. Each has its time, and the highest offset committed until then. Both values ascend.
     pub(crate) commits: Vec<(u64, u64)>,
     /// The offsets that a member has read.
     pub(crate) read: Bits,

@@ -10,9 +10,9 @@ use crate::latency::Latencies;
 
 /// The initial width of a bucket.
 const BUCKET_US: u64 = 1_000_000;
-/// With more buckets, each pair of neighbours is merged.
+/// The limit of buckets. Above it, each pair of neighbouring buckets is merged.
 const BUCKETS_MAX: usize = 1_200;
-/// Shorter gaps between acknowledgements are normal.
+/// The shortest gap between acknowledgements that is stored. Shorter gaps are normal.
 const NOTABLE_US: u64 = 200_000;
 /// The most gaps that are stored.
 const GAPS_MAX: usize = 100_000;
@@ -199,7 +199,8 @@ impl Timeline {
         self.partitions.iter().map(|partition| partition.longest)
     }
 
-    /// The longest gap that a fault may have caused. It overlaps the time until all replicas were in sync again.
+    /// The longest gap that a fault may have caused. Such a gap overlaps the time from the fault's injection until all
+    /// replicas were in sync again.
     pub fn gap_of(&self, phase: &Phase) -> Option<Gap> {
         let until = phase.whole_us.or(phase.ended_us).unwrap_or(self.end_us);
         let touching = self

@@ -32,7 +32,7 @@ pub struct Totals {
     pub assignments: u64,
     /// Records that were refused or given up, by error message.
     pub errors: BTreeMap<String, u64>,
-    /// Missing in a history without transactions. The other numbers don't include their records.
+    /// `None` in a history without transactions. The other fields don't count the records of transactions.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub transactions: Option<TransactionTotals>,
 }

@@ -108,7 +108,7 @@ impl Property {
         }
     }
 
-    /// Whether only a history with transactions can break it.
+    /// Whether only a history with transactions can violate this property.
     pub fn needs_transactions(self) -> bool {
         (Self::Txn1..=Self::Txn7).contains(&self)
     }

@@ -13,8 +13,8 @@ pub struct Applicable {
 
 /// The quota of `key` for this user and client id, or `None` without a limit.
 ///
-/// Kafka's order decides between several: quotas of users before those of client ids, then names before defaults.
-/// A client without an id only has its user's quota.
+/// If several quotas match, Kafka's precedence applies: quotas of users before those of client ids, then names before
+/// defaults. A client without an id only has its user's quota.
 #[must_use]
 pub fn applicable(image: &MetadataImage, key: &str, user: &str, client_id: &str) -> Option<Applicable> {
     let named = |name: &str| Some(EntityName::Named(name.to_owned()));

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::hash::Hash;
 
-/// The first sweep happens at this number of entries.
+/// The number of entries at which idle entries are first removed.
 const SWEEP_AT: usize = 1_024;
 
 /// Entries by key. A sweep removes idle entries when the map has twice the size that the previous sweep left.

@@ -15,7 +15,7 @@ pub struct Windows {
 }
 
 impl Windows {
-    /// Raises both values to their minimum.
+    /// Creates the windows. A count below 1 or a length below 1 ms is raised to 1.
     #[must_use]
     pub fn new(count: u32, length: Duration) -> Self {
         Self {
@@ -55,10 +55,10 @@ impl Rate {
         }
     }
 
-    /// The throttle time in milliseconds, 0 within `limit` per second.
+    /// The throttle time in milliseconds. It is 0 while the rate is at most `limit` per second.
     ///
-    /// Like Kafka's, it is the measured time multiplied by the relative excess. It can be longer than all windows
-    /// together.
+    /// As in Kafka, the throttle time is the measured time multiplied by the relative excess over the limit. It can be
+    /// longer than all windows together.
     #[must_use]
     pub fn throttle_ms(&mut self, windows: Windows, now: TimestampMs, limit: f64) -> i64 {
         self.forget_old(windows, now);

@@ -7,8 +7,8 @@ use crate::Windows;
 /// The longest time, in milliseconds, that a bucket in debt is remembered: an hour, as in Kafka.
 const REMEMBERED_MS: i64 = 3_600_000;
 
-/// A bucket that fills at the quota's rate and holds the quota of all windows. A single large request may take more
-/// tokens than there are.
+/// A bucket that fills at the quota's rate. Its capacity is the quota of all windows together. A single large request
+/// may take more tokens than the bucket has.
 #[derive(Debug, Clone, Default)]
 pub struct TokenBucket {
     tokens: f64,

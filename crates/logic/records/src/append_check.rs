@@ -4,8 +4,9 @@
 //! - [`Batch::check_records`] decodes every record, for compacted topics.
 //! - [`Batch::check_timestamps`] decodes every record if the header's timestamps may be too low.
 //!
-//! The last two return the largest timestamp, and [`Batch::with_max_timestamp`] writes it to the header. For all other
-//! batches, Klamm only checks the base and maximum timestamp in the header, while Kafka checks each record.
+//! The last two functions return the largest timestamp, and [`Batch::with_max_timestamp`] writes it to the header. If a
+//! batch needs neither function, Klamm checks only the base and maximum timestamp in its header. Kafka checks the
+//! timestamp of each record.
 
 use bytes::Bytes;
 use types::TimestampMs;

@@ -62,7 +62,7 @@ impl Batch {
         }
     }
 
-    /// The batch's bytes for a change. They are copied if another owner shares the buffer, because its bytes must not
+    /// Returns the batch's bytes as a mutable buffer. A shared buffer is copied first, so that its other owners see no
     /// change.
     #[must_use]
     pub fn into_mut(self) -> BytesMut {

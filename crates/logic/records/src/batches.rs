@@ -30,7 +30,8 @@ pub fn batches(bytes: &Bytes, tail: Tail) -> Batches {
 }
 
 impl Batches {
-    /// The bytes that aren't iterated yet. At the end, these are a truncated batch, or nothing after an error.
+    /// The bytes that haven't been iterated yet. When the iteration has ended, a truncated last batch may remain. After
+    /// an error nothing remains.
     #[must_use]
     pub fn remaining(&self) -> &Bytes {
         &self.left

@@ -55,7 +55,7 @@ pub struct BatchBuilder {
     /// The timestamp of the first record, or the delete horizon. It is only set once.
     base_timestamp: Option<TimestampMs>,
     max_timestamp: TimestampMs,
-    /// Set if an existing batch is rebuilt. Otherwise the last record determines it.
+    /// The original last offset delta, if an existing batch is rebuilt. Otherwise the last record determines the delta.
     fixed_last_offset_delta: Option<i32>,
     next_offset_delta: i64,
     payload: Vec<u8>,
@@ -91,8 +91,8 @@ impl BatchBuilder {
         })
     }
 
-    /// A batch for some of another's records. Everything else stays, above all offsets and sequences. Compaction needs
-    /// this, because even a batch without records carries its producer's last sequence.
+    /// Starts a batch that keeps some of the records of `original`, for compaction. The header keeps the original
+    /// offsets and sequences, because even a batch without records carries its producer's last sequence.
     ///
     /// # Errors
     /// [`BatchError::UnsupportedCompression`].

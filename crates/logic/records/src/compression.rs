@@ -13,7 +13,8 @@ use crate::{BatchError, Compression, snappy};
 /// common `max.message.bytes` is 10 MiB and text compresses about tenfold, so ordinary batches stay below the limit.
 pub const MAX_DECOMPRESSED_BYTES: usize = 128 << 20;
 
-/// The initial buffer is this multiple of the compressed size, the usual ratio of text. Declared sizes aren't trusted.
+/// The initial buffer is this multiple of the compressed size, which is the usual compression ratio of text. The size
+/// that a payload declares isn't trusted.
 const EXPECTED_RATIO: usize = 4;
 
 /// The largest accepted zstd window, as a binary logarithm: 128 MiB, which level 22 uses. It limits the decoder's own

@@ -76,8 +76,8 @@ impl BatchHeader {
     /// Too few bytes, another magic, a length below 49, negative counts, offsets outside `0..i64::MAX`.
     pub fn parse(bytes: &[u8]) -> Result<Self, BatchError> {
         let Some(raw) = bytes.first_chunk::<BATCH_HEADER_BYTES>() else {
-            // A batch of an older format may be shorter than this header. The error should name the format all the
-            // same.
+            // A batch of an older format may be shorter than this header. The error should still name the format, and
+            // not report a truncated batch.
             if let Some(&magic) = bytes.get(MAGIC_AT)
                 && magic as i8 != MAGIC_V2
             {

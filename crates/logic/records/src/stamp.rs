@@ -1,7 +1,7 @@
 //! Writes the fields that the leader sets in a batch.
 //!
-//! The CRC doesn't cover base offset and leader epoch, so an append needn't read the payload. It covers the timestamps.
-//! Only topics with `message.timestamp.type=LogAppendTime`, and batches with a wrong MaxTimestamp, need a new CRC.
+//! The CRC doesn't cover base offset and leader epoch, so an append needn't read the payload. The CRC does cover the
+//! timestamps. So a new CRC is needed only with `message.timestamp.type=LogAppendTime`, or for a wrong MaxTimestamp.
 
 use types::{LeaderEpoch, Offset, TimestampMs};
 

@@ -13,12 +13,12 @@ use crate::subscription::{ClientDescription, Subscription};
 const INSTANCES_MAX: usize = 16_384;
 /// The limit of memory for all clients' metrics, in bytes, estimated.
 pub const KEPT_BYTES_MAX: usize = 32 << 20;
-/// At a limit, clients are removed until 7/8 of it are in use. Otherwise every further push would search for the oldest
-/// client.
+/// When a limit is reached, clients are removed until only 7/8 of the limit is in use. Otherwise every further push
+/// would have to search for the oldest client.
 const EIGHTHS_KEPT: usize = 7;
 /// Estimated memory of a sample without its texts.
 const SAMPLE_BYTES: usize = 128;
-/// A client is removed after three intervals without a request, but not before this time.
+/// A client is removed after three push intervals without a request, but is kept for at least this time.
 const REMOVED_AFTER_MS: i64 = 60_000;
 /// The highest codec of record batches; telemetry has the same codecs.
 const LAST_CODEC: i8 = 4;
@@ -204,7 +204,7 @@ impl ClientInstances {
         });
     }
 
-    /// Removes the least recently seen of the matching clients until `is_enough`.
+    /// Removes clients that match `of_kind`, the least recently seen first, until `is_enough` returns true.
     fn remove_oldest(&mut self, is_enough: impl Fn(&Self) -> bool, of_kind: impl Fn(&Instance) -> bool) {
         let kind = self.instances.iter().filter(|(_, instance)| of_kind(instance));
         let mut oldest: Vec<(TimestampMs, ClientInstanceId)> =
@@ -418,7 +418,7 @@ mod tests {
             instances.get_subscription(now, id(number), &java()).unwrap();
             instances.keep(id(number), vec![sample(); half]);
         }
-        // Two clients are above 7/8 of the limit, so only one stays.
+        // Two clients together use more than 7/8 of the memory limit, so only one stays.
         let shown: Vec<ClientInstanceId> = instances
             .client_samples(TimestampMs(3))
             .iter()

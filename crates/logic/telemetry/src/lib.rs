@@ -1,10 +1,10 @@
-//! Client telemetry (KIP-714): the subscriptions of clients, the checks of their pushes, and the metrics in these.
+//! Client telemetry (KIP-714): the subscriptions of clients, the checks of their pushes, and the pushed metrics.
 //!
 //! - [`ClientInstances`] holds each client's subscription and latest metrics, and throttles early requests.
 //! - [`samples()`] converts a push from OpenTelemetry's format to names, labels and values for Prometheus.
 //!
-//! TEL-1: memory is bounded, whatever clients send. Above [`KEPT_BYTES_MAX`], about, the metrics of the least recently
-//! seen clients are dropped.
+//! TEL-1: memory is bounded, whatever clients send. When the estimated size exceeds [`KEPT_BYTES_MAX`], the metrics of
+//! the least recently seen clients are dropped.
 //! TEL-2: a client without requests for three intervals is removed, with its metrics.
 //!
 //! The caller passes times and ids in, and decompresses the payload.

@@ -26,7 +26,8 @@ pub struct ClientDescription {
 /// The metrics that a client pushes, and the interval.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Subscription {
-    /// The same on every broker, because a client may fetch its subscription from one and push to another.
+    /// The subscription's id. It is the same on every broker, because a client may fetch its subscription from one
+    /// broker and push to another.
     pub id: i32,
     /// The time between two pushes, in milliseconds.
     pub interval_ms: i32,

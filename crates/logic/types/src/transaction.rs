@@ -1,4 +1,4 @@
-//! What transaction coordinators and partitions tell each other.
+//! The values that transaction coordinators and partition leaders exchange.
 
 use crate::{ProducerEpoch, ProducerId};
 
@@ -15,7 +15,7 @@ impl ProducerIdAndEpoch {
     /// Kafka's values for no producer.
     pub const NONE: Self = Self::new(-1, -1);
 
-    /// From the fields of a message.
+    /// Creates the pair from the plain numbers in a message.
     #[must_use]
     pub const fn new(id: i64, epoch: i16) -> Self {
         Self {

@@ -1,8 +1,8 @@
 //! Deliberate bugs. The tests of `sim` and `model` must find each of them, which proves that their checks work.
 //!
-//! The product's crates check for a bug in one place each, compiled only with their feature `bugs`, which only `sim` and `model`
-//! enable. No configuration key, environment variable or request can plant a bug. A planted bug affects only the thread that
-//! planted it.
+//! Each bug is one branch in a crate of the product. The branch is compiled only with the feature `bugs`, which only
+//! `sim` and `model` enable. No configuration key, environment variable or request can plant a bug. A planted bug
+//! affects only the thread that planted it.
 
 use std::cell::Cell;
 
@@ -21,7 +21,7 @@ pub enum Bug {
     IgnoreMaximalIsr,
     /// The high watermark rises while the ISR is smaller than `min.insync.replicas`.
     RiseUnderMinIsr,
-    /// A leader counts acknowledgements of earlier streams.
+    /// A leader counts acknowledgements from a follower's earlier replication streams.
     CountOldStreamsAck,
     /// A new leader has no producer state.
     ForgetProducersAtFailover,
@@ -33,7 +33,8 @@ pub enum Bug {
     StableAtHighWatermark,
     /// A verified batch is appended although its transaction has ended meanwhile.
     NoVerificationGuard,
-    /// A marker of the second protocol ends an open transaction of its own epoch.
+    /// A KIP-890 marker ends an open transaction that has the marker's producer epoch, although it belongs to the
+    /// previous transaction.
     EqualEpochMarker,
     /// The coordinator aborts a transaction without raising the epoch.
     NoRaiseAtAbort,
@@ -41,9 +42,9 @@ pub enum Bug {
     MarkersBeforeCommit,
     /// A transaction is completed although one partition lacks its marker.
     CompleteWithoutMarker,
-    /// A new coordinator sends no markers for the results that it has loaded.
+    /// A new coordinator sends no markers for the prepared transactions that it has loaded.
     PrepareNotResumed,
-    /// The producer id after an exhausted epoch isn't in the coordinator's log.
+    /// The new producer id that replaces one with exhausted epochs isn't written to the coordinator's log.
     NextProducerIdNotStored,
     /// OffsetFetch returns the offsets of an open transaction.
     PendingOffsetsShown,

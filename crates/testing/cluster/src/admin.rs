@@ -145,7 +145,7 @@ impl Cluster {
     }
 }
 
-/// The controller's id. It accepts all field names that Kafka uses for it.
+/// The active controller's id in a cluster description. Several field names are accepted for the id.
 fn controller_of(description: &Value) -> anyhow::Result<i32> {
     let places = [
         "/controller/id",

@@ -15,7 +15,7 @@ use crate::node::{Node, Ports};
 const READY_SECONDS: u64 = 60;
 /// The number of attempts to start, each with new ports. Another process may have taken a port in the meantime.
 const STARTS: usize = 3;
-/// Combined nodes after the first three have only the broker role.
+/// The number of nodes that are both broker and controller. Further nodes have only the broker role.
 const COMBINED_VOTERS: usize = 3;
 /// The first id of controllers without the broker role, as in Kafka's examples.
 const FIRST_CONTROLLER: i32 = 101;
@@ -92,8 +92,8 @@ impl ClusterBuilder {
         self
     }
 
-    /// Gives a node a separate disk for a log directory. The first directory is called `data`. Any other name adds a
-    /// directory.
+    /// Gives a node a separate disk for a log directory. The name `data` means the node's first directory. Any other
+    /// name adds a directory.
     #[must_use]
     pub fn disk(mut self, node: i32, directory: &str, bytes: u64) -> Self {
         self.disks.push(DiskSpec {

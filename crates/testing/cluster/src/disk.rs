@@ -10,14 +10,15 @@ use anyhow::{Context, bail, ensure};
 /// The sizes of the writes that fill a disk.
 const PIECES: [usize; 3] = [1 << 20, 4096, 1];
 
-/// Whether this machine can break a node's disk. That needs root and strace. Otherwise a message on stderr says that
-/// `test` is skipped. With `KLAMM_REQUIRE_FAULTS`, as in CI, the test runs in any case and fails.
+/// Whether this machine can break a node's disk, which needs root and strace. If it can't, a message on stderr says
+/// that `test` is skipped. With `KLAMM_REQUIRE_FAULTS`, as in CI, the test isn't skipped, and fails on such a machine.
 #[must_use]
 pub fn can_break_disks(test: &str) -> bool {
     can_do_with("strace", test)
 }
 
-/// Whether this machine can cut the power of nodes. That needs root and xfsprogs. Otherwise see [`can_break_disks`].
+/// Whether this machine can cut the power of nodes, which needs root and xfsprogs. A test is skipped as in
+/// [`can_break_disks`].
 #[must_use]
 pub fn can_cut_power(test: &str) -> bool {
     can_do_with("xfs_io", test)
@@ -29,7 +30,7 @@ fn can_do_with(tool: &str, test: &str) -> bool {
     if can || std::env::var_os("KLAMM_REQUIRE_FAULTS").is_some() {
         return true;
     }
-    // `stderr()` isn't captured by the test runner, unlike `eprintln!`. Nothing is lost if it is closed.
+    // `stderr()` isn't captured by the test runner, unlike `eprintln!`. A failed write loses only this notice.
     let _ = writeln!(std::io::stderr(), "skipped, because it needs root and {tool}: {test}");
     false
 }

@@ -144,7 +144,7 @@ impl Group {
     }
 }
 
-/// Handles rebalances. Another member continues at the last committed offset.
+/// Notes each rebalance. The next owner of a partition continues at the last committed offset.
 #[derive(Debug, Default)]
 struct Member {
     rebalanced: AtomicBool,
@@ -201,7 +201,8 @@ fn consume(consumer: &BaseConsumer<Member>, progress: &Mutex<Progress>, stop: &R
     Ok(())
 }
 
-/// Commits offsets. After a refusal, for example during a rebalance, the records are read again.
+/// Commits offsets. A refused commit, for example during a rebalance, is no error: a partition's next owner reads the
+/// records again.
 fn commit(
     consumer: &BaseConsumer<Member>,
     ends: &BTreeMap<i32, (String, i64)>,

@@ -1,8 +1,8 @@
 //! Tests with real processes: starts a cluster of `klamm` nodes, kills, freezes and restarts them under load, and
 //! checks that no acknowledged record is lost.
 //!
-//! The tests use only the nodes' processes, ports and files. The client is librdkafka. No crate of the product is
-//! used, because a bug in it could hide itself in the check.
+//! The tests use only the nodes' processes, ports and files. The client is librdkafka. The checks use none of the
+//! product's code, because a bug that the product and the check share would stay hidden.
 //!
 //! * [`Cluster`]: nodes on free loopback ports with a temporary folder. A test process runs one cluster at a time.
 //! * [`Disk`]: a small disk for a node, which a test can fill.

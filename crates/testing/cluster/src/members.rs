@@ -219,7 +219,7 @@ impl Cluster {
     /// Waits until every partition of `topic` has a leader and `isr` in-sync replicas.
     ///
     /// # Errors
-    /// A partition hasn't after `seconds`.
+    /// A partition still lacks a leader or `isr` in-sync replicas after `seconds`.
     pub fn wait_for_isr(&self, topic: &str, isr: usize, seconds: u64) -> anyhow::Result<()> {
         wait_until(
             &format!("an ISR of {isr} in every partition of {topic}"),

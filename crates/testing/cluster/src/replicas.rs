@@ -131,7 +131,7 @@ fn parse(bytes: &[u8], batches: &mut Vec<Batch>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The first difference in the common part. A shorter replica is only behind.
+/// The first difference among the batches that both replicas have. A shorter replica is only behind.
 fn first_difference(one: &[Batch], other: &[Batch]) -> Option<String> {
     let (a, b) = one.iter().zip(other).find(|(a, b)| a != b)?;
     let byte = a.bytes.iter().zip(&b.bytes).position(|(x, y)| x != y);

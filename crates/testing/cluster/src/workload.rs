@@ -201,9 +201,9 @@ impl ProducerContext for Context {
     }
 }
 
-/// Only an error before the append proves that a record isn't in the log. NOT_ENOUGH_REPLICAS is such an error, but
-/// an earlier attempt may have been written and its response lost. It is therefore a proof only without retries,
-/// which the settings of the workload decide. Only then is it librdkafka's final error.
+/// Classifies a failed delivery. Only an error before the append proves that a record isn't in the log.
+/// NOT_ENOUGH_REPLICAS is such an error, unless an earlier attempt was written and its response was lost. But
+/// librdkafka reports this error as final only if the workload has turned retries off, so there is no earlier attempt.
 fn failure(error: &KafkaError) -> Outcome {
     let code = error.rdkafka_error_code().unwrap_or(RDKafkaErrorCode::Unknown);
     match code {

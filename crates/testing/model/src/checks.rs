@@ -3,10 +3,11 @@
 //! - HW-1 to HW-3 of `partition::leader`, for the high watermark.
 //! - VIS-1 to VIS-4 of docs/reliability.md. Every replica has the visible records below its high watermark. A consumer reads only
 //!   these, from any replica that answers. The current leader's latest offset isn't below a visible record (KIP-207).
-//! - ACK: every member of the committed ISR and of the ELR has all visible records, because each may be elected. A replica whose
-//!   host lost power is excluded until it registers: it serves no client before, and the controller then judges its log.
-//! - LEAD: an epoch has one leader. A deposed leader can't make records visible; ACK covers that, because its successor would
-//!   lack them.
+//! - ACK: every member of the committed ISR and of the ELR has all visible records, because each may be elected.
+//!   A replica whose host lost power is exempt until it registers again. It serves no client before that, and the
+//!   controller judges its log at the registration.
+//! - LEAD: an epoch has one leader. A deposed leader can't make records visible. The check of ACK covers this, because
+//!   the new leader would lack those records.
 //! - META: the image's invariants hold after every record.
 
 use partition::{FetchPosition, Readable};

@@ -1,7 +1,7 @@
 //! The active controller: the real decisions on the real image.
 //!
-//! Each record of a decision creates a view of its own. A broker may have applied only the first records, and a controller that
-//! dies may have committed only those.
+//! Each record of a decision creates a `View` of its own, because a decision may take effect only in part. A broker may
+//! have applied only the first records, and a controller that dies may have committed only the first records.
 
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -56,14 +56,14 @@ impl View {
         self.image.eligible_for_isr(self.id?, broker)
     }
 
-    /// What this view says about a broker's replica.
+    /// The state of a broker's replica in this view of the metadata.
     pub(crate) fn standing_of(&self, broker: BrokerId) -> Standing<'_> {
         Standing { view: self, broker }
     }
 }
 
-/// A replica's standing by the metadata that its broker has applied. No lease ever ends: a broker that the controller has fenced
-/// answers for as long as it doesn't know.
+/// The state of a replica in the metadata that its broker has applied. Leases never expire in the model, so a fenced
+/// broker keeps answering until it learns that it is fenced.
 pub(crate) struct Standing<'a> {
     view: &'a View,
     broker: BrokerId,
@@ -166,7 +166,7 @@ pub(crate) fn form(min_isr: usize) -> Result<Arc<View>, Violation> {
     Ok(view)
 }
 
-/// A process registers after its start.
+/// The request with which a broker's process registers after its start.
 pub(crate) fn registration(
     id: BrokerId,
     life: u8,

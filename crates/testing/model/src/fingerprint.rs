@@ -2,7 +2,7 @@
 
 use std::hash::Hasher;
 
-/// Multiplies and rotates; mixed once more at the end.
+/// A hasher that multiplies and rotates for each input, and mixes the result once more at the end.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Fingerprint(u64);
 

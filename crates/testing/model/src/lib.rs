@@ -3,11 +3,12 @@
 //!
 //! The simulation runs some orders of many events; this model runs all orders of a few. A [`Scenario`] reaches a state by a
 //! script and then allows a number of appends, crashes, fencings and broken streams. [`explore`] takes every order of these
-//! steps, breadth first, so the first violation has the shortest way to it. A message may be delivered at any time, or never.
+//! steps, breadth first, so the first violation is one with the fewest steps. A message may arrive at any time, or
+//! never.
 //! `checks` lists what must hold in every state.
 //!
-//! Pure: no clock, no randomness, no tasks. The broker's and controller's own code around the rules is modelled in small; the
-//! simulation tests the real one.
+//! The model uses no clock, no randomness and no tasks. It has only a simplified form of the broker's and controller's
+//! code around the rules. The simulation tests the real code.
 //!
 //! [`transactions`] is a second model, which draws its orders of events from seeds.
 

@@ -1,4 +1,4 @@
-//! A replica's log in small: batches of one record, leader epochs, and the synced part.
+//! A simplified log of a replica: batches of one record, leader epochs, and the synced part.
 
 use partition::EpochLookup;
 use types::{EpochEnd, LeaderEpoch, Offset};

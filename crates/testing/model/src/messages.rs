@@ -11,7 +11,7 @@ pub(crate) struct Follow {
     pub(crate) request: FollowRequest,
 }
 
-/// A follower's acknowledgement. It reaches one process only, because a stream ends with either of its processes.
+/// A follower's acknowledgement. It is addressed to one process of the leader, because a restart ends the stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Ack {
     pub(crate) from: usize,
@@ -27,8 +27,8 @@ pub(crate) struct Alter {
     pub(crate) from: usize,
     pub(crate) broker_epoch: BrokerEpoch,
     pub(crate) proposal: IsrProposal,
-    /// Whether the leader still waits for the response. It has given up on earlier copies, but the controller may still accept
-    /// them.
+    /// Whether the leader still waits for the response. The leader has given up on its earlier requests, but the
+    /// controller may still accept them.
     pub(crate) awaited: bool,
 }
 

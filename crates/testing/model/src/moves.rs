@@ -233,8 +233,8 @@ impl World {
         self.flight_mut().ack(ack);
     }
 
-    /// A push is sent and applied in one step. A longer flight would only delay the follower's log end, and a push that arrives
-    /// after the follower has left is dropped.
+    /// Sends and applies a push in one step. A delay needn't be modelled: it would only raise the follower's log end
+    /// later, and a follower drops a push that arrives after it has left the stream.
     fn push(&mut self, from: usize, to: usize) -> bool {
         let leader = Arc::clone(&self.nodes[from]);
         let Some(at) = leader.slots.iter().position(|slot| slot.replica == to) else {

@@ -7,7 +7,7 @@ use types::{BrokerEpoch, BrokerId, FollowId, LeaderEpoch, Offset, PartitionEpoch
 use crate::controller::View;
 use crate::log::Log;
 
-/// The time of the whole run. Only [`crate::Step::Tick`] uses a later one, so that a follower's lag exceeds its limit.
+/// The model's constant time. Only [`crate::Step::Tick`] uses a later time, so that a follower's lag exceeds its limit.
 pub(crate) const NOW: TimestampMs = TimestampMs(0);
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

@@ -38,7 +38,7 @@ pub fn explore(start: World, depth: usize, max_states: usize) -> Outcome {
     };
     let mut seen: HashSet<u64, BuildHasherDefault<AlreadyHashed>> = HashSet::default();
     seen.insert(start.fingerprint());
-    // The previous state and step of each state, for the way back.
+    // The previous state and step of each state, to reconstruct the steps that lead to a violation.
     let mut origins: Vec<(usize, Step)> = vec![(0, Step::ElectPreferred)];
     let mut frontier = vec![(0_usize, start)];
     while outcome.depth < depth {

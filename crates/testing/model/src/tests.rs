@@ -6,7 +6,7 @@ use bugs::Bug;
 
 use crate::{Outcome, Scenario, World, explore, scenarios};
 
-/// Enough for about four gigabytes of states.
+/// The limit of states in a search. They take about four gigabytes.
 const MAX_STATES: usize = 8_000_000;
 
 fn run(scenario: &Scenario, depth: usize) -> Outcome {

@@ -26,7 +26,7 @@ pub struct Budget {
     pub fences: u8,
     /// Streams that break. The follower opens a new one while messages of the old one are still in flight.
     pub breaks: u8,
-    /// Times that a follower's lag exceeds its limit or that it catches up.
+    /// Times that a leader's clock advances, so that lagging followers leave the ISR.
     pub ticks: u8,
     /// Requests to the controller that a leader repeats while the first one is still in flight.
     pub resends: u8,
@@ -136,7 +136,7 @@ impl World {
         Ok(())
     }
 
-    /// The leader waits for one request at a time. Earlier ones may still arrive.
+    /// Sends the leader's ISR proposal. The leader waits only for this request, but earlier requests may still arrive.
     pub(crate) fn send_proposal(&mut self, at: usize) {
         let broker_epoch = self.nodes[at].epoch;
         let Some(proposal) = self.nodes[at].proposal.clone() else {

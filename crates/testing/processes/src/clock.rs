@@ -1,5 +1,5 @@
-//! A wall clock for a node. libfaketime adds an offset to the machine's time, which it reads from a file. The
-//! monotonic clock isn't affected, as when an administrator changes a machine's time.
+//! A wall clock for a node. libfaketime reads an offset from a file, and adds it to the machine's time. The monotonic
+//! clock isn't affected, as when an administrator changes a machine's time.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -42,7 +42,7 @@ impl Clock {
 
     /// Sets the offset to this number of seconds.
     pub fn set(&self, seconds: i64) -> Result<()> {
-        // The file is replaced at once, because the node may read it at any time.
+        // The file is replaced atomically, because the node may read it at any time.
         let new = self.offset.with_extension("clock.new");
         fs::write(&new, format!("{seconds:+}\n"))?;
         fs::rename(&new, &self.offset).with_context(|| format!("can't write {}", self.offset.display()))

@@ -26,7 +26,7 @@ const PAUSE: Duration = Duration::from_millis(10);
 pub struct NodeOptions {
     /// Whether each node has its own file system.
     pub disks: bool,
-    /// Whether nodes with an even id have a second one for the metadata log.
+    /// Whether nodes with an even id have a second file system for the metadata log.
     pub metadata_disks: bool,
     /// Whether each node has its own clock.
     pub clocks: bool,

@@ -111,8 +111,8 @@ impl Disk {
                 &["-o", "loop,noatime,discard", &text(&self.image), &text(&self.place)],
             )?;
             self.mounted = true;
-            // While another process uses the old mount, for example in a new mount namespace, the kernel returns the
-            // same file system again. It still refuses writes.
+            // Checks that the file system accepts writes. While another process uses the old mount, for example in a
+            // new mount namespace, the kernel returns the shut-down file system again.
             let probe = self.place.join("probe");
             let Err(error) = fs::File::create(&probe).and_then(|_| fs::remove_file(&probe)) else {
                 return Ok(());
@@ -234,7 +234,8 @@ impl NodeDisks {
         Ok(())
     }
 
-    /// The boot id for the node after a power cut. `None` before the first one: then the node uses the machine's.
+    /// The boot id for the node after a power cut. `None` before the first power cut, when the node uses the machine's
+    /// id.
     pub fn boot_id(&self) -> Option<String> {
         (self.cuts > 0).then(|| format!("power-cut-{}", self.cuts))
     }

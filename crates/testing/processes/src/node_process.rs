@@ -148,7 +148,7 @@ impl NodeProcess {
         self.start()
     }
 
-    /// Changes between the other binary and this program. The node must be stopped.
+    /// Switches the node between `other_binary` and this program for its next start. The node must be stopped.
     pub fn swap_binary(&mut self) -> anyhow::Result<()> {
         self.process.ensure_stopped()?;
         anyhow::ensure!(self.other_binary.is_some(), "node {} has no other binary", self.id);

@@ -41,7 +41,7 @@ impl ServerProcess {
     /// Checks that the process isn't running.
     ///
     /// # Errors
-    /// It is.
+    /// The process is running.
     pub fn ensure_stopped(&self) -> Result<()> {
         ensure!(self.child.is_none(), "{} is running", self.node);
         Ok(())
@@ -60,7 +60,7 @@ impl ServerProcess {
     /// The exit status, if the process has exited since its start. Returns it once.
     ///
     /// # Errors
-    /// The operating system can't tell.
+    /// The operating system can't report the status of the process.
     pub fn exited(&mut self) -> Result<Option<ExitStatus>> {
         let Some(child) = &mut self.child else { return Ok(None) };
         let status = child.try_wait()?;

@@ -1,9 +1,11 @@
 //! The list of things that a run creates on the machine: processes, mounts, files in memory, network namespaces. A
 //! killed run can't remove them, so the next run does.
 //!
-//! TRAIL-1: a run lists each thing before it creates it. It locks the file with the list until it ends. TRAIL-2: only
-//! things in unlocked files are removed. So a run never removes anything of a running one, or anything else on the
-//! machine.
+//! TRAIL-1: a run lists each resource before it creates the resource. The run keeps the list's file locked until it
+//! ends.
+//!
+//! TRAIL-2: only resources in unlocked files are removed. So a run never removes the resources of a run in progress, or
+//! anything else on the machine.
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{ErrorKind, Write as _};
@@ -19,13 +21,13 @@ use serde::{Deserialize, Serialize};
 
 use super::tool::run_tool;
 
-/// Only root can write there. The folder is empty after a boot, and the listed things are gone then as well.
+/// The folder of the lists. Only root can write there. A reboot empties the folder, and also ends the listed resources.
 const FOLDER: &str = "/run/klamm-verify";
 /// The time limit for a killed process to exit.
 const GONE_WITHIN: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// A thing that exists longer than the process that has created it.
+/// A resource that outlives the process that has created it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Resource {
@@ -82,7 +84,7 @@ impl Trail {
         }
     }
 
-    /// Adds a thing. This must happen before it is created.
+    /// Adds a resource to the list. Call this before the resource is created.
     pub fn note(&self, made: &Resource) -> Result<()> {
         let Some(trail) = &self.0 else { return Ok(()) };
         let line = serde_json::to_string(made)? + "\n";
@@ -106,7 +108,7 @@ impl Drop for TrailFile {
     }
 }
 
-/// Removes the things in all unlocked files, the newest first.
+/// Removes the resources in all unlocked files, the newest first.
 fn remove_left(folder: &Path) -> Result<()> {
     for entry in fs::read_dir(folder)? {
         let path = entry?.path();
@@ -115,7 +117,7 @@ fn remove_left(folder: &Path) -> Result<()> {
             continue;
         }
         let text = fs::read_to_string(&path).unwrap_or_default();
-        // An incomplete last line is ignored, because its thing was never created.
+        // An incomplete last line is ignored, because its resource was never created.
         let made: Vec<Resource> = text
             .lines()
             .filter_map(|line| serde_json::from_str(line).ok())
@@ -126,7 +128,7 @@ fn remove_left(folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Removes a thing. Errors are ignored, because it may be gone or may never have existed.
+/// Removes a resource. Errors are ignored, because the resource may be gone or may never have existed.
 fn remove(made: &Resource) {
     match made {
         Resource::Process(pid, ticks) => end(*pid, *ticks),
@@ -195,7 +197,7 @@ mod tests {
         let (living, killed) = (Trail::begin_in(&runs).unwrap(), Trail::begin_in(&runs).unwrap());
         living.note(&made("living")).unwrap();
         killed.note(&made("killed")).unwrap();
-        // It ends with its input, or when it is killed.
+        // `cat` exits when its input closes, or when it is killed.
         let mut child = Command::new("cat").stdin(Stdio::piped()).spawn().unwrap();
         killed.note_process(child.id()).unwrap();
         // The id belongs to another process now.

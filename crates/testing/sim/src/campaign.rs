@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use crate::run::run;
 use crate::world::Scenario;
 
-/// Events kept of a seed that fails.
+/// The number of last events that are kept as text for a seed that fails.
 const KEPT: usize = 60;
 
 /// Runs seeds one after the other, and writes a line for each. Its fields are separated by tabs: seed, virtual
@@ -13,7 +13,7 @@ const KEPT: usize = 60;
 /// commas), the broken promise or `-`, and the violation.
 ///
 /// # Errors
-/// The writer's.
+/// Writing a line failed.
 pub fn campaign(scenario: fn(u64) -> Scenario, first: u64, count: u64, out: &mut dyn Write) -> io::Result<()> {
     for seed in first..first.saturating_add(count) {
         let report = run(scenario(seed), KEPT);

@@ -29,7 +29,7 @@ const GRACE_MS: u64 = 1_000;
 pub(crate) const OFFSETS_COMMIT_MS: u64 = 2_000;
 /// FindCoordinator may create the offsets topic, and InitProducerId asks the controller.
 const CONTROLLER_WAIT_MS: u64 = 5_000;
-/// A transaction coordinator waits for the last markers, and then for its own record.
+/// A transaction coordinator waits for the previous transaction's markers, and then for the commit of its own record.
 const TRANSACTION_WAIT_MS: u64 = 7_000;
 /// Metadata waits up to this time until every leader has answered a probe (PEER-3).
 const LEADERS_SPEAK_MS: u64 = 3_500;
@@ -66,7 +66,7 @@ fn deadline_ms(api_key: i16) -> u64 {
     let waits = match ApiKey::try_from(api_key) {
         Ok(ApiKey::Produce) => u64::from(COMMIT_MS.unsigned_abs()),
         Ok(ApiKey::Fetch) => u64::from(FETCH_WAIT_MS.unsigned_abs()),
-        // After that the controller waits up to a second until the brokers have applied the change.
+        // After the request's timeout, the controller waits up to a second until the brokers have applied the change.
         Ok(ApiKey::CreateTopics | ApiKey::DeleteTopics) => u64::from(CREATE_MS.unsigned_abs()) + 2_000,
         Ok(ApiKey::InitProducerId | ApiKey::FindCoordinator) => CONTROLLER_WAIT_MS,
         Ok(ApiKey::Metadata) => LEADERS_SPEAK_MS,

@@ -17,7 +17,7 @@ use crate::entrance::Entrance;
 use crate::stream::Breakable;
 use crate::trace::Trace;
 
-/// Each node runs for this long before the next one does. It is also the least time that a message takes.
+/// Each node runs for this long before the next node runs. A message also takes at least this long.
 pub(crate) const SLICE_MS: u64 = 2;
 /// After this time without an answer, gRPC's keep-alive closes a connection.
 pub(crate) const KEEP_ALIVE_MS: u64 = 3_000;
@@ -90,8 +90,9 @@ struct State {
 /// Tells the other end that a connection is closed.
 type Farewell = Box<dyn FnOnce() + Send>;
 
-/// Closed connections of a dying process. tokio drops its tasks in an order that depends on task ids, which the whole
-/// test process shares. So the other ends are notified in the order in which the connections were made.
+/// The closed connections of a dying process. Their peers are notified in the order in which the connections were made.
+/// tokio's order of dropping tasks would vary between runs, because it depends on task ids, which the whole test
+/// process shares.
 #[derive(Default)]
 struct Farewells {
     next: u64,
@@ -105,7 +106,7 @@ impl std::fmt::Debug for Farewells {
     }
 }
 
-/// Tells the other end of a connection when it is dropped.
+/// Notifies the other end of a connection when this value is dropped.
 pub(crate) struct TellOnDrop {
     fabric: Arc<Fabric>,
     number: u64,
@@ -155,7 +156,7 @@ pub(crate) enum Passage {
 /// What a dialled address leads to.
 #[derive(Debug)]
 pub(crate) enum Target {
-    /// A process; boxed, for it is large.
+    /// A running process. It is boxed because it is large.
     Process(NodeId, Box<Process>),
     /// A host that refuses the connection.
     Refuses(NodeId),

@@ -1,7 +1,7 @@
 //! The README's promise: writes go on within 0.4 s after a node is killed, whether it led partitions, the quorum, or both.
 //!
-//! The bound is in virtual time, so a busy machine can't break it. It includes what the clients need: to see the closed connection,
-//! to ask for metadata, and to send again.
+//! The limit is in virtual time, so a busy machine can't break it. It includes the time in which the clients notice the
+//! closed connection, request metadata, and send again.
 
 use crate::clients::Writer;
 use crate::fabric::NodeId;
@@ -10,11 +10,11 @@ use crate::run::run_with;
 use crate::tests::{assert_kept, calm, start_log};
 use crate::world::{Scenario, World};
 
-/// Every partition has a new acknowledged record within this after the kill.
+/// Every partition has a new acknowledged record within this time after the kill.
 const WRITES_GO_ON_MS: u64 = 400;
-/// Responses of the killed node may still arrive within this.
+/// Responses of the killed node may still arrive within this time.
 const LAST_RESPONSES_MS: u64 = 10;
-/// One for each node, so that each node leads one of them.
+/// There is one partition for each node, so that each node is a leader.
 const PARTITIONS: i32 = 3;
 const KILLS: usize = 4;
 
@@ -49,7 +49,7 @@ fn scenario(seed: u64) -> Scenario {
 
 fn kill_again_and_again(world: &mut World, victim: fn(&World) -> Option<NodeId>) -> Result<(), Violation> {
     for partition in 0..PARTITIONS {
-        // The other writers pause for longer than a failover may take.
+        // Adds a fast producer, because the ordinary producers' pauses would distort the measured failover time.
         let writer = Writer {
             id: 5_000 + i64::from(partition),
             partition,

@@ -27,8 +27,8 @@ pub(crate) enum Fault {
     Slow(NodeId, u64, u64),
     /// Losses and delays in the whole network for these milliseconds.
     BadWeather(u64),
-    /// A process is killed and restarts after the first number of milliseconds. Its advertised address refuses connections for
-    /// the second.
+    /// A process is killed and restarts after the first number of milliseconds. Its advertised address refuses
+    /// connections for the second number of milliseconds.
     Unreachable(NodeId, u64, u64),
     /// Some of a node's connections break.
     Reset(NodeId),
@@ -38,7 +38,7 @@ pub(crate) enum Fault {
     DiskError(NodeId, Operation, &'static str, u64),
     /// A node's disk stalls for these milliseconds: background work on it waits.
     DiskStall(NodeId, u64),
-    /// A node's process ends at a step of its disk, if it reaches the step.
+    /// A node's process crashes at a chosen disk operation, if it ever performs this operation.
     Crash(NodeId, Crash),
     /// A node loses its disk, and restarts with an empty one under its old id after these milliseconds.
     Wipe(NodeId, u64),
@@ -46,7 +46,7 @@ pub(crate) enum Fault {
     Restore(NodeId, u64),
 }
 
-/// The end of a process at a step of its disk.
+/// A crash of a process at a chosen disk operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Crash {
     pub(crate) step: Step,
@@ -93,7 +93,7 @@ const OPERATIONS: [Operation; 4] = [
 /// Paths of a disk error: all files, the topic's logs, the quorum's log, the groups' logs.
 const PLACES: [&str; 4] = ["", "events-", "__cluster_metadata", "__consumer_offsets"];
 
-/// Operations at which a process ends: one for each kind of change.
+/// The disk operations at which a process may crash: one for each kind of change.
 const CHANGES: [Operation; 7] = [
     Operation::Write,
     Operation::SetLen,
@@ -103,7 +103,7 @@ const CHANGES: [Operation; 7] = [
     Operation::Remove,
     Operation::SyncDir,
 ];
-/// Paths at which a process ends: the logs, and the files that describe them.
+/// Parts of the paths at which a process may crash: the logs, and the files that describe them.
 const STEPS: [&str; 12] = [
     "",
     "events-",
@@ -146,7 +146,7 @@ pub struct FaultPlan {
     pub power: bool,
     /// Whether disks are full, fail, stall and are lost.
     pub disks: bool,
-    /// Whether processes end at steps of their disk. Without it, a seed draws the same faults as before this kind existed.
+    /// Whether processes crash at disk operations. If false, a seed draws the same faults as before this kind existed.
     pub crashes: bool,
     /// Whether disks go back to an earlier state. Without it, a seed draws the same faults as before this kind existed.
     pub restores: bool,

@@ -37,7 +37,7 @@ pub(crate) struct SequenceRefusal {
     pub(crate) why: String,
 }
 
-/// A broker told a client that all records below `end` are visible.
+/// A broker's response that reported all records below `end` as visible.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Claim {
     pub(crate) node: NodeId,
@@ -128,7 +128,7 @@ impl History {
         }
     }
 
-    /// Records what a broker called visible.
+    /// Records that a broker reported an offset as visible.
     pub(crate) fn claimed(&self, claim: Claim) {
         self.0.lock().claims.push(claim);
     }
@@ -162,7 +162,7 @@ impl History {
         }
     }
 
-    /// Records a successful commit. `bounds`: the offsets in earlier responses when it was sent.
+    /// Records a successful commit. `bounds` has the highest offsets that were answered before the commit was sent.
     pub(crate) fn offsets_committed(&self, positions: &[(i32, Offset)], bounds: &Committed) {
         let entries = &mut *self.0.lock();
         for (partition, offset) in positions {
@@ -170,9 +170,9 @@ impl History {
         }
     }
 
-    /// Records a fetched committed offset. `bounds`: the offsets in earlier responses when the fetch was sent. Later responses
-    /// must not show less, as after a successful commit: a commit that failed because its leader was deposed may still be in the
-    /// log.
+    /// Records a fetched committed offset. `bounds` has the highest offsets that were answered before the fetch was
+    /// sent. The fetched offset becomes a lower limit for later responses, like a successful commit. It may come from a
+    /// commit that failed because its leader was deposed, but that is still in the log.
     pub(crate) fn offset_fetched(&self, partition: i32, offset: Offset, bounds: &Committed) {
         self.0.lock().told(partition, offset, bounds, false);
     }

@@ -1,4 +1,4 @@
-//! Causes faults where the promises allow them, and ends them.
+//! Causes and ends faults. A fault is only caused when the cluster promises to survive it.
 
 use crate::fabric::NodeId;
 use crate::faults::{Fault, FaultPlan, crash_kind};
@@ -7,7 +7,7 @@ use crate::view::voters;
 use crate::world::{End, Host, World};
 
 impl World {
-    /// Causes a fault, unless the promises don't cover it at this moment.
+    /// Causes a fault, unless the cluster doesn't promise to survive it in its present state.
     pub(crate) fn inflict(&mut self, fault: Fault) -> Result<(), Violation> {
         let allowed = match &fault {
             Fault::PowerCut(cuts) => self.may_cut_power(cuts.iter().map(|(node, _)| *node).collect()),
@@ -122,7 +122,7 @@ impl World {
         }
     }
 
-    /// Ends a process that has reached the step that was drawn for it.
+    /// Ends a process that has reached the disk operation at which it is to crash.
     pub(crate) fn crash(&mut self, node: NodeId) -> Result<(), Violation> {
         let Some(host) = self.hosts.get_mut(&node).filter(|host| host.disk.is_stopped()) else {
             return Ok(());

@@ -21,7 +21,8 @@ use crate::fabric::{BROKER_PORT, CONTROLLER_PORT, Fabric, NodeId, Process, host_
 use crate::network::SimNetwork;
 use crate::scope::Scope;
 
-/// Entries between two snapshots of the metadata: few, so that followers are caught up by snapshots in short runs, too.
+/// The number of Raft entries between two metadata snapshots. It is small, so that followers catch up from snapshots
+/// even in short runs.
 const SNAPSHOT_ENTRIES: u64 = 60;
 
 /// How a process is started.
@@ -39,7 +40,7 @@ pub(crate) struct Boot {
     pub(crate) has_broker: bool,
 }
 
-/// The parts of a running node that the world looks at. Each is there as soon as its role has started.
+/// The parts of a running node that the simulation inspects. Each part is set as soon as its role has started.
 #[derive(Debug, Default)]
 pub(crate) struct Parts {
     pub(crate) quorum: Option<MetadataQuorum>,
@@ -127,7 +128,7 @@ impl Node {
     }
 }
 
-/// The life of a process, in the order of `klamm server`; returns why it ended.
+/// Runs a node from its start to its end, in the same order as `klamm server`. Returns why the node ended.
 async fn live(config: Arc<ServerConfig>, environment: NodeEnvironment, ports: SimPorts, stop: Arc<Notify>) -> String {
     let node = tokio::select! {
         started = ::node::Node::start(config, environment, Arc::new(ports)) => match started {

@@ -12,9 +12,9 @@ use crate::view::two_votes;
 use crate::world::{Scenario, World};
 use crate::{entropy, panics, transactions};
 
-/// The cluster forms, registers and creates its topic within this.
+/// The cluster must form, register its brokers and create its topic within this time.
 const FORM_MS: u64 = 20_000;
-/// After the last fault, every replica is in sync again within this.
+/// After the last fault, every replica must be in sync again within this time.
 pub(crate) const SETTLE_MS: u64 = 40_000;
 
 /// Members of the consumer group.
@@ -27,7 +27,7 @@ static WARM: Once = Once::new();
 pub struct Report {
     /// Hash of all events. The same seed gives the same hash.
     pub trace: u64,
-    /// Events in it.
+    /// The number of events in the trace.
     pub events: u64,
     /// Virtual milliseconds.
     pub virtual_ms: u64,
@@ -119,13 +119,14 @@ pub fn run(scenario: Scenario, kept_lines: usize) -> Report {
     run_with(scenario, kept_lines, middle)
 }
 
-/// Runs a scenario whose middle part is `middle`.
+/// Runs a scenario. `middle` runs between the cluster's start and its final recovery, and usually causes the faults.
 pub(crate) fn run_with(
     scenario: Scenario,
     kept_lines: usize,
     middle: fn(&mut World) -> Result<(), Violation>,
 ) -> Report {
-    // Process-wide state of libraries, such as hash maps, would otherwise be initialised from the first run's seed.
+    // Warm-up runs initialise the process-wide state of libraries, such as hash maps. Otherwise this state would depend
+    // on the first run's seed.
     WARM.call_once(|| {
         let warming = Scenario {
             chaos_ms: 4_000,
@@ -285,7 +286,7 @@ fn live(world: &mut World, middle: fn(&mut World) -> Result<(), Violation>) -> R
     world.invariants.check_history(&world.history)
 }
 
-/// Starts the producers, the lone consumers and the group.
+/// Starts the producers, the consumers without a group, and the group.
 fn start_clients(world: &mut World) {
     let partitions = world.scenario.partitions;
     for partition in 0..partitions {

@@ -2,7 +2,8 @@
 //!
 //! Each process has its own runtime, because a kill must end all its tasks at once: dropping the runtime does that. Tasks that
 //! the node starts with `tokio::spawn` belong to it, too. The runtimes run in turn on one thread, each for a slice of virtual
-//! time. A message takes at least one slice, so a process never receives one from its future (conservative lookahead).
+//! time. A message takes at least one slice, so none arrives before its send time on the receiver's clock (conservative
+//! lookahead).
 
 use std::io;
 

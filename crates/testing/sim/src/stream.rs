@@ -77,7 +77,8 @@ impl<T> Pipe<T> {
         self.wire.lock().queue.len() >= WINDOW
     }
 
-    /// The sender is closed. The other end of a host without power notices it only by its keep-alive.
+    /// Closes the sender's side. If its host has no power or the link is cut, the receiver notices only by its
+    /// keep-alive.
     fn close(&self, fabric: &Fabric) {
         let silent = fabric.is_dark(self.from) || fabric.is_cut(self.from, self.to);
         let delay = if silent {
@@ -165,7 +166,7 @@ where
     }
 }
 
-/// Serves one end until it, its user or the other end closes.
+/// Moves the messages of one end, until the connection breaks or either side closes it.
 async fn pump<Out, In>(
     fabric: &Fabric,
     clock: &SimClock,
@@ -181,7 +182,7 @@ async fn pump<Out, In>(
         () = receive_all(fabric, clock, inward, &tx) => {}
     }
     if !out.is_broken() {
-        // Messages that the user sent before it dropped its link.
+        // Delivers the messages that this side sent before it dropped its link.
         while let Some(message) = rx.try_recv() {
             out.push(fabric, clock.now_ms(), message);
         }

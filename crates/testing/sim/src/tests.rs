@@ -108,7 +108,7 @@ fn the_groups_offsets_are_compacted_while_they_are_committed() {
     assert!(report.compacted > 0, "{report:?}");
 }
 
-/// On a calm network, the leaderships leave a node with a full disk within this.
+/// Without network faults, a node with a full disk hands over its leaderships within this time.
 const HANDOVER_MS: u64 = 500;
 
 /// The nodes that are in sync in every partition, and whether one of `full` leads a partition.
@@ -226,8 +226,8 @@ fn one_seed_twice_gives_the_same_trace() {
     }
 }
 
-/// A smoke test: seeds whose plans leave out the rarer faults, which `seeds` has in most runs. It reproduces no particular bug,
-/// because any change of timing turns a seed into another run.
+/// A smoke test with seeds whose plans leave out the rarer faults. Most runs of the test `seeds` include those faults.
+/// This test reproduces no particular bug, because any change of timing turns a seed into another run.
 #[test]
 fn seeds_without_the_rarer_faults_keep_the_promises() {
     start_log();
@@ -313,7 +313,8 @@ fn look_for(bug: Bug) -> (u64, &'static [&'static str]) {
     }
 }
 
-/// The events in which a bug is searched: the seed's faults, or a script for a bug that would need too many seeds.
+/// The middle part of a run that searches for a bug. It causes the seed's faults, or follows a script if the bug would
+/// need too many seeds.
 fn middle_for(bug: Bug) -> fn(&mut World) -> Result<(), Violation> {
     match bug {
         Bug::AckBeforeWrite => cut_power_while_disks_stall,

@@ -22,7 +22,7 @@ struct Lines {
 pub(crate) struct Trace(Arc<Mutex<Lines>>);
 
 impl Trace {
-    /// A trace that keeps this many events as text. 0: [`KEPT`].
+    /// A trace that keeps the last `kept` events as text. With 0, it keeps [`KEPT`] events.
     pub(crate) fn keeping(kept: usize) -> Self {
         let trace = Self::default();
         trace.0.lock().kept = if kept == 0 { KEPT } else { kept };

@@ -1,6 +1,7 @@
 //! Promise UPGRADE: two releases in one cluster, under load.
 //!
-//! An old node runs this build's code and only names the old release. `invariants::levels` checks that it receives no newer record.
+//! An old node runs this build's code, but reports the old release. `invariants::levels` checks that such a node
+//! receives no record of a newer format.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -21,14 +22,14 @@ use crate::view::{newest_image, voters};
 use crate::world::{Scenario, World};
 
 const PATIENCE_MS: u64 = 40_000;
-/// Every node compares its digest within this time.
+/// Within this time, every node compares the digest (checksum) of its metadata image.
 const DIGEST_MS: u64 = 11_000;
 
 #[test]
 fn nodes_change_between_two_releases_under_faults_until_the_upgrade_is_finished() {
     for seed in 1..=3 {
         from_first_release(seed, |world| {
-            // At the next level, these two faults would mark a broker.
+            // At the next level, these two faults would be recorded in the metadata. Level 1 has no such records.
             world.inflict(Fault::Unreachable(1, 100, 1_500))?;
             world.inflict(Fault::DiskFull(2, 0, 1_500))?;
             world.run_for(2_000)?;
@@ -58,7 +59,7 @@ fn a_node_without_the_clusters_level_ends_and_names_the_release_that_it_needs() 
     from_first_release(11, |world| {
         let between = "can't work at level 1: first upgrade all nodes to release 0.2 and";
         assert_refused(world, &later(3), between)?;
-        // Release 0.3 has a level in common with these nodes, but it isn't the cluster's.
+        // Release 0.3 and these nodes both support level 2, but the cluster is still at level 1.
         roll(world, std::array::from_fn(|_| Release::current()))?;
         assert_refused(world, &later(3), between)?;
         assert_refused(world, &later(4), between)?;
@@ -161,7 +162,7 @@ fn finish(world: &mut World) -> Result<String, Violation> {
     Ok(answer.get().expect("UpdateFeatures is answered").clone())
 }
 
-/// Node 1 must end with `sentence`, with and without a broker.
+/// Starts node 1 with `release`, with and without the broker role. It must exit with an error that contains `sentence`.
 fn assert_refused(world: &mut World, release: &Release, sentence: &str) -> Result<(), Violation> {
     for has_broker in [true, false] {
         restart_as(world, 1, release.clone(), has_broker)?;

@@ -110,8 +110,8 @@ pub(crate) fn watched_partitions(image: &MetadataImage) -> Vec<TopicIdPartition>
     partitions
 }
 
-/// The nodes whose present directory is a committed voter, as the quorum's leader sees it. Empty while a membership change isn't
-/// committed: the previous membership counts too then, with directories that may be gone.
+/// The nodes whose present directory is a committed voter, as the quorum's leader sees it. The set is empty while a
+/// membership change isn't committed. In that time the previous voters count too, and their directories may be gone.
 pub(crate) fn voters(views: &[NodeView]) -> BTreeSet<NodeId> {
     let statuses: Vec<_> = views
         .iter()

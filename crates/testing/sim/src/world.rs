@@ -76,9 +76,9 @@ pub(crate) struct Host {
     pub(crate) frozen_until: Option<u64>,
     /// Start of a controlled shutdown, and the time until the restart after it.
     pub(crate) stopping: Option<(u64, u64)>,
-    /// The host has lost unsynced writes or its disk, and isn't in sync everywhere again.
+    /// The host has lost unsynced writes or its disk, and isn't back in all its ISRs yet.
     pub(crate) dirty: bool,
-    /// The host has lost its disk, and isn't a voter again.
+    /// The host has lost its disk, and hasn't become a voter again yet.
     pub(crate) wiped: bool,
     /// False while the disk stalls.
     pub(crate) gate: watch::Sender<bool>,
@@ -86,7 +86,7 @@ pub(crate) struct Host {
     pub(crate) ailing: bool,
     /// When the disk's fault ends.
     pub(crate) heals_at: Option<u64>,
-    /// The process ends when it reaches this step.
+    /// The disk operation at which the process is to crash.
     pub(crate) crash: Option<Crash>,
     /// A copy of the disk from the end of an earlier process, for [`End::Restore`].
     pub(crate) copy: Option<MemoryFileSystem>,

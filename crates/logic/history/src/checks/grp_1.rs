@@ -1,8 +1,8 @@
 //! Committed offsets never go back (GRP-1).
 //!
-//! An acknowledged commit is a lower limit for all operations that begin later. These are commits, fetches of the
-//! committed offset, and the first read of a member after an assignment. A commit that is still in progress doesn't
-//! count yet.
+//! An acknowledged commit is a lower limit for the offsets of all operations that begin later. These operations are
+//! commits, fetches of the committed offset, and the first read of a member after an assignment. A commit that is still
+//! in progress doesn't count yet.
 
 use crate::event::ReaderKind;
 use crate::ledger::{Ledger, MalformedHistory};

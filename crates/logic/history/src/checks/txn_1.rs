@@ -3,7 +3,8 @@
 use crate::transactions::{TransactionId, Transactions};
 use crate::violations::{Property, Violations};
 
-/// Compares each transaction with the final log, and fetched offsets with those of the last committed transaction.
+/// Compares each transaction with the final log. Also compares the offsets that a copy job fetched with the offsets of
+/// its last committed transaction.
 pub(crate) fn check(state: &Transactions, violations: &mut Violations) {
     if !state.committed.is_complete() {
         return;

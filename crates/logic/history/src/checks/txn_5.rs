@@ -1,7 +1,8 @@
 //! The last stable offset passes no open transaction, and reaches the end of the log (TXN-5).
 //!
-//! A record that read_committed received is below the last stable offset. Only a committed transaction is known to
-//! have been open until its client ended it: the coordinator may have aborted any other one earlier.
+//! A record that a read_committed consumer received is below the last stable offset. Only committed transactions are
+//! known to have stayed open until their client ended them. The coordinator may have aborted any other transaction
+//! earlier.
 
 use crate::transactions::Transactions;
 use crate::violations::{Property, Violations};

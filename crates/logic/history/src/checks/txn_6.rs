@@ -1,11 +1,12 @@
 //! All replicas give read_committed the same records (TXN-6).
 //!
-//! Clients read from the leaders of their time, and the final reader from the last ones.
+//! Clients read from the leaders during the run, and the final reader reads from the leaders at its end. So after a
+//! failover, comparing their records compares different replicas.
 
 use crate::transactions::Transactions;
 use crate::violations::{Property, Violations};
 
-/// Checks that each read returned the first record of the final log from the consumer's position on.
+/// Checks that each read returned the first record at or after the consumer's position in the final log.
 pub(crate) fn check(state: &Transactions, violations: &mut Violations) {
     if !state.committed.is_complete() {
         return;

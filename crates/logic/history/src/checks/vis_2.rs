@@ -16,7 +16,7 @@ pub(crate) fn on_record(ledger: &mut Ledger, reader: u16, partition: u32, offset
     };
     let before = state.seen(offset);
     if before == Seen::Nothing || is_final {
-        // The final reader's records are the log, even if other readers received different ones.
+        // The final reader's records count as the content of the log, even if other readers received different records.
         state.set_seen(offset, record);
     }
     if before != Seen::Nothing && before != record {
@@ -26,7 +26,7 @@ pub(crate) fn on_record(ledger: &mut Ledger, reader: u16, partition: u32, offset
     }
 }
 
-/// Checks that the final reader has found every record below the end that any reader received.
+/// Checks that the final reader has found every record that any reader received below the final end of the log.
 pub(crate) fn check(ledger: &Ledger, violations: &mut Violations) {
     for (number, partition) in ledger.partitions.iter().enumerate() {
         let end = partition.end.unwrap_or(u64::MAX).min(partition.seen_end());

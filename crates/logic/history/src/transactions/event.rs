@@ -75,7 +75,7 @@ pub enum TransactionEvent {
     Sent {
         /// The record.
         record: RecordId,
-        /// The input of a copy job.
+        /// The input record that this record copies, if the client is a copy job.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         copy_of: Option<RecordId>,
     },
@@ -93,7 +93,7 @@ pub enum TransactionEvent {
     Failed(TransactionId, String),
     /// The client's instance died inside a transaction.
     ClientKilled(TransactionId),
-    /// A node is being killed. Its roles are empty if they are unknown.
+    /// A node is being killed. Both lists are empty if the node's roles are unknown.
     NodeKilled {
         /// The clients that it coordinates.
         coordinates: Vec<u16>,
@@ -111,7 +111,7 @@ pub enum TransactionEvent {
         /// The record.
         record: RecordId,
     },
-    /// A reader received a record that is damaged or not of this run. The text has its place.
+    /// A reader received a record that is damaged or not of this run. The text says where the record is.
     Foreign(String),
     /// This copy job has reached the end of its input.
     CopiedAll(u16),

@@ -1,4 +1,5 @@
-//! The state of all transactions of a history. Their load is light, so it keeps every record and every read.
+//! The state of all transactions of a history. Transactional clients send few records, so every record and read is
+//! kept.
 
 use std::collections::{BTreeMap, BTreeSet};
 

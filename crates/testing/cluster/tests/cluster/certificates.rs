@@ -1,4 +1,4 @@
-//! Certificates between nodes (NODE-2), and their exchange under load.
+//! Certificates between nodes (NODE-2), and their replacement under load.
 
 use std::fs;
 use std::io::Write as _;
@@ -150,7 +150,8 @@ fn a_certificate_of_another_cluster_is_refused_as_a_setting_and_from_a_node() {
         .wait_for_log("reloaded the keystore", 30)
         .unwrap();
 
-    // The stranger trusts this cluster, and knows its id and its passwords.
+    // Node 3 gets a certificate of a foreign CA. It still trusts this cluster, and knows the cluster's id and
+    // passwords.
     let both = secured.write("both", &(ours.certificate_pem() + &theirs.certificate_pem()));
     let stranger = secured.cluster.node(3).unwrap();
     stranger.kill9().unwrap();

@@ -116,7 +116,7 @@ fn nothing_is_served_before_the_login_and_only_nodes_reach_grpc() {
         assert!(Peer::logged_in(port, "node").gets_answer(GRPC));
     }
 
-    // After version 0 of the handshake, messages are bare. The first request may follow in the same write.
+    // After SaslHandshake v0, SASL messages have no Kafka header. The first request may follow in the same write.
     let mut old = Peer::to(ports.client);
     assert_eq!(old.call(SASL_HANDSHAKE, 0, PLAIN), 0);
     assert_eq!(
@@ -151,7 +151,8 @@ fn probes_are_not_logged_and_unfinished_logins_make_room() {
         assert!(!probe.gets_answer(b""));
     }
     assert!(!node.log().contains("failed authentication"));
-    // More than the limit of 256 for an address. Each gets its answer, so earlier ones must have been closed.
+    // Opens more unfinished logins than the limit of 256 for an address. Each new connection gets its handshake
+    // response, so the node must have closed earlier connections.
     let stall = |_| {
         let mut peer = Peer::to(port);
         assert_eq!(peer.call(SASL_HANDSHAKE, 1, PLAIN), 0);

@@ -1,4 +1,4 @@
-//! `klamm dev` as a newcomer and a test suite use it.
+//! Tests of `klamm dev`, used in the ways of a newcomer and of a test suite.
 
 use std::fs::{self, File};
 use std::path::Path;

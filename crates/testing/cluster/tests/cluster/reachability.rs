@@ -55,7 +55,7 @@ fn a_broker_with_a_wrong_advertised_port_is_reported_and_leads_nothing_until_it_
     let load = Workload::start(&cluster, &WorkloadSpec::new(TOPIC, PARTITIONS)).unwrap();
     load.wait_for_acks(PROGRESS, RECOVERY_SECONDS).unwrap();
 
-    // The next active controller must know it as well.
+    // The next active controller must also know that the broker is unreachable.
     let active = cluster.active_controller().unwrap();
     cluster.kill9(active).unwrap();
     load.wait_for_acks(PROGRESS, RECOVERY_SECONDS).unwrap();

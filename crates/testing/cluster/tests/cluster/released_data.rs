@@ -1,4 +1,5 @@
-//! Data directories of earlier releases open whole (UPGRADE). `tests/upgrade/record_release.py` wrote them.
+//! The data directories of earlier releases open without any loss (UPGRADE). `tests/upgrade/record_release.py` wrote
+//! the archives of these directories.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -66,7 +67,7 @@ fn unpack(archive: &str) -> (Cluster, Answers) {
         .output()
         .unwrap();
     assert!(output.status.success(), "{output:?}");
-    // The node sees a reboot on every machine, also on the one that wrote the archive.
+    // Changes the stored boot id, so that the node sees a reboot even on the machine that wrote the archive.
     let incarnation = folder.join("data/klamm.incarnation");
     if let Ok(text) = fs::read_to_string(&incarnation) {
         fs::write(incarnation, text.replace("boot.id=", "boot.id=0")).unwrap();

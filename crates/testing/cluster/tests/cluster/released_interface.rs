@@ -46,7 +46,7 @@ struct Build {
 impl Build {
     fn start() -> Self {
         let cluster = Cluster::start(1).unwrap();
-        // One name fits all types of resources.
+        // The topic is named `1`, so that the same name is valid for every type of config resource.
         cluster.create_topic(&TopicSpec::new("1", 1, 1)).unwrap();
         // A broker offers the telemetry APIs only while a subscription exists.
         ask(&cluster, "config alter client-metrics 1 -c interval.ms=70000");
@@ -137,7 +137,7 @@ fn ask(cluster: &Cluster, command: &str) -> String {
     )
 }
 
-/// Both outputs of a command.
+/// Runs a command, and returns its stderr followed by its stdout.
 fn run(cluster: &Cluster, command: &str) -> String {
     let output = cluster.klamm(&command.split_whitespace().collect::<Vec<_>>()).unwrap();
     String::from_utf8([output.stderr, output.stdout].concat()).unwrap()

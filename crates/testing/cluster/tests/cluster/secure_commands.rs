@@ -259,7 +259,7 @@ fn wrong_logins(dev: &Dev<'_>) {
     dev.write_config("untrusting", "truststore", "");
     let health = format!("healthcheck --url http://{}/readyz", dev.http);
     dev.run(&health, "");
-    // The console consumer with a group has no connection besides those of librdkafka.
+    // With a group, the console consumer connects only through librdkafka, so it tests librdkafka's errors.
     for command in [
         "produce orders",
         "kafka-console-consumer --topic orders --group g",
@@ -270,7 +270,8 @@ fn wrong_logins(dev: &Dev<'_>) {
     }
 }
 
-/// The user, the ACLs and the certificates are those from before the restart.
+/// Tests re-authentication after the restart. The user, the ACLs and the certificates are those from before the
+/// restart.
 fn reauthentication(dev: &Dev<'_>) {
     let consumer = dev.spawn("consume orders --from-beginning --command-config alice");
     let mut producer = dev.spawn("produce orders --command-config alice");

@@ -124,7 +124,7 @@ impl Layout {
         format!("{name}://{}", self.address(node, name))
     }
 
-    /// From their next start on, the nodes have the `open` listeners, and connect to the first ones.
+    /// Gives the nodes the `open` listeners from their next start on. Nodes connect to each other through `open[0]`.
     fn configure(&self, cluster: &Cluster, open: &[Names]) {
         for node in cluster.nodes() {
             let mut listeners = Vec::new();
@@ -192,7 +192,8 @@ fn issue_certificates(cluster: &Cluster) {
     set(cluster, "ssl.client.auth", "required");
 }
 
-/// Restarts one node after the other. Isolated brokers and controllers take turns, so that each meets both settings of the other.
+/// Restarts one node after the other. Nodes with a single role alternate between brokers and controllers, so that each
+/// role meets both the old and the new settings of the other role.
 fn roll(cluster: &mut Cluster, load: &Workload) {
     let mut ids: Vec<i32> = cluster.nodes().iter().map(Node::id).collect();
     ids.sort_by_key(|id| id % 100);

@@ -21,7 +21,8 @@ fn one_node() -> Cluster {
     cluster
 }
 
-/// Opens a transaction with one record, whose value is the id. The record is an hour old for `find-hanging`.
+/// Opens a transaction with one record, whose value is the id. The record's timestamp is an hour old, so that
+/// `find-hanging` considers the transaction.
 fn open_transaction(cluster: &Cluster, id: &str) -> BaseProducer {
     let mut config = cluster.client();
     config

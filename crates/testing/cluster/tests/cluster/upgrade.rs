@@ -1,4 +1,4 @@
-//! An operator's way from the last release to this one, back, and forward for good (promise UPGRADE).
+//! Upgrades from the last release to this one, rolls back, then upgrades again and finishes (promise UPGRADE).
 //!
 //! `KLAMM_LAST_RELEASE` is the path of the older binary. `tests/upgrade/run.sh` builds it and runs these tests.
 
@@ -27,7 +27,7 @@ fn isolated_roles_go_up_back_and_up_for_good() {
     upgrade(ClusterBuilder::separate(3, 3), &[3, 103]);
 }
 
-/// The nodes in `returning` try the old binary after the finish.
+/// Runs the whole upgrade. After it is finished, the nodes in `returning` must refuse to run with the old binary.
 fn upgrade(builder: ClusterBuilder, returning: &[i32]) {
     let old = PathBuf::from(std::env::var_os("KLAMM_LAST_RELEASE").expect("KLAMM_LAST_RELEASE is set"));
     let new = klamm_binary().unwrap();

@@ -98,8 +98,8 @@ fn a_wiped_broker_of_its_own_gets_its_data_back() {
     verify(&cluster, load);
 }
 
-/// Replaces the data directory of `victim` by that of another cluster. It comes from a single combined node with the
-/// first node's properties, which is then stopped.
+/// Replaces the data directory of `victim` by that of another cluster. To create this directory, the wiped node runs
+/// briefly as a cluster of its own.
 fn give_foreign_directory(cluster: &mut Cluster, victim: i32) -> String {
     cluster.kill9(victim).unwrap();
     let node = cluster.node(victim).unwrap();
@@ -158,7 +158,7 @@ fn a_voter_with_a_directory_of_another_cluster_is_refused_with_both_ids_and_the_
     is_refused(&mut cluster, 3, &[&ours, &theirs, "empty"]);
     // The other nodes continue.
     load.wait_for_acks(PROGRESS, RECOVERY_SECONDS).unwrap();
-    // The advice of the message must solve the problem.
+    // Following the advice in the error message must solve the problem.
     cluster.node(3).unwrap().wipe().unwrap();
     cluster.restart(3).unwrap();
     cluster.wait_for_isr(TOPIC, 3, 60).unwrap();
@@ -278,13 +278,13 @@ fn of_two_processes_with_one_id_the_second_is_refused_and_the_first_goes_on() {
     let before = voters(&cluster).unwrap();
     let both = "PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0";
 
-    // The same data directory.
+    // The second process uses the same data directory.
     let (output, _) = double_of(&mut cluster, 3, |text| elsewhere(text, both));
     let said = String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr);
     assert!(!output.status.success());
     assert!(said.contains("in use by another process"), "{said}");
 
-    // The id of a voter with a new directory.
+    // The second process has the id of a voter, and a new directory.
     let (output, seconds) = double_of(&mut cluster, 3, |text| {
         replace_property(&elsewhere(text, both), "log.dirs", "@data@")
     });
@@ -296,7 +296,7 @@ fn of_two_processes_with_one_id_the_second_is_refused_and_the_first_goes_on() {
     );
     assert!(seconds < 40.0, "{seconds}");
 
-    // The id of a broker with a new directory.
+    // The second process has the id of a broker, and a new directory.
     let (output, seconds) = double_of(&mut cluster, 4, |text| {
         let text = elsewhere(text, "PLAINTEXT://127.0.0.1:0");
         replace_property(&text, "log.dirs", "@data@")

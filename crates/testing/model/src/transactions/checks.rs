@@ -6,12 +6,12 @@ use types::{Offset, ProducerIdAndEpoch};
 use super::run::Run;
 use crate::Violation;
 
-/// How far an instance has ended a transaction.
+/// How far a producer instance has got in ending a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
     /// No commit was requested.
     Uncommitted,
-    /// The commit was requested after a newer instance had its epoch.
+    /// The commit was requested after a newer instance had received its epoch from InitProducerId.
     Fenced,
     /// The commit was requested, and may have either result.
     Committing,
@@ -25,11 +25,11 @@ pub(super) struct Transaction {
     pub(super) stage: Stage,
 }
 
-/// The view of the instances.
+/// The transactions as the producer instances have seen them.
 #[derive(Debug, Default)]
 pub(super) struct History {
     pub(super) transactions: Vec<Transaction>,
-    /// The highest response to InitProducerId. Producer ids increase.
+    /// The highest producer id and epoch that InitProducerId has returned. Producer ids increase.
     pub(super) newest: Option<ProducerIdAndEpoch>,
 }
 
@@ -38,7 +38,7 @@ impl Run {
     pub(super) fn check(&mut self) -> Result<(), Violation> {
         let (live, mut replayed) = (self.coordinator.live()?, self.coordinator.replayed()?);
         if matches!(live.state, PrepareCommit | PrepareAbort) {
-            // The log doesn't say which markers are written.
+            // The coordinator's log doesn't record which markers are written, so a replay still has all partitions.
             replayed.partitions.retain(|name| live.partitions.contains(name));
         }
         if live != replayed {

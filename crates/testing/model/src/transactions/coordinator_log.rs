@@ -1,4 +1,4 @@
-//! The real shard, with a log and a small form of the broker's runtime.
+//! The real shard of the transaction coordinator, with a log and a simplified form of the broker's runtime.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use super::events::{Caller, Event, Events};
 use crate::Violation;
 
 const ID: &str = "id";
-/// No run is that long.
+/// The transactional id never expires, because no run lasts that long.
 const CONFIG: TransactionConfig = TransactionConfig {
     id_expiration_ms: 1_000_000,
 };
@@ -57,7 +57,7 @@ impl CoordinatorLog {
             .decide(TimestampMs(0), UNANSWERED, request(init, 0), &level)
             .records;
         for value in records.iter_mut().filter_map(|record| record.value.as_mut()) {
-            // The epoch follows the version and the producer id.
+            // In the record's value, the epoch comes after the version and the producer id.
             *value = [&value[..10], &producer_epoch.to_be_bytes(), &value[12..]]
                 .concat()
                 .into();
@@ -111,7 +111,7 @@ impl CoordinatorLog {
         self.execute(effects, events)
     }
 
-    /// The markers of the old coordinator stay under way.
+    /// Replaces the coordinator by a new one. Markers that the old coordinator has sent stay in flight.
     pub(super) fn fail_over(&mut self, events: &mut Events) -> Result<(), Violation> {
         self.held.clear();
         for caller in std::mem::take(&mut self.callers).into_values() {
@@ -131,7 +131,7 @@ impl CoordinatorLog {
         describe(&mut self.shard, &self.level)
     }
 
-    /// Its state in a new shard that has loaded the compacted log.
+    /// The state of the transactional id in a new shard that has loaded the compacted log.
     pub(super) fn replayed(&self) -> Result<TransactionMetadata, Violation> {
         describe(
             &mut load(&self.records[self.records.len() - 1..], self.epoch)?,

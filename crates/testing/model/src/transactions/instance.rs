@@ -30,7 +30,7 @@ pub(super) struct Instance {
     version: TransactionVersion,
     sequences: [i32; 2],
     transaction: usize,
-    /// The first one is under way.
+    /// The remaining steps. The request of the first step is in flight.
     steps: VecDeque<Step>,
 }
 

@@ -2,7 +2,7 @@
 //!
 //! The rules are the real ones: `coordinator::transaction`, and the producer states, guards and last stable offset of `partition`.
 //! There are too many orders to try all, so a seed draws the delay of every message, late copies, failovers and new instances.
-//! Each run begins a few epochs before they are exhausted. `checks` has the properties.
+//! Each run begins a few producer epochs below the largest one. `checks` has the properties.
 //!
 //! A partition commits each batch at once here. The simulation tests transactions together with replication.
 

@@ -15,13 +15,13 @@ use crate::Violation;
 
 /// At this time all instances die.
 const LAST_RESPONSE: TimestampMs = TimestampMs(4_000);
-/// Long after the last timeout, and before the transactional id expires.
+/// The time until which timers fire: long after the last transaction timeout, and before the transactional id expires.
 const LAST_TIMER: TimestampMs = TimestampMs(60_000);
 
 /// The settings of a run.
 #[derive(Debug, Clone, Copy)]
 pub struct Plan {
-    /// The protocol of all instances. `None`: each draws its own.
+    /// The transaction protocol of all instances. With `None`, each instance picks one at random.
     pub version: Option<TransactionVersion>,
     /// The messages that may arrive twice.
     pub copies: LateCopies,

@@ -1,4 +1,5 @@
-//! Both protocols over many seeds, the known fault of the first, and the deliberate bugs.
+//! Tests both transaction protocols (KIP-98, KIP-890) over many seeds, the known fault of KIP-98, and the deliberate
+//! bugs.
 
 use bugs::Bug;
 use types::TransactionVersion::{V1, V2};
@@ -25,7 +26,7 @@ fn assert_kept(plan: Plan) {
     assert!(runs.iter().any(|totals| totals.fenced_commits > 0));
 }
 
-/// Three seeds must break a promise, so that the search needs no luck.
+/// Asserts that three seeds break `promise`. A single seed could be luck.
 fn assert_broken(plan: Plan, bug: Option<Bug>, promise: &str) {
     bugs::plant(bug);
     let breaks = |seed: &u64| run(plan, *seed).is_err_and(|broken| broken.id == promise);
@@ -57,7 +58,7 @@ fn a_late_end_txn_tears_transactions_of_the_first_protocol_only() {
     assert_kept(Plan { copies, ..SECOND });
 }
 
-/// The simulation finds those that need a disk or a group coordinator.
+/// The bugs that need a disk or a group coordinator are left to the simulation.
 #[test]
 fn deliberate_bugs_of_the_protocol_are_found() {
     for (bug, plan, promise) in [

@@ -18,7 +18,7 @@ use crate::history::{Claim, Consumed};
 const ANSWER: Duration = Duration::from_millis(FETCH_WAIT_MS.unsigned_abs() as u64 + 1_500);
 /// Most bytes of one fetch.
 const READ_BYTES: i32 = 4 << 10;
-/// The newest version with topic names, and one with topic ids, as newer clients use it.
+/// The Fetch versions that consumers use: the newest with topic names, and one with topic ids.
 const FETCH_VERSIONS: [i16; 2] = [12, 16];
 const TOPIC_IDS_SINCE: i16 = 13;
 const LIST_VERSION: i16 = 7;

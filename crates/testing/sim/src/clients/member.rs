@@ -51,7 +51,7 @@ fn group() -> GroupId {
     GroupId(StrBytes::from_static_str(GROUP))
 }
 
-/// The member's place in a generation.
+/// The generation of the group that the member has joined.
 #[derive(Debug, Clone)]
 struct Generation {
     id: i32,

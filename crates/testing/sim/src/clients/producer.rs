@@ -1,5 +1,6 @@
-//! A producer with acks=all. It sends bursts of batches without waiting in between. An idempotent producer repeats failed batches
-//! in order, with the same sequences, until all are acknowledged. Another producer gives failed batches up.
+//! A producer with acks=all. It sends bursts of batches without waiting in between. An idempotent producer repeats
+//! failed batches in order, with the same sequences, until all are acknowledged. A producer without idempotence gives
+//! failed batches up.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -27,12 +28,12 @@ const INIT_VERSION: i16 = 4;
 const PRODUCE_VERSIONS: [i16; 4] = [7, 9, 12, 13];
 /// First version that names topics by id.
 const TOPIC_IDS_SINCE: i16 = 13;
-/// The broker's text when it has appended a batch and lost its leadership. Of all refusals, only this one leaves the batch's fate
-/// open.
+/// The broker's error message when it has appended a batch and then lost its leadership. Unlike after other refusals,
+/// the batch may be in the log.
 const LOST_LEADERSHIP: &str = "the leadership ended before the batch was committed";
 /// First version whose responses have error messages.
 const MESSAGES_SINCE: i16 = 8;
-/// Most batches of a burst. The broker remembers five batches of a producer, so it recognises each one that is repeated.
+/// The most batches in a burst. The broker remembers a producer's last five batches, so it recognises every duplicate.
 const BURST_MAX: usize = 5;
 
 /// A producer's settings.
@@ -52,7 +53,7 @@ pub(crate) struct Writer {
 struct Sending {
     bytes: Bytes,
     values: Vec<String>,
-    /// A failed attempt may have been appended.
+    /// Whether a failed attempt may have been appended.
     open: bool,
 }
 
@@ -191,7 +192,7 @@ impl Producer {
         };
         let mut sent = Vec::new();
         for batch in batches {
-            // An idempotent batch must not overtake one before it that was never sent.
+            // An idempotent batch must not overtake an earlier batch that was never sent.
             let due = match self.request(&batch.bytes) {
                 Some(request) => connection.send(self.version, &request).await,
                 None => Err(Gone),
@@ -215,7 +216,7 @@ impl Producer {
             if let Outcome::OutOfOrder(why) = &outcome
                 && !failed
             {
-                // All batches before this one were acknowledged.
+                // The producer has left no gap in its sequences, because all earlier batches were acknowledged.
                 self.refused(leader, &batch, why);
             }
             failed |= !matches!(outcome, Outcome::Acked(_));

@@ -1,4 +1,4 @@
-//! No request hangs (REPLY-1 of `entrance`, which records the requests).
+//! Checks that no request hangs (REPLY-1). The module `entrance` records the requests and their deadlines.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! VIS, seen by the clients: every offset that a broker called visible was visible. Brokers do so with a high watermark or with
-//! the next offset.
+//! VIS, seen by the clients: every offset that a broker reported as visible really was visible. A broker reports this
+//! by returning a high watermark or a partition's latest offset.
 
 use std::sync::Arc;
 

@@ -1,8 +1,9 @@
 //! ACK and VIS: a record below a high watermark stays on every replica, byte for byte.
 //!
-//! The first replica whose high watermark passes an offset defines the record there. Every other replica, after each restart, is
-//! compared with it as its own high watermark rises. The present leader's log never ends before it. Replicas of a compacted log
-//! differ in the records that they still have ([`CompactedLog`]).
+//! The first replica whose high watermark passes an offset defines the record at that offset. Every other replica is
+//! compared with this record when its own high watermark passes the offset, and again after each restart. The present
+//! leader's log must contain the record. Replicas of a compacted log may differ in the records that they still have
+//! ([`CompactedLog`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! A committed offset never goes back (GRP-1). After a response with an offset, no later fetch shows less and no commit of less
-//! succeeds. An offset that no member committed is never shown.
+//! A committed offset never goes back (GRP-1). After a response with an offset, no later fetch returns a lower offset,
+//! and no commit of a lower offset succeeds. An offset that no member committed is never returned.
 
 use super::Violation;
 use crate::history::History;

@@ -1,6 +1,6 @@
 //! COMPACT: compaction changes no committed record. It removes a record only when a newer one with the same key is committed.
 //!
-//! An aborted record may go at any time, and a marker after all records of its transaction.
+//! Compaction may remove an aborted record at any time. It may remove a marker after all records of its transaction.
 //!
 //! Tombstones stay, because `delete.retention.ms` is longer than any run.
 

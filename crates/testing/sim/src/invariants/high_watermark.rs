@@ -63,7 +63,7 @@ impl HighWatermarks {
         self.unseen.contains(&(id, node))
     }
 
-    /// Records below `end` became visible.
+    /// Checks that enough replicas have the records below `end`, which have just become visible (HW-3).
     pub(super) fn check_copies(&self, id: TopicIdPartition, end: Offset) -> Result<(), Violation> {
         let mut ends: BTreeMap<NodeId, Offset> = BTreeMap::new();
         for ((_, node), at) in self

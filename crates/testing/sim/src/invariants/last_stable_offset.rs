@@ -1,5 +1,5 @@
-//! Checks TXN-5 on every replica. The last stable offset passes no transaction whose marker isn't below the replica's high watermark.
-//! It never goes back within a leadership.
+//! Checks TXN-5 on every replica. The last stable offset passes a transaction only when its marker is below the
+//! replica's high watermark. The last stable offset never goes back within a leadership.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use crate::view::ReplicaView;
 pub(super) struct StableOffsets {
     /// First offsets of the transactions without a marker.
     open: BTreeMap<ProducerId, Offset>,
-    /// First offsets of the others, by the offset of their marker.
+    /// First offsets of the ended transactions, by the offset of their marker.
     ended: BTreeMap<Offset, Offset>,
     led: BTreeMap<(NodeId, LeaderEpoch), Offset>,
 }

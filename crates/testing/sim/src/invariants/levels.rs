@@ -1,4 +1,5 @@
-//! UPGRADE: the metadata has only formats of the cluster's level, every serving node supports this level, and the digests agree.
+//! UPGRADE: the metadata has only formats of the cluster's level, and every serving node supports this level. The
+//! digests (checksums) of the nodes' metadata images agree.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,7 +29,7 @@ pub(super) fn check_image(image: &MetadataImage) -> Result<(), Violation> {
     image.to_records().try_for_each(|record| check_record(&record, image))
 }
 
-/// A node serves if its controller is active or its broker is registered.
+/// Checks the nodes that serve. A node serves if its controller is active or its broker is registered.
 pub(super) fn check(running: &BTreeMap<NodeId, &Node>, newest: Option<&Arc<MetadataImage>>) -> Result<(), Violation> {
     let Some(image) = newest else { return Ok(()) };
     for (id, node) in running {

@@ -49,7 +49,8 @@ async fn transact(producer: &mut Producer, id: &str) -> Result<(), ErrorCode> {
 async fn write(producer: &mut Producer) -> Result<(), ErrorCode> {
     producer.begin(None);
     let dice = &mut producer.router.client.dice;
-    // Each transaction has a record that compaction can't remove. It shows the result of an unanswered commit.
+    // Each transaction has a record that compaction can't remove. If a commit gets no response, this record shows
+    // whether the commit succeeded.
     let mut places = vec![Place::Input];
     places.extend(
         Place::ALL
@@ -75,7 +76,7 @@ async fn copy(producer: &mut Producer) -> Result<bool, ErrorCode> {
         return Ok(false);
     };
     producer.begin(Some(input.range.clone()));
-    // After only markers and aborted records, the offset alone is the transaction.
+    // If the fetched range has only markers and aborted records, the transaction commits only the offset.
     if !input.records.is_empty() {
         producer.send(Place::Output, input.records.len()).await?;
     }

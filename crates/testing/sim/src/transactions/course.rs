@@ -22,9 +22,10 @@ pub(crate) const SETTINGS: &str = "offsets.topic.num.partitions=1\n\
     log.roll.ms=700\n\
     log.flush.offset.checkpoint.interval.ms=500\n\
     replica.high.watermark.checkpoint.interval.ms=1200\n";
-/// Time for the markers after a timeout. It includes the difference between clocks, and a move to the preferred leader.
+/// The time allowed for writing the markers after a transaction timeout. It includes clock skew, and a move to the
+/// preferred leader.
 const MARKERS_MS: u64 = 2_000;
-/// Paths at whose writes a process ends: the steps from EndTxn to the completed transaction.
+/// A process may crash at a write to one of these paths. They cover the steps from EndTxn to the completed transaction.
 const WRITES: [&str; 6] = [
     TRANSACTIONS_TOPIC,
     TRANSACTIONS_TOPIC,
@@ -83,7 +84,8 @@ fn start_clients(world: &mut World) {
         ("segment.ms", "300".to_owned()),
         ("flush.ms", "300".to_owned()),
     ];
-    // As in Kafka, a disk must not go back by more than this retention. It could keep records whose marker no replica has.
+    // A short `delete.retention.ms` is used only if no disk can go back in time. As in Kafka, a disk that goes back
+    // further than this retention could keep records whose marker all replicas have removed.
     if !(scenario.faults.disks && scenario.faults.restores) && scenario.synced {
         compacted.push(("delete.retention.ms", "200".to_owned()));
     }
@@ -119,7 +121,8 @@ fn is_stable(world: &World) -> bool {
     replicas.all(|replica| replica.last_stable_offset == replica.log_end)
 }
 
-/// Causes faults in bursts. Most bursts end early, and the next waits for a commit, so that faults hit running transactions.
+/// Causes faults in bursts, most of them short. Each burst waits for a new commit, so that faults hit running
+/// transactions.
 pub(crate) fn chaos(world: &mut World) -> Result<(), Violation> {
     let until = world.now_ms + world.scenario.chaos_ms;
     while world.now_ms < until {

@@ -37,12 +37,12 @@ impl Place {
 /// An index into [`Ledger::transactions`]. It is the value of the transaction's records, and the metadata of its offsets.
 pub(super) type Number = usize;
 
-/// How far a client has ended a transaction.
+/// How far a client has got in ending a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
     /// No commit was requested. The transaction is open, aborted or abandoned.
     Uncommitted,
-    /// The commit was requested after a newer instance had its epoch.
+    /// The commit was requested after a newer instance had received its epoch from InitProducerId.
     Fenced,
     /// The commit was requested, and may have either result.
     Committing,
@@ -84,7 +84,8 @@ pub(crate) struct Ledger {
     pub(super) transactions: Vec<Transaction>,
     pub(super) written: BTreeMap<(Place, Offset), Written>,
     pub(super) fetched: Vec<Fetched>,
-    /// Transactions of which read_committed got a record, or OffsetFetch an offset, with their stage at the first time.
+    /// The transactions that became visible, through a read_committed fetch or OffsetFetch. Each has the stage that it
+    /// had when it was first seen.
     pub(super) seen: BTreeMap<Number, Stage>,
     /// The highest response to InitProducerId for each transactional id. No run is long enough to exhaust the epochs.
     pub(super) newest: BTreeMap<&'static str, ProducerIdAndEpoch>,

@@ -1,4 +1,4 @@
-//! One instance of a transactional producer, of either protocol.
+//! One instance of a transactional producer, with the first protocol (KIP-98) or the second (KIP-890).
 //!
 //! In the first protocol, a late copy of a request can become part of the next transaction, as in Kafka. So after a repeated request,
 //! this producer raises its epoch before the next transaction (KIP-360). `crates/testing/model` shows the fault.
@@ -30,7 +30,7 @@ const ADD_VERSION: i16 = 3;
 const PRODUCE_VERSIONS: [i16; 2] = [9, 12];
 const OFFSETS_VERSIONS: [i16; 2] = [3, 5];
 const END_VERSIONS: [i16; 2] = [3, 5];
-/// This many transactions in a row use the same keys. So many keys have an aborted record as their last one.
+/// The number of consecutive transactions that use the same keys. As a result, many keys end with an aborted record.
 const SHARING_KEYS: usize = 6;
 
 #[derive(Debug)]
@@ -63,7 +63,7 @@ impl Producer {
         Self::new(self.router.another(), self.id)
     }
 
-    /// Gets an epoch, unless the present one can begin a transaction.
+    /// Calls InitProducerId if the instance has no epoch yet, or has repeated a request in the first protocol.
     pub(super) async fn prepare(&mut self) -> Result<(), ErrorCode> {
         if self.identity == ProducerIdAndEpoch::NONE || (self.version == V1 && self.router.has_repeated) {
             self.init().await?;
@@ -228,7 +228,7 @@ impl Producer {
             .ask(target, version, &request, |response| Some(response.error_code))
             .await;
         let response = response.inspect_err(|code| {
-            // Applications survive no other error here (KAFKA-20785).
+            // PRODUCER_FENCED is the only error of EndTxn that applications can handle here (KAFKA-20785).
             if *code != ErrorCode::ProducerFenced {
                 self.router
                     .odd(format!("EndTxn v{version} was answered with {code}: {request:?}"));

@@ -103,7 +103,7 @@ impl Router {
         Some(fetched)
     }
 
-    /// The copy job's offset, as soon as no transaction has a newer one.
+    /// The copy job's committed offset. Waits until no open transaction has a pending offset.
     pub(super) async fn stable_offset(&mut self) -> Offset {
         loop {
             if let Some(offset) = self.fetch_offset(true).await {
@@ -162,7 +162,7 @@ fn without_aborted(data: &PartitionData, from: Offset) -> (BTreeMap<Offset, Numb
     (records, end)
 }
 
-/// A damaged value names a transaction that doesn't exist.
+/// The transaction that wrote a value. A damaged value gives the number of a transaction that doesn't exist.
 fn number_of(value: &str) -> Number {
     value.parse().unwrap_or(Number::MAX)
 }

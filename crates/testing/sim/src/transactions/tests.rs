@@ -53,7 +53,8 @@ fn transactions_keep_their_promises_under_faults() {
     }
 }
 
-/// Restarts all nodes with old high watermarks, as with a long interval between checkpoints. The busy cleaner would keep them fresh.
+/// Restarts all nodes with old high watermarks, as with a long interval between checkpoints. The test restores old
+/// checkpoint files, because the busy log cleaner keeps the real ones up to date.
 fn restart_all(world: &mut World) -> Result<(), Violation> {
     let path = Path::new("/data/replication-offset-checkpoint");
     world.run_for(1_500)?;
@@ -94,7 +95,7 @@ fn deliberate_bugs_of_logs_and_offsets_are_found() {
             assert_eq!(broken(None), None, "seed {seed} without {bug:?}");
             broken(Some(bug)).is_some_and(|violation| promises.contains(&violation.id))
         };
-        // Three seeds show that the search needs no luck.
+        // Three seeds must find the bug, because a single seed could be luck.
         let seeds: Vec<u64> = (1..=40).filter(finds).take(3).collect();
         println!("{bug:?}: seeds {seeds:?}");
         assert_eq!(seeds.len(), 3, "{bug:?}");
