@@ -4,7 +4,7 @@ use std::error::Error;
 use std::path::Path;
 
 fn main() -> Result<(), Box<dyn Error>> {
-    // Asked at run time: clones that share a target directory share this program, too.
+    // The path is read at run time, because checkouts that share a target directory also share this compiled script.
     let protos = Path::new(&std::env::var_os("CARGO_MANIFEST_DIR").ok_or("cargo names the crate's folder")?)
         .join("../../../proto");
     println!("cargo:rerun-if-changed={}", protos.join("raft.proto").display());

@@ -19,7 +19,7 @@ use crate::service::Controller;
 pub struct ControllerConfig {
     /// `broker.session.timeout.ms`.
     pub session_timeout: Duration,
-    /// `broker.heartbeat.interval.ms`, at most 250 ms and an eighth of the session.
+    /// `broker.heartbeat.interval.ms`, at most 250 ms and at most an eighth of the session timeout.
     pub heartbeat_interval: Duration,
     /// This node's `inter.broker.listener.name`, for brokers of release 0.1, which don't register theirs.
     pub inter_broker_listener: String,
@@ -33,7 +33,7 @@ pub struct ControllerConfig {
     pub mutation_windows: QuotaConfig,
     /// The SCRAM users of a new cluster.
     pub first_users: FirstUsers,
-    /// `delegation.token.expiry.check.interval.ms`, if this node has the settings of tokens.
+    /// `delegation.token.expiry.check.interval.ms`, if delegation tokens are configured on this node.
     pub token_check_interval: Option<Duration>,
     /// The wall clock.
     pub clock: Arc<dyn Clock>,
@@ -72,7 +72,8 @@ impl Controller {
                 }
                 if let Some(term) = term {
                     tracing::info!(term, "this node is the active controller");
-                    // Only the silence of the immediate predecessor means that its broker may be dead.
+                    // Only the immediately preceding controller is suspected: its silence suggests that the broker on
+                    // its node is dead.
                     let deposed = before.take();
                     acting = Some((term, tokio::spawn(Arc::clone(&self).act(term, deposed))));
                 }

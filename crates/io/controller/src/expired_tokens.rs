@@ -7,7 +7,7 @@ use metadata::proto::control_request::Request;
 
 use crate::service::Controller;
 
-/// Kafka's default. Only brokers need the secret key, so a controller may lack the settings of tokens.
+/// Kafka's default. A controller may have no token settings, because only brokers need the secret key.
 const DEFAULT_INTERVAL: Duration = Duration::from_secs(3_600);
 
 impl Controller {

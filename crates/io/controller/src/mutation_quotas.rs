@@ -1,5 +1,5 @@
-//! Enforces `controller_mutation_rate` (KIP-599). As in Kafka, only the active controller measures, so a fail-over
-//! clears all debts.
+//! Enforces `controller_mutation_rate` (KIP-599). As in Kafka, only the active controller measures the rate, so a
+//! fail-over resets all token buckets.
 
 use metadata::MetadataImage;
 use metadata::control::{MutationMeter, QuotaUsedUp};

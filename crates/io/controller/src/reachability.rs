@@ -38,7 +38,7 @@ impl RefusedAddresses {
         refused.map_or_else(Vec::new, |(_, refused)| refused.iter().cloned().collect())
     }
 
-    /// True when the address wasn't known to refuse.
+    /// Records that the address refuses connections. Returns true if that is new.
     fn add(&self, broker: BrokerId, epoch: BrokerEpoch, address: &str) -> bool {
         let mut brokers = self.0.lock();
         let refused = brokers.entry(broker).or_default();
@@ -48,7 +48,7 @@ impl RefusedAddresses {
         refused.1.insert(address.to_owned())
     }
 
-    /// True when the address was known to refuse.
+    /// Records that the address accepts connections. Returns true if it refused them before.
     fn remove(&self, broker: BrokerId, epoch: BrokerEpoch, address: &str) -> bool {
         let mut brokers = self.0.lock();
         let refused = brokers.get_mut(&broker).filter(|(of, _)| *of == epoch);

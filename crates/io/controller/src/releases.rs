@@ -27,7 +27,7 @@ fn level_of(status: &QuorumStatusReply) -> Option<Level> {
 
 impl Controller {
     /// Waits until the cluster's level is known, and checks this node's release against it (LEVEL-3).
-    /// It asks the `configured` controllers, because a release that is too far away receives no log.
+    /// It asks the `configured` controllers, because a node whose release is far too old or too new receives no log.
     ///
     /// # Errors
     /// This node's release is too old or too new.
@@ -62,7 +62,8 @@ impl Controller {
         self.image_check.differs()
     }
 
-    /// Refuses a node that is too old for the cluster (LEVEL-3). A newer one passes, because this node's image may be behind.
+    /// Refuses a node that is too old for the cluster's level (LEVEL-3). A node that seems too new is accepted, because
+    /// this controller's image may be behind.
     pub(crate) fn check_level<'a>(&self, header: &'a PeerHeader) -> Result<&'a PeerHeader, PeerRefusal> {
         let release = Release::from_message(header.release.as_ref());
         match release.check(self.image().level().max(release.oldest)) {

@@ -82,7 +82,7 @@ impl Controller {
         &self.quorum
     }
 
-    /// The sums of this controller's commits.
+    /// Totals of this controller's commits, for metrics.
     #[must_use]
     pub fn write_totals(&self) -> WriteTotals {
         *self.write_totals.lock()
@@ -127,7 +127,8 @@ impl Controller {
     }
 
     /// Waits up to [`APPLIED_EVERYWHERE`] until every unfenced broker has applied `offset`. Only the response waits,
-    /// not the writer. Returns the rest of the time. The broker that asked may be fenced, and waits for itself that long.
+    /// not the writer. Returns the unused time. The requesting broker may be fenced, and so not be covered here. It
+    /// waits up to the unused time for its own image.
     async fn applied_everywhere(&self, offset: MetadataOffset) -> Duration {
         let deadline = Instant::now() + APPLIED_EVERYWHERE;
         let mut progress = self.sessions.progress();

@@ -1,4 +1,4 @@
-//! A broker's session on the active controller: registration, heartbeats, the metadata stream, and fencing after it.
+//! A broker's session on the active controller: registration, heartbeats, the metadata stream, and fencing at its end.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -142,12 +142,13 @@ impl Controller {
         };
         // Every controller checks the cluster id, active or not. A broker of another cluster needs to see how many
         // controllers refuse it.
-        // The broker's release is compared only with the cluster's level, because this controller's may be the wrong one.
+        // The broker's release is compared only with the cluster's level. This controller's own release may be wrong.
         let checked = self.identity.check_cluster(hello.header.as_ref());
         let header = match checked.and_then(|header| self.check_level(header)) {
             Ok(header) => header.clone(),
             Err(refusal) => {
-                // A broker of release 0.1 would repeat its registration after UNSUPPORTED_VERSION instead of ending.
+                // A broker of release 0.1 would retry after UNSUPPORTED_VERSION, so it gets an error that makes it
+                // exit.
                 let names_release = hello.header.is_some_and(|header| header.release.is_some());
                 let code = match refusal {
                     PeerRefusal::Level(..) if names_release => ErrorCode::UnsupportedVersion,

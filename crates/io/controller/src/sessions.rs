@@ -5,8 +5,8 @@
 //! SESS-1: a broker is fenced when its session times out. It is fenced at once when its stream is closed *and* its port
 //! refuses connections, because a closed stream alone proves nothing.
 //!
-//! SESS-2: a broker that was fenced at once may return as the same incarnation. Then something else on the network
-//! refused the connection. For a minute, only the session timeout fences that broker.
+//! SESS-2: a broker that was fenced at once may return as the same incarnation. Then it never died, and something else
+//! on the network refused the connection. For the next minute, only the session timeout fences that broker.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -43,7 +43,7 @@ struct State {
 #[derive(Debug)]
 pub(crate) struct Sessions {
     state: Mutex<State>,
-    /// Changes with a broker's applied offset or liveness.
+    /// Signals every change of a broker's applied offset or liveness.
     progress: watch::Sender<u64>,
 }
 
@@ -156,8 +156,8 @@ impl Sessions {
         self.state.lock().term_began
     }
 
-    /// The last contact with a broker without a session in this term. Its session timeout starts then, or now if there
-    /// was none.
+    /// The start of the session timeout for a broker that has no session in this term. For the previous controller's
+    /// broker it is the last contact over Raft. For any other broker it is now.
     pub(crate) fn last_sign(&self, broker: BrokerId) -> Instant {
         let state = self.state.lock();
         let deposed = state.deposed.filter(|(deposed, _)| *deposed == broker);
@@ -205,7 +205,7 @@ impl Sessions {
             .collect()
     }
 
-    /// Changes with any session.
+    /// A receiver that is notified when any session changes.
     pub(crate) fn progress(&self) -> watch::Receiver<u64> {
         self.progress.subscribe()
     }

@@ -53,7 +53,7 @@ impl Controller {
         self.status_of_active(None, deadline).await
     }
 
-    /// As [`Self::ask_active`]. Another controller adds the digest of its image at `digest_offset`.
+    /// As [`Self::ask_active`]. If another controller is active, it adds the digest of its image at `digest_offset`.
     pub(crate) async fn status_of_active(
         &self,
         digest_offset: Option<MetadataOffset>,
@@ -181,7 +181,7 @@ pub(crate) fn listener_message(listener: &MemberListener) -> ControllerListener 
     }
 }
 
-/// Kafka's end offsets are exclusive.
+/// Converts the index of a last entry to an end offset, which is exclusive in Kafka.
 fn end(index: u64) -> i64 {
     i64::try_from(index.saturating_add(1)).unwrap_or(i64::MAX)
 }

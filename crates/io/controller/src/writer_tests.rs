@@ -184,7 +184,7 @@ async fn a_controller_that_dies_between_two_entries_says_so_and_its_successor_go
     let writer = start_writer(&first);
     crowd(&first, &writer).await;
     let before = led(&first);
-    // Far enough for an entry, too short for all.
+    // Enough disk calls to commit one entry, but not all entries of the decision.
     disk.stop_after(6);
     assert_eq!(ask(&writer, fence(&first)).await.err(), Some(WriteFailure::Unknown));
     disk.power_cut(1);

@@ -1,4 +1,4 @@
-//! What an append and a read of one partition's log cost, on a real disk's page cache, by the batch. `cargo bench -p storage`.
+//! Measures the cost per batch of appends and reads of one log, in a real page cache. Run `cargo bench -p storage`.
 #![allow(missing_docs, clippy::unwrap_used)]
 
 use std::sync::Arc;

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use crate::file_system::{FileSystem, OpenMode};
 
-/// Files that are read whole are checkpoints and lists. Larger ones aren't Klamm's.
+/// Size limit for a file that is read whole. Klamm's checkpoints and lists are never larger.
 const MAX_WHOLE_FILE_BYTES: u64 = 64 << 20;
 
 /// Replaces the content of `path`, durably: temporary file, sync, rename, sync of the directory.
@@ -100,7 +100,7 @@ pub fn create_dir_durably(file_system: &dyn FileSystem, path: &Path) -> io::Resu
     Ok(())
 }
 
-/// The directory is a mount point, or belongs to the system or to another user.
+/// Whether a sync failed because the directory is a mount point, or belongs to the system or to another user.
 fn is_foreign(error: &io::Error) -> bool {
     matches!(
         error.kind(),

@@ -5,13 +5,14 @@
 //!    ↘     ↓
 //!      offline           a read, write or sync failed or hangs; the directory stays offline until the process restarts
 //! ```
-//! - HEALTH-1: offline is final. Written bytes may be lost after a failed or hanging write, so it is never retried (promise DISK). The
-//!   next process has to know that, too: the incarnation file is removed, which makes the next start unclean. When the disk refuses the
-//!   removal, [`DirectoryHealth::is_wrongly_marked`] is true.
+//! - HEALTH-1: offline is final. A failed or hanging write may have lost bytes, so it is never retried (promise DISK).
+//!   The incarnation file is removed, so that the next start counts as unclean. If the disk refuses the removal,
+//!   [`DirectoryHealth::is_wrongly_marked`] is true.
 //! - HEALTH-2: a directory becomes full before its reserve is released, so that records don't take the room.
 //! - HEALTH-3: a full directory is online again only after [`DirectoryHealth::resume`], because its owner has to write checkpoints first.
 //!
-//! There is no clock here. Each running call has a ticket: when the oldest ticket stays the same for long, that call hangs.
+//! This module has no clock. Each running disk call has a numbered ticket. If the oldest ticket stays the same for a
+//! long time, its call hangs.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -24,9 +25,10 @@ use crate::room::Reserve;
 
 /// The reserve of a data directory, for checkpoints, markers, indexes and new file names.
 pub const DATA_RESERVE_BYTES: u64 = 2 << 20;
-/// A full directory may take records again with this much room beside the reserve. With less it would be full again at once.
+/// Free bytes, beyond the reserve, that a full directory needs to accept records again. With less it would be full
+/// again at once.
 pub const RESUME_BYTES: u64 = 8 << 20;
-/// The most registered calls. The blocking pool and the reactor together have fewer threads.
+/// Maximum number of disk calls tracked at once. The blocking pool and the async runtime together have fewer threads.
 const TICKETS: usize = 64;
 
 const ONLINE: u8 = 0;
@@ -40,7 +42,7 @@ const MARK_WRONG: u8 = 1;
 /// Writes are lost, and the incarnation file is removed.
 const MARK_GONE: u8 = 2;
 
-/// See the module.
+/// The state of a data directory. The module's documentation shows the transitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DirectoryStatus {
     /// Reads and writes work.
@@ -147,7 +149,7 @@ impl DirectoryHealth {
         self.reason.get().map_or("", String::as_str)
     }
 
-    /// Sets the listener, once. It is called after every change, by the thread that has seen it, so it must not block.
+    /// Sets the listener, once. The thread that changes the state calls the listener, so the listener must not block.
     pub fn on_change(&self, listener: impl Fn() + Send + Sync + 'static) {
         let _ = self.listener.set(Box::new(listener));
     }
@@ -165,24 +167,24 @@ impl DirectoryHealth {
         self.fail(reason);
     }
 
-    /// As [`Self::fail`], after a write or sync has failed. The page cache keeps such bytes and takes them for written, so the
-    /// incarnation file is removed. Blocks on the disk, as the failed call did.
+    /// As [`Self::fail`], after a write or sync has failed. Also removes the incarnation file, because the page cache
+    /// may treat the lost bytes as written. Blocks on the disk, as the failed call did.
     pub(crate) fn fail_change(&self, reason: &str) {
         let first = self.go_offline(reason);
         self.lose_writes();
-        // Before the listener is called, because that may end the process.
+        // Remove the file before calling the listener, because the listener may end the process.
         let is_removed = self.is_wrongly_marked() && self.remove_mark();
         if first {
             self.changed();
         }
-        // After the listener was called, because this may hang.
+        // Sync after calling the listener, because the sync may hang.
         if is_removed && !self.sync_names() {
             self.changed();
         }
     }
 
     fn lose_writes(&self) {
-        // Unless the file is removed.
+        // Keep `MARK_GONE` if the incarnation file is already removed.
         let _ = self
             .mark
             .compare_exchange(MARK_RIGHT, MARK_WRONG, Ordering::AcqRel, Ordering::Acquire);
@@ -194,7 +196,8 @@ impl DirectoryHealth {
         self.mark.load(Ordering::Acquire) == MARK_WRONG
     }
 
-    /// Removes a wrong incarnation file, durably. Blocks on the disk. A failure doesn't call the listener, which would retry for ever.
+    /// Removes the incarnation file after lost writes, durably. Blocks on the disk. A failure doesn't call the
+    /// listener, which would retry for ever.
     pub fn unmark(&self) {
         if self.is_wrongly_marked() && self.remove_mark() {
             let _ = self.sync_names();
@@ -253,13 +256,14 @@ impl DirectoryHealth {
             Ok(()) => {}
             Err(error) if crate::room::is_full(&error) => self.note_full(),
             Err(error) => {
-                // No reason to go offline: if the disk has failed, so will the next write.
+                // This doesn't take the directory offline. If the disk has failed, the next write will fail, too.
                 tracing::warn!(path = %self.path.display(), %error, "could not allocate the reserve for small writes to a full disk");
             }
         }
     }
 
-    /// Whether a full directory has room again, for the reserve, too. Blocks on the disk. Call [`Self::resume`] then.
+    /// Whether a full directory has room for records and the reserve again. If so, call [`Self::resume`]. Blocks on the
+    /// disk.
     #[must_use]
     pub fn has_room(&self) -> bool {
         self.is_full() && self.reserve.probe(RESUME_BYTES).is_ok()
@@ -277,7 +281,7 @@ impl DirectoryHealth {
         }
     }
 
-    /// Whether the last append took long. The next one should run where no other task waits for its thread.
+    /// Whether the last append took long. If so, the next append should run on a thread that may block.
     #[must_use]
     pub fn is_slow(&self) -> bool {
         self.slow.load(Ordering::Relaxed)
@@ -303,7 +307,7 @@ impl DirectoryHealth {
         PendingCall(free)
     }
 
-    /// The ticket of the oldest running call. When it is the same later, that call has run all the time between.
+    /// The ticket of the oldest running call. If a later check returns the same ticket, that call is still running.
     #[must_use]
     pub fn oldest_pending(&self) -> Option<u64> {
         self.tickets

@@ -9,16 +9,16 @@ pub(crate) const INDEX: &str = "index";
 pub(crate) const TIME_INDEX: &str = "timeindex";
 pub(crate) const TXN_INDEX: &str = "txnindex";
 pub(crate) const SNAPSHOT: &str = "snapshot";
-/// Added to the names of a segment's files before they are removed, so that a start never takes some of them for a segment.
+/// Suffix for a deleted segment's files until they are removed. It keeps a start from loading a half-removed segment.
 pub(crate) const DELETED: &str = "deleted";
 /// Added to the suffix of an unfinished compacted segment.
 pub(crate) const CLEANED: &str = "cleaned";
-/// The `.log` of a compacted segment that is being installed. It is valid instead of all segments in its range of offsets, though their
-/// files may still exist.
+/// Suffix of the `.log` of a compacted segment that is being installed. It supersedes all segments in its range of
+/// offsets, even if their files still exist.
 pub(crate) const LOG_SWAP: &str = "log.swap";
 pub(crate) const LEADER_EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
 pub(crate) const PARTITION_METADATA: &str = "partition.metadata";
-/// Marks a log that continues in another log directory, or is about to (MOVE-3).
+/// The file that marks a log as moved to another log directory, or about to be moved (MOVE-3).
 pub(crate) const LEFT: &str = "klamm.left";
 
 /// `<directory>/<20 digits>.<suffix>`.

@@ -53,7 +53,7 @@ pub struct FileStat {
     pub size_bytes: u64,
     /// When its content changed last. `None` when the file system doesn't record it.
     pub changed: Option<TimestampMs>,
-    /// When the file was created, in nanoseconds. `None` when the file system doesn't record it. A copy of the file has another one.
+    /// When the file was created, in nanoseconds. `None` if the file system doesn't record it. A copy has its own time.
     pub created_ns: Option<u64>,
 }
 
@@ -65,8 +65,8 @@ pub trait File: Debug + Send + Sync {
     /// The disk's error.
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize>;
 
-    /// As [`File::read_at`], without waiting for the disk. It may read fewer bytes also inside the file: Linux 5.9 and 5.10 return 0 for
-    /// bytes that aren't in memory (readv(2), BUGS).
+    /// As [`File::read_at`], without waiting for the disk. A short read doesn't mean the end of the file: Linux 5.9 and
+    /// 5.10 return 0 for bytes that aren't in memory (readv(2), BUGS).
     ///
     /// # Errors
     /// `WouldBlock` if some bytes aren't in memory, or if the system doesn't know. Otherwise the disk's error.
@@ -87,7 +87,8 @@ pub trait File: Debug + Send + Sync {
     /// Makes the file's content and length durable (FS-2).
     ///
     /// # Errors
-    /// The disk's error, but never `StorageFull` (ROOM-1). When a later call succeeds, the bytes of this one may still be lost.
+    /// The disk's error, but never `StorageFull` (ROOM-1). After an error the bytes may be lost, even if a later sync
+    /// succeeds.
     fn sync_data(&self) -> io::Result<()>;
 
     /// Truncates the file to `length` bytes, or extends it with zeroes.
@@ -102,7 +103,7 @@ pub trait File: Debug + Send + Sync {
     /// The disk's error. Some of the room may be reserved then.
     fn allocate(&self, length: u64) -> io::Result<()>;
 
-    /// Sets the time of [`FileStat::changed`]: a compacted segment keeps the time of its records.
+    /// Sets [`FileStat::changed`]. Compaction uses it, so that a rewritten segment keeps its modification time.
     ///
     /// # Errors
     /// The disk's error.
@@ -142,7 +143,7 @@ pub trait FileSystem: Debug + Send + Sync {
     /// The disk's error.
     fn create_dir_all(&self, path: &Path) -> io::Result<()>;
 
-    /// Closes a directory, and so all files in it, to the machine's other users. A simulated disk has no users.
+    /// Denies the machine's other users access to a directory and all files in it. A simulated disk has no users.
     ///
     /// # Errors
     /// The directory belongs to another user, or the disk's error.

@@ -2,9 +2,11 @@
 //!
 //! - GUARD-1: nothing is read or written in an offline directory.
 //! - GUARD-2: any call that meets a fault of the disk takes the directory offline.
-//! - GUARD-3: on a full disk, records (`.log` files) are refused. Any other write that fails releases the reserve, and is repeated once
-//!   with the same bytes at the same position. That is safe, because no caller has taken the failed write for written.
-//! - GUARD-4: calls that change the disk are registered while they run, to notice one that hangs. Removals aren't: they may take long.
+//! - GUARD-3: on a full disk, records (`.log` files) are refused. Any other write that finds no room releases the
+//!   reserve, and is repeated once with the same bytes at the same position. That is safe, because no caller has been
+//!   told that the write succeeded.
+//! - GUARD-4: calls that change the disk are tracked while they run, to detect one that hangs. Removals aren't tracked,
+//!   because they may take long on a healthy disk.
 
 use std::io::{self, ErrorKind, IoSlice};
 use std::path::Path;
@@ -121,7 +123,7 @@ fn is_disk_fault(error: &io::Error) -> bool {
     !caller && !is_process_limit(error)
 }
 
-/// Whether the process or the system has no more file handles or memory. The disk hasn't failed.
+/// Whether the process or the system has run out of file handles or memory. That isn't a fault of the disk.
 pub(crate) fn is_process_limit(error: &io::Error) -> bool {
     /// Too many open files, in the system or in the process.
     const ENFILE: i32 = 23;

@@ -3,9 +3,9 @@
 //! Files and formats are Kafka's: `kafka-dump-log.sh` reads them. The rules of replication, such as the high watermark, are in the crate
 //! `partition`.
 //!
-//! The crate is synchronous, and has neither tasks nor a clock. The owner passes the time, holds a lock per [`Log`], and runs slow work
-//! ([`PreparedRead`], [`FlushTask`], [`DeletionTask`]) outside that lock. All I/O goes through [`FileSystem`], so that the simulator can
-//! cut the power.
+//! The crate is synchronous, and has neither tasks nor a clock. The *owner* of a [`Log`] is the code that uses it, such
+//! as the broker. The owner passes the time, holds a lock per log, and runs slow work ([`PreparedRead`], [`FlushTask`],
+//! [`DeletionTask`]) outside that lock. All I/O goes through [`FileSystem`], so that the simulator can cut the power.
 
 mod atomic_file;
 mod checkpoint_file;

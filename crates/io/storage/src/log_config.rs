@@ -69,8 +69,8 @@ impl Default for LogConfig {
 }
 
 impl LogConfig {
-    /// Whether acknowledgements wait for a sync. Only `flush.messages=1` promises that. Kafka acknowledges before the sync with every other
-    /// value, and topics with such values are common.
+    /// Whether acknowledgements wait for a sync. Only `flush.messages=1` promises that. With any other value Kafka
+    /// acknowledges before the sync, and many topics have such a value.
     #[must_use]
     pub fn acknowledges_synced_end(&self) -> bool {
         self.flush_messages == Some(1)

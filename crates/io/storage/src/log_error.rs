@@ -10,7 +10,7 @@ use types::{Offset, TopicId};
 use crate::guarded_file_system::is_process_limit;
 use crate::room;
 
-/// Answers (`OffsetOutOfRange`), refusals of invalid input (`InvalidBatch`, `OutOfOrder`, `InconsistentTopicId`), and faults of the disk.
+/// Why an operation on a log failed: an offset out of range, invalid input, or a fault of the disk.
 ///
 /// After a change has failed with `Storage`, the log takes no more changes (`Poisoned`), and the owner takes the log directory offline
 /// (promise DISK). Reads below the log end go on. Lack of room is the exception: the append or flush was undone, and may be tried again
@@ -78,7 +78,7 @@ pub enum LogError {
     Uncleanable {
         /// The partition's directory.
         path: PathBuf,
-        /// Why.
+        /// The reason.
         reason: String,
     },
     /// The directory belongs to another incarnation of the topic.

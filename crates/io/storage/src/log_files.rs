@@ -10,7 +10,7 @@ use crate::file_names::{CLEANED, INDEX, LOG, TIME_INDEX, TXN_INDEX, segment_file
 use crate::file_system::{File, FileSystem, OpenMode};
 use crate::log_error::{LogError, StorageContext};
 
-/// See the module. Clones are cheap: reads and flushes take one along when they leave the log's lock.
+/// A log's directory and file system. Clones are cheap, so reads and flushes keep one for their work outside the lock.
 #[derive(Debug, Clone)]
 pub(crate) struct LogFiles {
     file_system: Arc<dyn FileSystem>,

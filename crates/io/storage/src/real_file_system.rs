@@ -58,7 +58,7 @@ impl File for RealFile {
                 Ok(0) => break,
                 Ok(read) => done += read,
                 Err(Errno::INTR) => {}
-                // The last two: the file system doesn't support such reads.
+                // `OPNOTSUPP` and `NOSYS` mean that the system doesn't support non-blocking reads.
                 Err(Errno::AGAIN | Errno::OPNOTSUPP | Errno::NOSYS) => return Err(io::ErrorKind::WouldBlock.into()),
                 Err(error) => return Err(error.into()),
             }
@@ -116,7 +116,7 @@ fn fill(file: &fs::File, length: u64) -> io::Result<()> {
     let mut position = file.metadata()?.len();
     let mut start = [0; 64];
     if position > 0 && file.read_at(&mut start, 0)? > 0 && start == [0; 64] {
-        // An earlier release has filled the file with zeroes.
+        // An earlier release has filled the file with zeroes, which may take no room. Overwrite them.
         position = 0;
     }
     let mut noise = vec![0; 64 << 10];

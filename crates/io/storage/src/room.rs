@@ -2,7 +2,8 @@
 //!
 //! A full disk is no fault: nothing is lost, and writes may succeed later.
 //!
-//! ROOM-1: a sync never reports a full disk. Bytes that find no room during a sync are lost, and that is a fault.
+//! ROOM-1: a sync never reports a full disk. If the disk fills up during a sync, written bytes are lost, so the sync
+//! reports a fault.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -62,7 +63,7 @@ impl Reserve {
         }
         let file = self.file_system.open(&self.path, OpenMode::CREATE)?;
         if let Err(error) = file.allocate(self.bytes) {
-            // Other writes need the room that was found.
+            // Free the partly allocated space, because other writes need it.
             let _ = file.set_len(0);
             return Err(error);
         }
@@ -83,8 +84,8 @@ impl Reserve {
         released
     }
 
-    /// Checks for room for `more` bytes beside the reserve, which is reserved afterwards. It allocates the bytes, because the free bytes
-    /// that the file system reports don't take quotas into account.
+    /// Checks that the disk has room for the reserve and `more` bytes, and keeps the reserve. It really allocates the
+    /// bytes, because the free space that the file system reports ignores quotas.
     ///
     /// # Errors
     /// The disk's error. The room may not be reserved then.

@@ -30,10 +30,10 @@ pub(super) enum AppendOutcome {
     Other,
 }
 
-/// Pause before the same member may lose acknowledged entries again.
+/// Minimum time between two accepted reports that the same member has lost acknowledged entries.
 const REVERSION_PAUSE: Duration = Duration::from_secs(10);
 
-/// More members than any quorum has.
+/// Maximum number of tracked members. No real quorum is this large.
 const MAX_MEMBERS: usize = 1024;
 
 impl Matched {

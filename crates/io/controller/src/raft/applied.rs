@@ -85,7 +85,7 @@ struct Recent {
     end: i64,
 }
 
-/// Estimated memory of a batch beside its records.
+/// Estimated memory of a batch in addition to its records.
 const BATCH_OVERHEAD_BYTES: usize = 128;
 
 impl RecentBatches {

@@ -10,7 +10,7 @@ use types::{BrokerId, DirectoryId, MetadataOffset, Uuid};
 use super::type_config::{Entry, LogId, Member, Membership, Proposal, SnapshotMeta, StoredMembership, Vote, log_id};
 use super::{MemberListener, proto};
 
-/// More controller listeners than any node has. The log stores them.
+/// Maximum number of a member's controller listeners. The log stores them, and no real node has this many.
 const MAX_LISTENERS: usize = 64;
 
 /// A message with a missing or invalid field.

@@ -42,7 +42,7 @@ pub struct MemberListener {
 /// The thread that writes and syncs the metadata log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LogIo {
-    /// A thread of its own. It writes and syncs all requests together that arrived during the last sync (group commit).
+    /// A dedicated thread. Requests that arrive during a sync are written and synced together (group commit).
     Thread,
     /// The calling task. For the simulator, whose disk takes no real time.
     Inline,
@@ -105,7 +105,7 @@ pub struct QuorumConfig {
     pub segment_bytes: u64,
     /// Maximum size of the records of one [`write`](super::MetadataQuorum::write).
     pub max_entry_bytes: usize,
-    /// Memory for the end of the log, and as much again for applied batches.
+    /// Bytes of memory for the newest log entries. The applied batches get the same amount.
     pub recent_bytes: usize,
     /// The thread that syncs the log.
     pub log_io: LogIo,
@@ -153,7 +153,7 @@ impl QuorumConfig {
         }
     }
 
-    /// Silence of the leader after which this node dials it.
+    /// How long the leader may be silent before this node tries to connect to its port.
     pub(super) fn patience(&self) -> Duration {
         self.heartbeat * 3 / 2
     }

@@ -80,7 +80,7 @@ pub(super) async fn watch_leader(node: Arc<Node>) {
         if node.is_voter() {
             node.suspect(leader, &member).await;
         }
-        // The election gets as much time as a silent leader.
+        // Give the election as much time as a silent leader gets, before checking again.
         pause = patience;
     }
 }
@@ -118,7 +118,7 @@ impl Node {
     /// a newer vote.
     async fn why_dead(&self, leader: u64, member: &Member, vote: Vote) -> Option<&'static str> {
         let address = self.wire.address_of(member);
-        // This node's log may still have a port that the leader has closed (RAFT-10).
+        // The leader has announced another address, so a refusal at the old port proves nothing (RAFT-10).
         if self.wire.peers.has_left(leader, &address) {
             return None;
         }

@@ -113,9 +113,9 @@ pub enum MembershipError {
     StillAlive {
         /// The node in question.
         node: BrokerId,
-        /// The directory id that answers.
+        /// The directory id of the process that still answers.
         live: DirectoryId,
-        /// The directory id that asks.
+        /// The directory id of the process that asks to join.
         new: DirectoryId,
     },
     /// The learner lacks entries of the leader. It remains a learner, and the caller should retry.

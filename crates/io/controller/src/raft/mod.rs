@@ -21,8 +21,8 @@
 //!   healthy, it joins again with another directory id. Otherwise it catches up first.
 //! - RAFT-9: a learner whose vote is in a higher term than the leader's catches up, because the leader is elected
 //!   again above that term. Learners can raise the term at most once a minute, by 1000 at most.
-//! - RAFT-10: a node connects to every member on its own first controller listener, whichever that member uses. A port
-//!   that the leader no longer names doesn't prove its death.
+//! - RAFT-10: a node connects to every member on the first of its own `controller.listener.names`, whatever that
+//!   member's first one is. A refusal at a port that the leader no longer advertises doesn't prove that it is dead.
 
 mod answers;
 mod applied;

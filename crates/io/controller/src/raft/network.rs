@@ -1,8 +1,8 @@
 //! openraft's network on top of [`RaftTransport`].
 //!
-//! ANSWER-1: anyone can add a learner at an address of their own, so a response needs proof. A forced recovery and a
-//! higher vote are believed only of a voter. The response must come from that voter's node id, directory id and
-//! cluster. A learner's higher vote only causes an election now and then (RAFT-9).
+//! ANSWER-1: anyone can add a learner at an address of their own, so not every response is trusted. Only a voter's
+//! report of a forced recovery or a higher vote is believed. The response must have that voter's node id, directory id
+//! and cluster id. A learner's higher vote only causes an occasional election (RAFT-9).
 //!
 //! ANSWER-2: no response can make openraft panic or send endlessly (`answers`).
 
@@ -198,7 +198,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 pub(super) struct Peer {
     wire: Arc<Wire>,
     target: u64,
-    /// The address until Raft's metrics list the member.
+    /// The address to use until Raft's metrics list the member.
     first_address: VoterAddress,
 }
 

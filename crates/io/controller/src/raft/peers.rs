@@ -19,7 +19,7 @@ pub(super) struct Peers {
     contact: Notify,
 }
 
-/// More ids than any quorum has had. Beyond this the oldest is dropped.
+/// Maximum number of tracked members, more than any real quorum has had. Beyond it the oldest is dropped.
 const MAX_PEERS: usize = 1024;
 
 impl Peers {
@@ -58,7 +58,7 @@ impl Peers {
         self.contact.notified().await;
     }
 
-    /// The leader's replication shows that the member has all entries. It was caught up at its last contact.
+    /// Records that the member has all of the leader's entries. It counts as caught up at its last contact.
     pub(super) fn mark_caught_up(&self, raft_id: u64) {
         let heard = self.heard.lock().get(&raft_id).copied();
         if let Some(heard) = heard {

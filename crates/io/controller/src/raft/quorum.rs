@@ -122,8 +122,8 @@ impl MetadataQuorum {
         self.inner.node.applied.recent.since(offset)
     }
 
-    /// Index of the Raft entry that brought the image to `offset`. It is the log end of a broker that applied that
-    /// offset.
+    /// Index of the Raft entry that brought the image to `offset`. It is reported as the log end of a broker that has
+    /// applied `offset`.
     #[must_use]
     pub fn index_at(&self, offset: MetadataOffset) -> u64 {
         let applied = Arc::clone(&self.images().borrow());
@@ -176,9 +176,9 @@ impl MetadataQuorum {
     /// The outcome of a [`write`](Self::write) in `term` that ended with [`WriteError::Unknown`]. `None` if it is still
     /// open, or if this node can't tell.
     ///
-    /// FATE-1: the outcome is final in two cases. Either this node has applied an entry of a later term, because terms
-    /// never decrease in a log. Or the image has another offset, because records that were decided on the old offset
-    /// are refused then (RAFT-3).
+    /// FATE-1: the outcome is final in two cases. First, this node has applied an entry of a later term: terms never
+    /// decrease in a log, so the write can't follow. Second, the image has moved to another offset: records that were
+    /// decided on the old offset are refused from then on (RAFT-3).
     pub async fn write_outcome(
         &self,
         term: u64,

@@ -4,8 +4,8 @@
 //! a forced recovery removed (RAFT-7). Raft doesn't see them. Only `Identify` is answered for every sender, so that
 //! nodes can find out that they belong elsewhere.
 //!
-//! A blank node takes over the cluster id of a member that addresses its exact node id and directory id. A claim that
-//! the quorum was recovered without this node only makes it ask the members that it trusts.
+//! A blank node takes over the cluster id of a member that addresses its exact node id and directory id. If a request
+//! claims that the quorum was recovered without this node, the node only asks the members that it trusts.
 
 use std::io;
 use std::path::PathBuf;
@@ -200,13 +200,13 @@ impl Node {
         }))
     }
 
-    /// The vote that this member gave before its disk was restored. The candidate is unknown, so the vote names this
-    /// member, which refuses every other candidate.
+    /// Stands for the vote that this member cast before its disk was restored. The real candidate is unknown, so the
+    /// vote names this member itself. Every other candidate of that term is then refused.
     fn vote_of(&self, owed: Promise) -> Vote {
         Vote::new(owed.term, self.raft_id())
     }
 
-    /// The higher vote that deposed the leader with `vote`, if this member knows it only from others (RAFT-8).
+    /// A vote in a later term than `vote`, if this member promised that term before its disk was restored (RAFT-8).
     fn deposed_by(&self, vote: &Vote) -> Option<Vote> {
         let owed = self.wire.owed().filter(|owed| owed.term > vote.leader_id.term)?;
         Some(self.vote_of(owed))
@@ -366,7 +366,7 @@ fn chunk_answer(next_position: u64, vote: &super::type_config::Vote, installed: 
 fn finish(receiving: Receiving) -> io::Result<SnapshotFile> {
     receiving.file.sync_data()?;
     let snapshot = crate::raft::files::snapshots::check(&receiving.path, Arc::clone(&receiving.file))?;
-    // The members aren't compared, because release 0.1 announces them without the listeners that its file may have.
+    // The members aren't compared. A sender of release 0.1 omits their listeners, although the file may contain them.
     let position = |meta: &proto::SnapshotMeta| (meta.last_log_id, meta.offset);
     if snapshot.crc32c != receiving.crc32c || position(&snapshot.meta) != position(&receiving.meta) {
         return Err(io::Error::new(

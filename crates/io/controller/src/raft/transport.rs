@@ -29,7 +29,7 @@ pub enum TransportError {
 /// The network between quorum members.
 #[async_trait]
 pub trait RaftTransport: std::fmt::Debug + Send + Sync + 'static {
-    /// Sends a request, and waits for its response until `deadline` has passed.
+    /// Sends a request, and waits for its response for at most `deadline`.
     async fn call(&self, to: &VoterAddress, request: Bytes, deadline: Duration) -> Result<Bytes, TransportError>;
 
     /// Connects to the address without sending anything. Must return within a few hundred milliseconds.

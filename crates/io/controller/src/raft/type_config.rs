@@ -56,7 +56,7 @@ impl std::fmt::Display for Proposal {
 pub(super) enum Outcome {
     /// The records were applied. Contains the image's new offset.
     Applied(MetadataOffset),
-    /// The records were decided on another offset than this one, so no node applied them (RAFT-3).
+    /// The records were decided on an outdated image, so no node applied them (RAFT-3). Contains the image's offset.
     Refused(MetadataOffset),
 }
 

@@ -18,7 +18,7 @@ pub enum Checkpoint {
     RecoveryPoint,
     /// High watermarks.
     HighWatermark,
-    /// Log starts that DeleteRecords or retention has raised.
+    /// Log start offsets that DeleteRecords or retention has raised.
     LogStartOffset,
     /// Offsets up to which logs are compacted.
     Cleaner,
@@ -76,7 +76,8 @@ fn parse(line: &str) -> Option<CheckpointEntry> {
 }
 
 impl LogDirectory {
-    /// A checkpoint's entries. A missing file has none, nor has an invalid one, which is logged: no start depends on them.
+    /// A checkpoint's entries. A missing or invalid file counts as empty, because a start works without checkpoints. An
+    /// invalid file is logged.
     ///
     /// # Errors
     /// `Storage`.

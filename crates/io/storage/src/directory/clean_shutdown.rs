@@ -23,8 +23,8 @@ impl LogDirectory {
         Ok(text.map(|text| parse(&text)))
     }
 
-    /// Removes the marker, durably. Call it after all logs are loaded, because a crash before leaves the shutdown clean. Call it before
-    /// the first append, because a crash after that is unclean.
+    /// Removes the marker, durably. Call it after all logs are loaded, so that a crash during loading still counts as a
+    /// clean shutdown. Call it before the first append, because a later crash must count as unclean.
     ///
     /// # Errors
     /// `Storage`.
@@ -45,7 +45,7 @@ impl LogDirectory {
     }
 }
 
-/// The number after `"brokerEpoch":`. A marker with any other text counts, too.
+/// Parses the number after `"brokerEpoch":`. A marker with any other text is valid too, but has no epoch.
 fn parse(text: &str) -> BrokerEpoch {
     text.split_once("\"brokerEpoch\"")
         .and_then(|(_, rest)| rest.trim_start().strip_prefix(':'))

@@ -4,8 +4,8 @@
 //! - Another boot id: the machine has restarted, and unsynced writes may be lost. The file is rewritten only after the controller has
 //!   committed the registration. Otherwise a second crash would look clean.
 //! - No file: a write or sync has failed, and the file was removed. The page cache may hold bytes that the disk lacks.
-//! - Another creation time than the one in the file: the directory is a copy. A copy of a directory in use lacks later writes. Files of
-//!   earlier releases, and some file systems, have no creation time, so such a copy isn't recognised.
+//! - The file's creation time differs from the one written in it: the directory is a copy, and may lack later writes. A
+//!   copy isn't recognised if an earlier release wrote the file, or if the file system records no creation time.
 
 use std::path::Path;
 

@@ -26,7 +26,7 @@ pub struct LogDirectory {
     _lock: Box<dyn FileLock>,
 }
 
-/// Removes a partition's renamed directory. It may take long: run it on a pool.
+/// Removes a partition's renamed directory. It may take long, so run it on a blocking thread.
 #[derive(Debug)]
 #[must_use = "the space is freed when it runs"]
 pub struct DirectoryRemoval {
@@ -137,7 +137,7 @@ impl LogDirectory {
         self.file_system.exists(&mark).during("stat", &mark)
     }
 
-    /// Removes that mark, because no other directory has a log of the partition.
+    /// Removes the mark of a move (MOVE-3). Call it when no other log directory has a log of the partition.
     ///
     /// # Errors
     /// `Storage`.
@@ -184,9 +184,9 @@ impl LogDirectory {
         Ok(found)
     }
 
-    /// Renames the directories of deleted or stray partitions, durably, so that new partitions may have these names. Drop the logs
-    /// before. The returned tasks remove the directories, in the order of `partitions`. When one directory can't be renamed, the others
-    /// are.
+    /// Renames the directories of deleted or stray partitions, durably, so that new partitions can use the names. Drop
+    /// the logs first. The returned tasks remove the directories, in the order of `partitions`. If one rename fails,
+    /// the other directories are still renamed.
     ///
     /// # Errors
     /// `Storage`: the new names aren't durable.
@@ -198,7 +198,7 @@ impl LogDirectory {
             .iter()
             .map(|(partition, unique)| self.rename_away(partition, *unique));
         let retired = retired.collect();
-        // Before any file is removed: otherwise a power cut could bring back the old name without some of the files.
+        // Sync before any file is removed. Otherwise a power cut could restore the old name with some files missing.
         self.file_system.sync_dir(&self.path).during("sync", &self.path)?;
         Ok(retired)
     }
@@ -218,7 +218,8 @@ impl LogDirectory {
         }
     }
 
-    /// A name without a directory. The first candidate may be in use, when the replica was here before and its removal hasn't finished.
+    /// Finds an unused directory name. The first candidate is taken if an earlier replica's directory isn't removed
+    /// yet.
     fn free_name(
         &self,
         partition: &TopicPartition,

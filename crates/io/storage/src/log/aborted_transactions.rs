@@ -52,14 +52,15 @@ impl Log {
                 found.push(*entry);
             }
             if entry.last_stable_offset >= up_to {
-                // Every transaction below `up_to` had ended by then.
+                // All transactions that began below `up_to` had ended at this marker, so no later entry overlaps.
                 break;
             }
         }
         found
     }
 
-    /// Changes when compaction, retention or a truncation removes aborted transactions. `None` if none ends at `from` or above.
+    /// A counter that changes when compaction, retention or a truncation removes aborted transactions. `None` if no
+    /// aborted transaction ends at `from` or above.
     #[must_use]
     pub fn aborted_version(&self, from: Offset) -> Option<u64> {
         (!self.aborted.since(from).is_empty()).then_some(self.aborted.version)

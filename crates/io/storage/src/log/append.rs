@@ -1,8 +1,8 @@
 //! Appends batches: one vectored write, then the updates of everything that is derived from their headers.
 //!
 //! - APPEND-1: an append to one segment is visible as a whole or not at all.
-//! - APPEND-2: after a failed write the log takes no more changes. The next start decides by the bytes that it finds behind the log end.
-//! - APPEND-3: without room, or with too many open files, the written part is cut off again, and the log goes on.
+//! - APPEND-2: after a failed write the log accepts no more changes. The next start recovers the log end from the file.
+//! - APPEND-3: on a full disk, or with too many open files, the partial write is truncated, and the log stays usable.
 //! - APPEND-4: between [`Log::begin_append`] and [`Log::finish_append`] or [`Log::abandon_append`] the owner allows no other change of the
 //!   log. Reads, syncs and epochs go on; they don't depend on the unfinished append.
 //!
@@ -54,7 +54,8 @@ impl AppendOutcome {
     }
 }
 
-/// An append whose bytes have yet to be written, outside the owner's lock: only this append waits for the disk (APPEND-4).
+/// An append whose bytes aren't written yet. They are written outside the log's lock, so that only this append waits
+/// for the disk (APPEND-4).
 #[derive(Debug)]
 #[must_use = "nothing is appended before it is finished"]
 pub struct PendingAppend {
@@ -217,7 +218,8 @@ impl Log {
             let limits = roll_limits(headers, now);
             let active = self.segments.active();
             if active.should_roll(&self.config, &limits) {
-                // At the log end, also when a gap follows: recovery recognises a lost segment by its missing offsets (REC-2).
+                // The new segment starts at the log end, even if the batch starts after a gap. Recovery would take
+                // missing offsets between two segments for lost data (REC-2).
                 let joined = limits.last_offset.0.saturating_sub(self.log_end_offset.0) <= i64::from(i32::MAX);
                 self.roll_at(if joined { self.log_end_offset } else { first.base_offset }, now)?;
                 outcome.rolled = true;
@@ -260,7 +262,8 @@ impl Log {
         }
     }
 
-    /// Cuts the file to its whole batches. That needs no room and opens no file. If it fails, the content of the file is unknown.
+    /// Truncates the file after its last whole batch. That needs no disk space and opens no file. After a failure the
+    /// file's content is unknown.
     fn undo_torn_write(&self) -> Result<(), LogError> {
         let active = self.segments.active();
         let Some(file) = active.opened_file() else {
@@ -296,7 +299,7 @@ impl Log {
         let active = self.segments.active_mut();
         active.note_batch(self.files.fs(), &self.config, header)?;
         active.last_append = now;
-        // From the log end on: records in a gap before the batch may have been of either epoch (EPOCH-2).
+        // The epoch starts at the old log end, so that it includes any gap before the batch (EPOCH-2).
         self.epochs.assign(header.leader_epoch, self.log_end_offset);
         let completed = self.producers.on_append(header, bytes, now);
         if let Some(aborted) = completed.and_then(|ended| self.producers.index_entry(&ended)) {
@@ -322,7 +325,7 @@ impl Log {
             return Ok(());
         }
         match self.roll_at(self.log_end_offset, now) {
-            // Nothing has changed.
+            // A temporary error has changed nothing, so the log isn't poisoned.
             Err(error) if error.is_passing() => Err(error),
             rolled => self.poisoning(rolled),
         }

@@ -15,7 +15,7 @@ use types::Offset;
 #[derive(Debug, Default)]
 pub(crate) struct FlushState {
     poisoned: AtomicBool,
-    /// The directory is given up (FLUSH-4).
+    /// The log no longer owns its directory, so flushes and reads must not touch it (FLUSH-4).
     given_up: AtomicBool,
     /// Held by a flush while it runs, and by a truncation (FLUSH-3).
     exclusive: Mutex<FlushProgress>,
@@ -39,7 +39,8 @@ impl FlushState {
         self.poisoned.store(true, Ordering::Release);
     }
 
-    /// Check this after a file was opened by its name: it may be a file of another log with the same name.
+    /// Whether the log no longer owns its directory. Check it after opening a file by name, because the file may belong
+    /// to a new partition of the same name.
     pub(crate) fn is_given_up(&self) -> bool {
         self.given_up.load(Ordering::Acquire)
     }
@@ -65,7 +66,8 @@ impl FlushProgress {
     }
 }
 
-/// Identifies a log between two truncations or moves. Work outside the lock takes it along, and is dropped when it is outdated.
+/// Identifies a log between two truncations or moves. Work outside the lock keeps a copy, and is dropped if the log's
+/// version has changed.
 #[derive(Debug, Clone)]
 pub(crate) struct LogVersion {
     pub(crate) flushes: Arc<FlushState>,
@@ -130,7 +132,8 @@ impl Durability {
         &self.version.flushes
     }
 
-    /// Outdates the flushes and reads that were planned before. `progress` is the lock that keeps flushes out meanwhile.
+    /// Invalidates all planned flushes and reads. `progress` proves that the caller holds the lock that keeps flushes
+    /// out.
     pub(crate) fn begin_truncation(&mut self, progress: &mut FlushProgress) {
         progress.truncations += 1;
         progress.aborted_written = Offset::ZERO;

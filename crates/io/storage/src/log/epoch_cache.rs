@@ -5,8 +5,8 @@
 //! offsets:  0            10                  25           log end
 //! ```
 //! - EPOCH-1: epochs rise strictly, and start offsets never fall. The truncation of followers depends on it.
-//! - EPOCH-2: when compaction has left a gap before an epoch's first batch, the epoch starts with the gap. A follower with other records
-//!   in the gap truncates them: the leader of that epoch may have overwritten them.
+//! - EPOCH-2: when compaction has left a gap before an epoch's first batch, the epoch starts where the gap starts. So a
+//!   follower truncates its own records in the gap, which the leader of that epoch may have overwritten.
 //!
 //! Entries are derived from batch headers. The file has to hold only those that recovery doesn't scan.
 
@@ -33,7 +33,7 @@ impl std::fmt::Display for EpochEntry {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct EpochCache {
     entries: Vec<EpochEntry>,
-    /// Counts changes: a flush writes the file when this is newer.
+    /// Counts changes. A flush writes the file when this version is newer than the written one.
     version: u64,
 }
 

@@ -3,8 +3,8 @@
 //! - FLUSH-1: the recovery point rises only after every byte, epoch and name below it was synced without an error.
 //! - FLUSH-2: a failed sync poisons the log. It is never retried, because a later sync may succeed without writing the lost bytes.
 //! - FLUSH-3: a truncation and a flush exclude each other. A flush that was planned before a truncation does nothing.
-//! - FLUSH-4: once the log's directory is given up, no flush writes to it and no read opens a file in it. By then a new partition of the
-//!   same name may own the path.
+//! - FLUSH-4: once the log gives up its directory, for example after a topic deletion, no flush writes to it and no
+//!   read opens a file in it. A new partition of the same name may own the path by then.
 //!
 //! A flush syncs the segments from the recovery point on, by the handles that wrote them. It also syncs the indexes of segments that were
 //! closed since, new epochs, and directories. Of the active segment's indexes it syncs only new aborted transactions:
@@ -70,7 +70,7 @@ pub struct Flushed {
 }
 
 impl FlushTask {
-    /// The log end that it syncs.
+    /// The log end offset up to which this flush syncs.
     #[must_use]
     pub fn up_to(&self) -> Offset {
         self.up_to
@@ -79,8 +79,8 @@ impl FlushTask {
     /// Syncs. Blocks on the disk.
     ///
     /// # Errors
-    /// `Storage`: the log is poisoned, and its directory has to go offline, unless only room was lacking. `Poisoned` when it was
-    /// poisoned before.
+    /// `Storage`: the log is poisoned and its directory has to go offline, unless the disk was only full. `Poisoned`
+    /// when the log was poisoned before.
     pub fn run(self) -> Result<Flushed, LogError> {
         let flushes = Arc::clone(&self.version.flushes);
         let mut progress = flushes.exclusive();
@@ -98,7 +98,7 @@ impl FlushTask {
             return Ok(flushed);
         }
         self.sync(&mut progress).inspect_err(|error| {
-            // Without room, or files to open, no sync has failed (ROOM-1): the next flush does all of it again.
+            // A full disk or too many open files isn't a failed sync (ROOM-1). The next flush repeats the work.
             if !error.is_passing() {
                 flushes.poison();
             }
@@ -110,7 +110,7 @@ impl FlushTask {
         for (path, file) in &self.segments {
             file.sync_data().during("sync", path)?;
         }
-        // After a later flush, compaction may have replaced the file.
+        // Skip the write if a later flush has already run, because compaction may have replaced the file since.
         if let Some((path, existing, entries)) = &self.aborted
             && self.up_to > progress.aborted_written
         {

@@ -1,5 +1,5 @@
-//! A segment's file that is opened by its first read. On a slow disk, opening takes as long as reading. So neither the holder of the log's
-//! lock nor a thread of the reactor may open files.
+//! A segment's file that is opened by its first read. On a slow disk, opening takes as long as reading. So no file may
+//! be opened under the log's lock, or on a thread of the async runtime.
 
 use std::io;
 use std::sync::{Arc, OnceLock};
@@ -20,7 +20,7 @@ pub(crate) struct LazyFile {
     segment: Offset,
     /// Keeps the opened file for later reads.
     cache: ReadCache,
-    /// Of the same log.
+    /// The log's flush state, which says whether the log still owns its directory.
     flushes: Arc<FlushState>,
     file: OnceLock<Arc<dyn File>>,
 }
@@ -51,7 +51,7 @@ impl LazyFile {
             Err(error) => return Err(error),
         };
         if self.flushes.is_given_up() {
-            // FLUSH-4: it may be a file of another topic.
+            // FLUSH-4: the opened file may belong to a new topic of the same name.
             return Err(io::ErrorKind::NotFound.into());
         }
         if is_kept {

@@ -35,8 +35,8 @@ pub struct OpenInput {
     pub recovery_point: Offset,
     /// Whether the log directory had its clean-shutdown marker. The marker has been removed since.
     pub clean_shutdown: bool,
-    /// Writes everything past the recovery point again. Needed after a failed sync: the page cache may hold bytes that it takes for
-    /// written, though the disk lacks them.
+    /// Whether to rewrite everything past the recovery point. That is needed after a failed sync, because the page
+    /// cache may treat bytes as written that the disk lacks.
     pub distrusts_cache: bool,
     /// `log-start-offset-checkpoint`. Zero when it is unknown.
     pub log_start_offset: Offset,
@@ -118,7 +118,8 @@ impl Log {
         } else {
             input.recovery_point
         };
-        // It may be below the first segment: until names are synced, a power cut may bring deleted segments back.
+        // The recovery point may be below the first segment. Until the directory is synced, a power cut may bring
+        // deleted segments back.
         let recovery_point = trusted.min(self.log_end_offset);
         self.durability.set_recovery_point(recovery_point);
         self.log_start_offset = self.segments.first_base_offset().max(input.log_start_offset);

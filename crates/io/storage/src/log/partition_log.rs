@@ -6,8 +6,9 @@
 //! ```
 //! - LOG-1: the batches between log start and log end are whole, CRC-valid as appended, ascending in offset.
 //! - LOG-2: everything below the recovery point survives a power cut. Everything below the log end survives `kill -9`.
-//! - LOG-3: after a failed write or sync the log takes no more changes (promise DISK). Lack of room alone is undone.
-//! - LOG-4: indexes, epochs and producer states are derived from the batches. A wrong file of theirs costs time only.
+//! - LOG-3: after a failed write or sync the log is *poisoned*: it accepts no more changes (promise DISK). A write that
+//!   only found the disk full is undone instead.
+//! - LOG-4: indexes, epochs and producer states are derived from the batches. A damaged file of these only costs time.
 //!   The exception is `.txnindex`, which is trusted below the recovery point, as in Kafka.
 //!
 //! [`Log`] has no lock: the owner holds a mutex per partition. Work that may take long is a value to be run outside that mutex:
@@ -198,7 +199,8 @@ impl Log {
         self.tail = TailCache::new(self.config.tail_cache_bytes, budget.clone(), self.log_end_offset);
     }
 
-    /// The next append keeps batches from `offset` on in memory, as far as there is room: a follower has yet to be sent them.
+    /// Makes the next append keep the batches from `offset` on in memory, if they fit, because a follower still needs
+    /// them.
     pub fn unsent_from(&mut self, offset: Option<Offset>) {
         self.tail.unsent_from(offset);
     }

@@ -19,7 +19,8 @@ use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
 use crate::segment::{AbortedTransaction, aborted_transactions};
 
-/// More than one, because a truncation below the oldest one replays the whole log. A snapshot takes 46 bytes a batch of a producer.
+/// Several snapshots are kept, because a truncation below the oldest one replays the whole log. A snapshot takes 46
+/// bytes for each remembered batch of a producer.
 const SNAPSHOTS_KEPT: usize = 3;
 
 /// A flush writes a snapshot when this much was appended since the last one. It bounds the replay after `kill -9`.
@@ -59,7 +60,7 @@ impl LogProducers {
         self.on_batch(header, bytes, now)
     }
 
-    /// `bytes` are only read for a marker.
+    /// Updates the states for one batch. `bytes` is read only if the batch is a transaction marker.
     fn on_batch(&mut self, header: &BatchHeader, bytes: &Bytes, now: TimestampMs) -> Option<CompletedTransaction> {
         if !header.has_producer_id() {
             return None;
@@ -130,7 +131,7 @@ impl LogProducers {
         self.states.clear();
         self.unreplicated = UnreplicatedTransactions::default();
         self.bytes_since_snapshot = 0;
-        // Only committed segments are deleted.
+        // Offsets below the first segment are committed, because only committed segments are deleted.
         let committed = self.high_watermark.max(first_base_offset);
         for offset in snapshot_offsets(&files.names()?).into_iter().rev() {
             let path = files.path(offset, SNAPSHOT);
@@ -140,7 +141,8 @@ impl LogProducers {
                     Ok(entries) if !is_snapshot_usable(&entries, offset, committed) => continue,
                     Ok(mut entries) => {
                         if offset < first_base_offset {
-                            // Their markers may have been deleted. The replay opens the transactions that still have records.
+                            // The snapshot's open transactions may have ended in deleted segments. The replay reopens
+                            // those that still have records.
                             for entry in &mut entries {
                                 entry.current_txn_first_offset = None;
                             }

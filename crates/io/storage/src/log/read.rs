@@ -74,7 +74,7 @@ pub struct FileRead {
     index_entries: Option<u64>,
     next_segment: Option<Offset>,
     request: ReadRequest,
-    /// The disk must not be waited for.
+    /// Whether to read only from the page cache, without waiting for the disk.
     cached_only: bool,
 }
 
@@ -108,7 +108,7 @@ impl FileRead {
         }
         match read.read() {
             Err(LogError::Storage { path, source, .. }) if source.kind() == io::ErrorKind::NotFound => {
-                // Not a fault of the disk: the client's next read finds the segment that is there by then.
+                // This isn't a fault of the disk. The client's next read uses the log's current segments.
                 let reason = "the segment was removed before it was read".to_owned();
                 Err(LogError::Corrupt {
                     path,
@@ -182,7 +182,7 @@ impl FileRead {
     pub(crate) fn locate(&self) -> Result<Option<Located>, LogError> {
         let from = self.request.from;
         if let Some(position) = self.cache.position(self.segment, from) {
-            // Any batch here that starts at the requested offset, or above it after a gap, is the right one.
+            // An earlier read ended here. The batch here is the right one if it starts at `from`, or after a gap.
             match self.scan(position, from).next_header() {
                 Ok(found) => return Ok(found),
                 Err(LogError::Corrupt { .. }) => {}
@@ -242,7 +242,7 @@ impl FileRead {
             .map(BatchHeader::parse)
         {
             let next = end.saturating_add(header.size_bytes());
-            // `end > 0`: `locate` has checked the first batch.
+            // The order is checked only when `end > 0`, because `locate` has checked the first batch.
             if next > buffer.len()
                 || header.next_offset() > request.up_to
                 || (end > 0 && header.base_offset < outcome.next_offset)
@@ -360,7 +360,7 @@ impl Log {
         }
     }
 
-    /// READ-2.
+    /// A segment's file that its first read opens, so that preparing the read doesn't wait for the disk (READ-2).
     fn unopened_file(&self, segment: Offset) -> Arc<dyn File> {
         self.reads.file(segment).unwrap_or_else(|| {
             let (files, cache) = (self.files.clone(), self.reads.clone());

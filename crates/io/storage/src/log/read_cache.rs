@@ -1,4 +1,4 @@
-//! What reads of closed segments leave for later reads of the same log: positions of batches, and one open file.
+//! A cache for reads of a log's closed segments: the positions where earlier reads ended, and one open file.
 //!
 //! READ-3: a position is valid only in the file that it was found in. Before compaction or a truncation changes files, the log
 //! replaces its cache. Reads that still run keep the outdated one, which takes no more positions.
@@ -69,7 +69,7 @@ impl ReadCache {
         Some(known.position)
     }
 
-    /// A read from offset `from` ended before `next_offset`, at `position`.
+    /// Records that a read from offset `from` ended before `next_offset`, at `position`.
     pub(crate) fn remember(&self, segment: Offset, from: Offset, next_offset: Offset, position: u64) {
         let mut content = self.0.lock();
         if content.is_outdated {

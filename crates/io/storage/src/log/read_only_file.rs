@@ -1,4 +1,4 @@
-//! Files that only serve reads: one place for the refusals of everything else.
+//! An adapter for files that only serve reads. It refuses all other operations.
 
 use std::fmt::Debug;
 use std::io::{self, IoSlice};

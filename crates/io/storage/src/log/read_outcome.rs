@@ -27,8 +27,8 @@ pub struct ReadOutcome {
     pub base_offset: Offset,
     /// The offset after the last batch. Without a batch: the requested offset.
     pub next_offset: Offset,
-    /// Set when compaction has left no record between the requested offset and the end of its segment: continue here. `Log::read` does
-    /// so itself.
+    /// The offset at which to read again. It is set when compaction has left no record between the requested offset and
+    /// the end of its segment. `Log::read` continues there by itself.
     pub continue_at: Option<Offset>,
 }
 

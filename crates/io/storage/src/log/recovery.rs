@@ -9,8 +9,8 @@
 //! - REC-2: past the recovery point each segment must start where the one before ends. Offsets that are missing between two segments were
 //!   lost in a power cut, so all later segments are removed. Compaction leaves gaps: it must stay below the recovery point.
 //! - REC-3: the cost is in bytes past the recovery point, not in bytes stored.
-//! - REC-4: after a failed sync, bytes may be in the page cache only, and later syncs don't write them. They are written again, and are
-//!   then like those of any append.
+//! - REC-4: after a failed sync, bytes may be in the page cache only, and later syncs don't write them. Recovery writes
+//!   them again, so that the next flush syncs them like a new append.
 
 use std::sync::Arc;
 
@@ -33,8 +33,8 @@ enum Check {
 }
 
 impl Log {
-    /// Loads the segments of `bases`, which isn't empty. `derive_epochs`: there is no valid epoch file. Returns false when damaged batches
-    /// were removed.
+    /// Loads the segments with the base offsets `bases`, at least one. `derive_epochs` is set when there is no valid
+    /// epoch file. Returns false when damaged batches were removed.
     pub(super) fn load_segments(
         &mut self,
         bases: &[Offset],
@@ -181,7 +181,7 @@ impl Log {
         }
     }
 
-    /// REC-4, from this position of the active segment on.
+    /// Rewrites the active segment from position `from` on (REC-4).
     fn write_again(&self, from: u64) -> Result<(), LogError> {
         let active = self.segments.active();
         let (file, path) = (active.file(self.files.fs())?, active.path());
@@ -202,7 +202,7 @@ impl Log {
     }
 
     fn remove_segments(&mut self, bases: &[Offset]) -> Result<(), LogError> {
-        // Newest first: a crash in between leaves no missing offsets.
+        // Remove the newest segment first, so that a crash in between leaves no gap in the offsets.
         for base_offset in bases.iter().rev() {
             tracing::warn!(
                 directory = %self.directory().display(), segment = %base_offset, log_end_offset = %self.log_end_offset,

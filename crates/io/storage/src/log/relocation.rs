@@ -107,7 +107,7 @@ impl Log {
         self.files = LogFiles::new(file_system, &directory);
         self.segments.relocate(&self.files);
         self.durability.relocate(self.log_end_offset);
-        // Reads that still run would leave the old files open in it.
+        // Replace the read cache. Otherwise running reads would put files of the old directory into it.
         self.reads.replace();
     }
 }
@@ -202,7 +202,7 @@ impl LogCopy {
         self.to.sync_names()
     }
 
-    /// Whether at most `bytes` of `content` are left, so that writers may wait for the rest.
+    /// Whether at most `bytes` of `content` are left to copy. Then appends can be paused while the rest is copied.
     #[must_use]
     pub fn is_near(&self, content: &LogContent, bytes: u64) -> bool {
         let left = content.segments.iter();
@@ -307,7 +307,7 @@ impl LogCopy {
                 .during("write", &copy_path)?;
             at = at.saturating_add(read as u64);
         }
-        // After each call: a sync of a whole segment could take so long that the disk seems to hang.
+        // Sync after each step, because a sync of a whole segment could take so long that the disk seems to hang.
         copy.sync_data().during("sync", &copy_path)?;
         Ok(true)
     }

@@ -94,7 +94,7 @@ impl Log {
         self.delete_oldest(count, now)
     }
 
-    /// How many of the oldest segments have to be deleted. The active one counts last.
+    /// How many of the oldest segments have to be deleted. The count may include the active segment.
     fn retired_count(&self, now: TimestampMs, high_watermark: Offset) -> usize {
         let mut excess = match self.config.retention_bytes {
             Some(limit) if self.config.delete => self.size_bytes().saturating_sub(limit),

@@ -13,7 +13,7 @@ use crate::segment::ClosedSegment;
 #[must_use = "segments of unknown age are kept"]
 pub struct AgeCheck {
     files: LogFiles,
-    /// Oldest first. Those after the first one that isn't older than `time` aren't read.
+    /// The segments, oldest first. Reading stops at the first segment that isn't older than `time`.
     segments: Vec<ClosedSegment>,
     time: TimestampMs,
     /// The segment whose first timestamp is needed, too.
@@ -21,7 +21,7 @@ pub struct AgeCheck {
 }
 
 impl AgeCheck {
-    /// Reads them. The segments remember the result.
+    /// Reads the ages. The segments remember the result.
     ///
     /// # Errors
     /// `Storage`, `Corrupt`.
@@ -93,7 +93,8 @@ impl Log {
     }
 }
 
-/// `min.compaction.lag.ms` keeps compaction from segments with records that aren't older than this. `None` is no limit.
+/// Only segments whose records are all older than this time are compacted (`min.compaction.lag.ms`). `None` means no
+/// limit.
 pub(crate) fn cleanable_before(rules: &CompactionConfig, now: TimestampMs) -> Option<TimestampMs> {
     let age = rules.min_lag_ms.saturating_sub(1);
     (rules.min_lag_ms > 0).then(|| TimestampMs(now.0.saturating_sub(age)))

@@ -28,7 +28,7 @@ pub struct SegmentInfo {
 #[derive(Debug)]
 pub(crate) struct Segments {
     closed: Vec<ClosedSegment>,
-    /// The sum of their sizes. The log's size is read after every append.
+    /// The total size of the closed segments. It is cached, because the log's size is read after every append.
     closed_bytes: u64,
     active: ActiveSegment,
 }

@@ -1,9 +1,10 @@
-//! The limit of the memory that the tails of all logs take together.
+//! The memory limit for the tails of all logs together. A tail is a log's newest batches in memory.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Clones share the count: all logs of a process have one budget. By default a log has its own, without a limit.
+/// A memory budget that clones share, so that all logs of a process can use one. By default a log has its own budget,
+/// without a limit.
 #[derive(Debug, Clone)]
 pub struct TailBudget {
     max_bytes: usize,

@@ -7,7 +7,8 @@
 //! - TAIL-1: the tail is contiguous, and ends at the log end. Its bytes are limited.
 //! - TAIL-2: while the tails of all logs exceed their common budget, each append drops batches of its own log. With thousands of busy
 //!   partitions, reads come from files.
-//! - TAIL-3: batches that some follower has yet to be sent stay longer. Otherwise a few large batches would make it read from files.
+//! - TAIL-3: batches that aren't sent to every follower yet stay longer. Otherwise a few large batches would force the
+//!   leader to read from files for its followers.
 //!
 //! A batch keeps the whole buffer that it was cut from, which may be much larger. So the owner releases the tails of idle logs.
 
@@ -54,8 +55,8 @@ impl TailCache {
         }
     }
 
-    /// The lowest offset that some follower has yet to be sent. It holds for the next append only: the leader passes it before each one
-    /// (TAIL-3).
+    /// Sets the lowest offset that isn't sent to every follower yet (TAIL-3). It applies to the next append only, so
+    /// the leader calls this before each append.
     pub(crate) fn unsent_from(&mut self, offset: Option<Offset>) {
         self.unsent_from = offset;
     }

@@ -3,9 +3,9 @@
 //! A look-up copies the list of segments under the log's lock, and searches them outside it. The time index leads to a position before the
 //! batch, and the record is found by decoding that one batch.
 //!
-//! TIME-1: some batches were stored with a MaxTimestamp that is lower than their newest record's timestamp. Such a batch counts with its
-//! first record's timestamp, and the last one before a match is decoded as well. So records in the order of their timestamps are found
-//! exactly.
+//! TIME-1: some batches were stored with a MaxTimestamp that is lower than their newest record's timestamp. The search
+//! uses the first record's timestamp for such a batch. It also decodes the last such batch before a match. So the
+//! result is exact if the records are in the order of their timestamps.
 
 use records::Batch;
 use types::{Offset, TimestampMs};
@@ -69,7 +69,8 @@ impl Log {
         }
     }
 
-    /// Whether the result of the look-up, also an error, is valid: the log was neither truncated, compacted nor moved since.
+    /// Whether the look-up's result or error is still valid: the log wasn't truncated, compacted or moved since it
+    /// began.
     #[must_use]
     pub fn is_as_in(&self, lookup: &TimeLookup) -> bool {
         lookup.version == self.content_version() && lookup.files.directory() == self.directory()
@@ -218,7 +219,7 @@ impl TimeLookup {
         if indexed.is_none_or(|(largest, _)| largest < timestamp) {
             let tail = segment.tail(&self.files)?;
             if tail.largest.is_some_and(|(largest, _)| largest < timestamp) {
-                // Only the batches after the last index entry can have it.
+                // Only the batches after the last index entry can contain the timestamp.
                 from = from.max(tail.from);
             }
         }
@@ -235,7 +236,7 @@ impl TimeLookup {
     fn scan(&self, read: &FileRead, timestamp: TimestampMs) -> Result<Option<FoundRecord>, LogError> {
         let Some(first) = read.locate()? else { return Ok(None) };
         let mut scan = read.scan(first.position, read.segment());
-        // TIME-1.
+        // The last skipped batch whose MaxTimestamp is too low. It may still contain the record (TIME-1).
         let mut understated: Option<Located> = None;
         while let Some(located) = scan.next_header()? {
             if located.header.largest_timestamp() < timestamp {

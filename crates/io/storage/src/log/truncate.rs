@@ -82,7 +82,7 @@ impl Log {
                 (segment.base_offset, segment.created, segment.last_append)
             });
         if !removed.is_empty() {
-            // Before the file is cut: otherwise a power cut could bring removed segments back after a shorter one.
+            // Sync before the file is truncated. Otherwise a power cut could restore removed segments behind it.
             self.files.sync_names()?;
         }
         let log_end_offset = self.cut_segment(base_offset, offset)?;
@@ -125,7 +125,7 @@ impl Log {
                     position = scan.position();
                     log_end_offset = located.header.next_offset();
                 }
-                // Corrupt: bytes of a failed write after the last batch, which are cut off, too.
+                // `Corrupt` means that a failed write left bytes after the last batch. They are truncated, too.
                 Ok(_) | Err(LogError::Corrupt { .. }) => break,
                 Err(error) => return Err(error),
             }
@@ -172,8 +172,8 @@ impl Log {
     fn write_epochs_durably(&mut self, epochs_written: &mut u64) -> Result<(), LogError> {
         let path = self.directory().join(LEADER_EPOCH_CHECKPOINT);
         match write_file_atomically(self.files.fs(), &path, self.epochs.encode().as_bytes()) {
-            // The old file lists removed epochs, too. A start drops those above the recovery point, which was lowered. The next flush
-            // writes the file before it raises the recovery point.
+            // A full disk is harmless here. The old file still lists the removed epochs, but a start drops epochs above
+            // the lowered recovery point. The next flush writes the file before it raises that point.
             Err(error) if is_full(&error) => {}
             written => {
                 written.during("write", &path)?;

@@ -69,7 +69,8 @@ pub(crate) fn read(file_system: &dyn FileSystem, path: &Path) -> Result<Vec<Abor
         .collect())
 }
 
-/// Writes entries after `existing` others. Skips the bytes that the file has already, because a torn write could damage synced ones.
+/// Writes `entries` after the file's first `existing` entries. Bytes that the file already has aren't rewritten,
+/// because a torn write could damage synced entries.
 pub(crate) fn write(
     file_system: &dyn FileSystem,
     path: &Path,
@@ -100,7 +101,7 @@ pub(crate) fn truncate(
     end: Offset,
 ) -> Result<Vec<AbortedTransaction>, LogError> {
     let mut entries = read(file_system, path)?;
-    // The marker offset of a torn entry may be too low.
+    // Also stop where the marker offsets don't rise, because a torn entry may have an offset that is too low.
     let mut previous = Offset::ZERO;
     let kept = entries
         .iter()

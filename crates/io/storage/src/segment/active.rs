@@ -39,7 +39,8 @@ pub(crate) struct ActiveSegment {
     pub(crate) base_offset: Offset,
     pub(crate) size_bytes: u64,
     pub(crate) created: TimestampMs,
-    /// The age of records without timestamps. Kafka uses the file's modification time.
+    /// The time of the last append. It gives the age of records without timestamps, like Kafka's file modification
+    /// time.
     pub(crate) last_append: TimestampMs,
     path: PathBuf,
     file: OnceLock<Arc<dyn File>>,
@@ -54,7 +55,7 @@ pub(crate) struct ActiveSegment {
     pub(crate) offset_index: SparseIndex<OffsetEntry>,
     pub(crate) time_index: SparseIndex<TimeEntry>,
     pub(crate) aborted: Vec<AbortedTransaction>,
-    /// At least this many of them are in the file.
+    /// At least this many entries of `aborted` are in the `.txnindex` file.
     aborted_written: usize,
     txn_index: PathBuf,
 }
@@ -66,8 +67,8 @@ impl ActiveSegment {
         for suffix in [INDEX, TIME_INDEX, TXN_INDEX] {
             files.remove(&files.path(base_offset, suffix))?;
         }
-        // The file is created last, because each step may find no room. After a failure there must be no empty segment: a restart would end
-        // the log there.
+        // The `.log` is created last, because each step may find the disk full. A failure must not leave an empty
+        // segment, because a restart would end the log there.
         Self::create_in_new_directory(files, base_offset, now)
     }
 
@@ -129,8 +130,9 @@ impl ActiveSegment {
         }
     }
 
-    /// Opens a segment that is on disk, with the index entries below `trusted_below`. They are dropped unless their last one points at its
-    /// batch. `size_bytes` is then the start of that batch: the caller scans from there, and [notes](Self::note_batch) every batch.
+    /// Opens a segment that is on disk, and keeps its index entries below `trusted_below`. If the last of them doesn't
+    /// point at its batch, all are dropped. `size_bytes` is set to the position of the last kept entry, or 0. The
+    /// caller scans from there, and [notes](Self::note_batch) every batch.
     pub(crate) fn reopen(
         files: &LogFiles,
         base_offset: Offset,
@@ -199,7 +201,7 @@ impl ActiveSegment {
         Ok(Arc::clone(self.file.get_or_init(|| file)))
     }
 
-    /// The file, if it is open. Otherwise nothing was written to it by this process.
+    /// The file, if it is open. If it isn't, this process has no unsynced writes in it.
     pub(crate) fn opened_file(&self) -> Option<&Arc<dyn File>> {
         self.file.get()
     }

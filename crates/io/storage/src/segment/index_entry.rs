@@ -9,7 +9,7 @@
 pub(crate) trait IndexEntry: Copy + std::fmt::Debug {
     /// Bytes of one entry on disk.
     const BYTES: usize;
-    /// Entries are ordered by it.
+    /// The key by which entries are ordered.
     fn key(self) -> i64;
     fn encode(self, out: &mut Vec<u8>);
     /// `None` when bytes are missing.

@@ -1,7 +1,8 @@
 //! One segment of a log: a `.log` file and the indexes derived from it.
 //!
-//! The last segment of a log is *active*: appends go there, and the newest entries of its indexes are in memory. The others are *closed*:
-//! immutable, with a hundred bytes in memory, their files opened on demand.
+//! The last segment of a log is *active*: appends go there, and the newest entries of its indexes are in memory. The
+//! other segments are *closed* and immutable. Each takes about a hundred bytes of memory, and its files are opened on
+//! demand.
 
 pub(crate) mod aborted_transactions;
 mod active;

@@ -67,7 +67,7 @@ impl SegmentTimes {
                 base.plus(i64::from(entry.relative_offset)),
             )),
             _ => {
-                // A segment without a time index is remembered. A segment that is gone is an error.
+                // A missing time index is cached as `None`. But a missing `.log` is an error: the segment is gone.
                 let log = files.path(base, LOG);
                 files.fs().file_len(&log).during("stat", &log)?;
                 None
@@ -93,7 +93,8 @@ impl SegmentTimes {
             match scan.next_header() {
                 Ok(Some(located)) => tail.note(&located.header),
                 Ok(None) => break,
-                // Damaged; or replaced by compaction meanwhile, and then these times are dropped with the old segment.
+                // The segment is damaged, or compaction has just replaced it. In the second case this result is dropped
+                // with the old segment.
                 Err(LogError::Corrupt { .. }) => {
                     tail.understates = true;
                     break;

@@ -10,7 +10,7 @@ use crate::file_system::{File, FileSystem, OpenMode};
 use crate::log_error::{LogError, StorageContext};
 use crate::segment::index_entry::IndexEntry;
 
-/// The most entries in memory: half a KiB, for 256 KiB of log at Kafka's index interval.
+/// Maximum number of unwritten entries. They take half a KiB, and cover 256 KiB of log at Kafka's index interval.
 const MAX_PENDING: usize = 64;
 
 /// An index of the active segment.

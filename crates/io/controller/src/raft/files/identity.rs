@@ -38,7 +38,7 @@ pub(crate) struct Identity {
     lock: Arc<dyn FileLock>,
 }
 
-/// The open file, and its fields beside the ids.
+/// The open file, and its fields other than the ids.
 #[derive(Debug)]
 struct Stored {
     file: SlotFile,
@@ -57,7 +57,7 @@ impl Identity {
             ErrorKind::WouldBlock => QuorumError::InUse(config.directory.display().to_string()),
             _ => QuorumError::Io(about(&lock_path)(error)),
         })?;
-        // The metadata has SCRAM keys and passwords of keystores. Some volumes don't allow a change of modes.
+        // The metadata contains SCRAM keys and keystore passwords. A failure is only logged: some volumes refuse chmod.
         if let Err(error) = files.make_private(&config.directory) {
             let directory = config.directory.display();
             tracing::warn!(%directory, %error, "other users of this machine may read the metadata; set the mode 0750");
@@ -170,8 +170,8 @@ impl Identity {
         self.store(self.cluster_id().as_ref(), |stored| stored.recoveries += 1)
     }
 
-    /// Checks this node against a member that counts `theirs` forced recoveries. Returns a message if the quorum was
-    /// recovered without this node.
+    /// Compares this node's count of forced recoveries with another member's count, `theirs`. Returns a message if the
+    /// quorum was recovered without this node.
     pub(crate) fn outdated(&self, theirs: u64, holds_data: bool) -> Option<String> {
         let ours = self.recoveries();
         (holds_data && theirs > ours).then(|| {

@@ -131,7 +131,7 @@ fn read(path: &Path) -> io::Result<Option<(SnapshotMeta, MetadataImage)>> {
 }
 
 fn open(path: &Path) -> io::Result<sled::Db> {
-    // The cache is read once, so its memory is small, and it is flushed explicitly.
+    // sled needs little memory and no background flushes, because the image is read once and flushed explicitly.
     Ok(sled::Config::new()
         .path(path)
         .flush_every_ms(None)

@@ -48,7 +48,7 @@ impl SlotFile {
                 newest = Some(found);
             }
         }
-        // The second slot is written only after a sync of the first. So a file with two slots once had an intact one.
+        // The second slot is written only after the first is synced. So a file this long has lost a synced value.
         if newest.is_none() && durable && length > SLOT_BYTES as u64 {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidData,
@@ -115,13 +115,13 @@ impl SlotFile {
     }
 }
 
-/// Adds the file to an error of the operating system, which names none.
+/// Adds the file's path to an error of the operating system.
 pub(crate) fn about(path: &Path) -> impl FnOnce(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
-/// Writes data again that was just read from the same place. A copy-on-write file system may be too full for that. The
-/// node must start anyway, and relies on the data that it has read.
+/// Rewrites data that was just read from the same place. Ignores a full disk, which a copy-on-write file system may
+/// report even for a rewrite. The node must start anyway, and relies on the data that it has read.
 pub(crate) fn write_again(write: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
     match write() {
         Err(error) if is_full(&error) => Ok(()),

@@ -39,7 +39,7 @@ pub(super) enum Operation {
     Create {
         segment: u64,
     },
-    /// Writes frames. `end` is the index after the log's last entry then.
+    /// Writes frames. `end` is the index after the log's last entry once they are written.
     Append {
         segment: u64,
         position: u64,
@@ -307,8 +307,8 @@ impl Disk {
             if let Some(committed) = committed {
                 result = self.attempt(|disk| disk.committed.write_soon(&committed));
                 if found_disk_full(&result) {
-                    // A power cut could restore an older committed log id anyway. The entries before it are synced, so
-                    // they count as durable.
+                    // The append still succeeds, because its entries are synced. The committed log id may lag: a power
+                    // cut could revert it anyway. It is written again with the next sync.
                     self.unsynced.committed = Some(committed);
                     result = Ok(());
                 }

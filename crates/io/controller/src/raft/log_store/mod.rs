@@ -4,7 +4,7 @@
 //! are small files with two slots.
 //!
 //! A single writer executes all writes in order. So a vote never becomes durable before earlier writes. Recent entries
-//! are read from memory, older ones from their segment, with another check.
+//! are read from memory. Older ones are read from their segment, and their checksum is checked again.
 
 mod disk;
 mod frame;

@@ -137,7 +137,7 @@ impl LogStore {
         self.submit_and_wait(|done| Operation::Flush { done }).await
     }
 
-    /// The promises of other members, and this member's own missing ones.
+    /// What other members have promised, and this member's own promises that its log lacks (RAFT-8).
     pub(in crate::raft) fn promises(&self) -> &Promises {
         &self.0.promises
     }

@@ -76,8 +76,8 @@ impl LogWriter {
     }
 }
 
-/// Repeats the waiting operations, as the thread does. Several of these tasks may run for one disk. The first with
-/// success leaves nothing to do for the others.
+/// Retries the operations that wait for disk space, as the writer thread would. Several of these tasks may run for one
+/// disk. After one succeeds, the others find nothing to do.
 async fn run_until_there_is_room(disk: Weak<Mutex<Disk>>) {
     loop {
         tokio::time::sleep(ROOM_PAUSE).await;
@@ -89,7 +89,7 @@ async fn run_until_there_is_room(disk: Weak<Mutex<Disk>>) {
 }
 
 impl Queue {
-    /// Returns the queued operations. After a pause the batch may be empty, if earlier operations wait for room.
+    /// Waits for queued operations. On a full disk it may return an empty batch, so that the caller retries the write.
     fn next_batch(&self, has_room: bool) -> Option<Vec<Operation>> {
         let mut state = self.state.lock();
         while state.operations.is_empty() {

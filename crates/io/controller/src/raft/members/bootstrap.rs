@@ -5,8 +5,8 @@
 //! exactly the (node, directory) pairs that answered. Otherwise the node waits and names the missing voters, because
 //! one of them might have a cluster.
 //!
-//! A member without contact to a leader asks, too. Its log may lack its own removal, or the others may know an outdated
-//! address.
+//! A member without contact to a leader also asks the listed voters. It may have been removed without knowing it, or
+//! the other members may have an outdated address for it.
 //!
 //! The node stops (`Node::report_fatal`) when most listed voters belong to another cluster, or when another live
 //! process has its id. Waiting wouldn't help in these cases.
@@ -41,8 +41,8 @@ const LOG_INTERVAL: Duration = Duration::from_secs(5);
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// After this time without a leader or the other voters, the log lines about the wait are warnings.
 const ELECTION_OVERDUE: Duration = Duration::from_secs(10);
-/// The leader forgets a dead process after one link timeout. A node that is refused for this many link timeouts has a
-/// live duplicate.
+/// The leader forgets a dead process after one link timeout. So if a node is refused for this many link timeouts,
+/// another live process has its node id.
 const DUPLICATE_LINK_TIMEOUTS: u32 = 4;
 
 /// The response of one address.
@@ -170,8 +170,8 @@ impl Node {
         let is_member = is_known && (is_voter || !self.wants_vote());
         let leads = metrics.state.is_leader();
         let alone = membership.voter_ids().count() <= 1;
-        // A leader with followers belongs to their cluster. A leader without any may have been configured for the wrong
-        // cluster.
+        // A leader with followers is certainly in the right cluster. A leader that is the only voter still asks the
+        // listed voters, because it may have been configured for the wrong cluster.
         let in_touch = is_member && self.leader_in_touch().is_some();
         if in_touch && stored != Some(&self.wire.member) {
             self.announce_listeners().await;
@@ -217,8 +217,8 @@ impl Node {
         Ok(self.found(&listed, &answers).await?)
     }
 
-    /// Whether the node asks to become a voter. Only an operator can make a removed voter a voter again. The same holds
-    /// for a controller without automatic joining, unless it is a listed voter.
+    /// Whether the node asks to become a voter. A removed voter doesn't: only an operator can add it again. Without
+    /// automatic joining, a node asks only if it is a listed voter or its directory replaces a voter's.
     fn wants_vote(&self) -> bool {
         let listed = || {
             self.config
@@ -270,8 +270,8 @@ impl Node {
         if response.blank {
             return Ok(Answer::Blank(member));
         }
-        // This member joined a moment ago, and the leader hasn't sent it the cluster id yet. It can't accept other
-        // nodes before.
+        // This member joined a moment ago, and the leader hasn't sent it the cluster id yet. Until then, no node can
+        // join through it.
         if response.cluster_id.is_empty() {
             return Err("has no cluster id yet".to_owned());
         }
@@ -326,7 +326,7 @@ impl Node {
     }
 
     /// Stops this node when the quorum was recovered without it (RAFT-7). Only voters and listed addresses are trusted
-    /// with that, because anyone can add a learner.
+    /// to report a recovery, because anyone can add a learner.
     fn end_when_left_behind(&self, trusted: &BTreeSet<VoterAddress>, answers: &Answers) -> Result<(), String> {
         for (_, answer) in answers.iter().filter(|(address, _)| trusted.contains(*address)) {
             let Answer::Cluster(found) = answer else { continue };

@@ -55,7 +55,7 @@ fn is_in_reach(own: u64, learner: u64) -> bool {
     learner.saturating_sub(own) <= MAX_TERMS_AHEAD && learner < u64::MAX
 }
 
-/// Passes the reported terms until the node stops.
+/// Runs until the node stops. Raises the leader's term above the terms that learners report.
 pub(crate) async fn pass_learner_terms(node: Arc<Node>) {
     let mut stop = node.stop_signal();
     let mut out_of_reach = BTreeSet::new();
@@ -111,7 +111,7 @@ impl Node {
     }
 
     async fn stand_above(&self, term: u64, learner: u64) -> bool {
-        // A change of the members that is being committed would fail with the leadership.
+        // Don't interrupt a membership change that is being committed. The election would make it fail.
         let Ok(_one) = self.admissions.try_lock() else {
             return false;
         };
@@ -123,8 +123,8 @@ impl Node {
             learner_term = term,
             "a learner has a higher term than the leader: standing for election above it"
         );
-        // This is the node's only vote in that term. No candidate receives it, so the end of the log only has to be
-        // higher than the leader's.
+        // Take the learner's term by voting for the learner, which never receives this vote. The node casts no other
+        // vote in that term. The request's log id is made up, and only has to be higher than the leader's.
         let vote = Vote::new(term, learner);
         let request = VoteRequest {
             vote,

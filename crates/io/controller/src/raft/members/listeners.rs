@@ -4,7 +4,8 @@
 //! `controller.listener.names`. The third removes the old one. During the second, each node needs the others' addresses on
 //! its own listener, even before there is a leader. So the addresses are in the log.
 //!
-//! Nodes of release 0.1 drop the listeners. So a member never waits for them. It repeats them until its log has them.
+//! Nodes of release 0.1 drop the listeners from the membership. So a member never waits for its listeners to be stored.
+//! It announces them again until its own log has them.
 
 use crate::raft::members::bootstrap::JOIN_DEADLINE;
 use crate::raft::node::Node;

@@ -24,7 +24,7 @@ use crate::raft::node::Node;
 use crate::raft::proto;
 use crate::raft::type_config::{Member, Metrics, TypeConfig};
 
-/// A change that takes longer has lost its majority.
+/// Timeout of a membership change. If a change takes longer, the leader has lost its majority.
 const CHANGE_DEADLINE: Duration = Duration::from_secs(10);
 /// A learner with at most this many missing entries counts as caught up. The entries are already being sent.
 pub(crate) const PROMOTION_LAG: u64 = 16;
@@ -125,7 +125,7 @@ impl Node {
                 let moved = ChangeMembers::SetNodes(BTreeMap::from([(id, member.clone())]));
                 self.change_on(&metrics, moved).await?;
                 tracing::info!(member = %member, former = %known, "a member of the metadata quorum has a new address");
-                // The next request decides on the new membership.
+                // If the node still wants a vote, its next request is decided on the new membership.
                 return Ok(!wants_vote || is_voter);
             }
             Some(_) => {}
@@ -175,7 +175,7 @@ impl Node {
         }
         let node = Arc::clone(self);
         tokio::spawn(async move {
-            // The lock is taken while this leader commits a change of its own.
+            // If the lock is taken, this leader is committing a change of its own.
             let Ok(_one) = node.admissions.try_lock() else { return };
             if !is_joint(&node) {
                 return;

@@ -100,8 +100,8 @@ impl Promises {
         self.received.lock().get(&member).map(|promise| promise.to_proto())
     }
 
-    /// Another member repeats a promise of this one. `keeps` checks the log for it. True when the log lacks the
-    /// promised data and this wasn't known before.
+    /// Handles a promise of this member that another member repeats. `keeps` checks the log against it. Returns true
+    /// when the log lacks the promised data and this wasn't known before.
     pub(crate) fn hear(&self, promise: Option<proto::Promise>, keeps: impl FnOnce(&Promise) -> bool) -> bool {
         let Some(promise) = promise.map(Promise::from_proto).filter(|promise| !keeps(promise)) else {
             return false;
@@ -143,8 +143,8 @@ pub(crate) struct Extent {
 }
 
 impl Extent {
-    /// Whether the log contains the promised data. A vote in a later term proves that the disk held it. Within a term,
-    /// the leader's entries are never truncated.
+    /// Whether the log contains the promised data. A stored vote in a later term proves that the disk is newer than the
+    /// promise. In the same term the promised entry must still exist, because the leader's entries are never truncated.
     pub(crate) fn keeps(self, promise: &Promise) -> bool {
         if self.term != promise.term {
             return self.term > promise.term;

@@ -134,7 +134,7 @@ impl Survivor {
     /// # Errors
     /// The disk failed.
     pub async fn recover(mut self) -> io::Result<()> {
-        // The count must be stored first. A new membership without it would still accept the votes of the lost voters.
+        // Store the count of recoveries first. Without it, the new quorum would still accept votes of the lost voters.
         self.identity.count_recovery()?;
         let (id, term) = (self.member.raft_id(), self.term + 1);
         let members = BTreeMap::from([(id, self.member.clone())]);

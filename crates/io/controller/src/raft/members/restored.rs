@@ -143,7 +143,7 @@ impl Node {
         if !voters.contains(&voter.raft_id()) {
             return Err(MembershipError::Unknown(voter.node_id));
         }
-        // The old directory stops voting before a majority admits the new one.
+        // The old directory stops voting first, so the other voters alone must be a majority to admit the new one.
         let (needed, alive) = (voters.len() / 2 + 1, voters.len() - 1);
         if alive < needed {
             return Err(MembershipError::WouldLoseMajority {

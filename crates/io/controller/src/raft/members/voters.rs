@@ -84,7 +84,7 @@ impl Node {
             sleep(self.config.heartbeat).await;
         }
         if !was_known {
-            // The operator asked for a voter, so the learner is removed again. If that fails, it does no harm.
+            // The operator asked for a voter, not a learner, so the learner is removed. A failed removal does no harm.
             let _ = self.change(ChangeMembers::RemoveNodes(BTreeSet::from([id]))).await;
         }
         Err(MembershipError::TooSlow {
@@ -155,8 +155,8 @@ impl Node {
         }
     }
 
-    /// Whether another process answers at a voter's old address. If the voter only has a new name, its old address may
-    /// still reach it, and it answers with the new one.
+    /// Whether another process answers at a voter's old address. If only the voter's host name has changed, the voter
+    /// itself may answer there, with its new name.
     pub(crate) async fn another_answers(&self, known: &Member, renamed: &Member) -> bool {
         let answered = match self.identify_at(&self.wire.address_of(known)).await {
             Answer::Cluster(found) => found.member,

@@ -83,7 +83,7 @@ async fn a_removed_voter_with_a_higher_term_follows_again_and_writes_go_on() {
     follows_as_learner(&cluster, &removed).await;
 }
 
-/// Each call takes a millisecond, so the leader dies before, during and after its election.
+/// Each call takes a millisecond, so the test can kill the leader before, during and after its election.
 #[tokio::test(start_paused = true)]
 async fn a_learner_with_a_higher_term_follows_again_though_the_leader_is_killed_on_the_way() {
     for milliseconds in 0..12 {
@@ -100,7 +100,8 @@ async fn a_learner_with_a_higher_term_follows_again_though_the_leader_is_killed_
     }
 }
 
-/// Joins a stranger as a learner that refuses every append, by a vote in the term that `claim` makes of the leader's.
+/// Adds a fake learner that refuses every append with a higher vote. `claim` maps the leader's term to that vote's
+/// term.
 async fn join_liar(cluster: &Cluster, claim: fn(u64) -> u64) {
     let leader = cluster.active().await;
     listen(cluster, stranger(), move |call, _| match call {
@@ -125,7 +126,7 @@ async fn a_learner_that_always_claims_a_higher_term_costs_an_election_a_minute()
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
     let raised = cluster.active().await.leadership().borrow().term - before;
-    // Each election passes the claimed term and one more.
+    // Each election raises the term to one above the claimed term.
     assert!((2..=12).contains(&raised), "raised by {raised} in five minutes");
 }
 

@@ -56,7 +56,7 @@ async fn a_restored_voter_joins_anew_with_another_directory_id() {
     cluster.write("c").await;
 }
 
-/// The voter is needed for the majority then, so it keeps its directory id and receives the entries again.
+/// With another voter down, the majority needs the restored one. So it keeps its directory id and catches up.
 #[tokio::test(start_paused = true)]
 async fn a_restored_voter_stays_one_while_another_is_down() {
     let mut cluster = Cluster::started(3).await;
@@ -76,7 +76,7 @@ async fn a_restored_voter_stays_one_while_another_is_down() {
     assert!(offset >= MetadataOffset(7), "{offset}");
 }
 
-/// Admitting a voter to a quorum of two needs both.
+/// In a quorum of two, admitting a new directory needs both voters, so the old directory can't leave first.
 #[tokio::test(start_paused = true)]
 async fn a_restored_voter_of_two_stays_one() {
     let mut cluster = Cluster::started(2).await;

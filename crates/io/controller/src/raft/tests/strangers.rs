@@ -27,7 +27,7 @@ fn cluster_id(cluster: &Cluster) -> String {
     cluster.running()[0].cluster_id().borrow().clone().unwrap().0
 }
 
-/// Listens as `member`. Sends the responses of `answer`, and the member's identity where that has none.
+/// Listens as `member`, and responds with `answer`. If that returns `None` for `Identify`, sends the member's identity.
 pub(super) fn listen(
     cluster: &Cluster,
     member: Member,
@@ -213,8 +213,8 @@ async fn nobody_ends_because_a_message_says_that_the_quorum_was_recovered() {
     nobody_ends(&cluster, &cluster.running(), "a number").await;
 }
 
-/// The learner has caught up and then doesn't answer. With it only two of four voters would answer, so nothing could be
-/// committed.
+/// The learner catches up and then stops answering. If it became a voter, only two of four voters would answer, and
+/// nothing could be committed.
 #[tokio::test(start_paused = true)]
 async fn a_newcomer_is_not_admitted_by_itself_when_that_loses_the_majority() {
     let mut cluster = Cluster::started(3).await;

@@ -6,8 +6,8 @@
 //! 3. the others are renamed to `.deleted`          0.log
 //! 4. `0.log.swap` is renamed to `0.log`            0.log
 //! ```
-//! SWAP-1: after a crash at any moment a start finds the old segments or the new one, never both and never some. It finishes the steps
-//! after a `.swap`. This relies on the file system's journal: names become durable in the order in which they were changed.
+//! SWAP-1: after a crash at any moment, a start finds either all old segments or the new one. If it finds a `.swap`, it
+//! finishes steps 3 and 4. This relies on the file system's journal, which makes renames durable in order.
 //!
 //! SWAP-2: `.txnindex` can't be rebuilt from one segment. So the new one is synced in step 1, and a start installs it with the `.swap`.
 
@@ -89,7 +89,7 @@ impl CleanedGroup {
 impl Log {
     /// Replaces old segments by the compacted one. Only renames files. The returned task removes the old segments' files.
     ///
-    /// Returns false when the old segments have changed meanwhile: abandon the group.
+    /// Returns false when the old segments have changed meanwhile. The caller must abandon the group then.
     ///
     /// # Errors
     /// `Storage`, `Poisoned`.
@@ -101,7 +101,7 @@ impl Log {
         let base_offset = group.closed.base_offset;
         let end = self.segments.end_of_closed(first + group.replaced.len() - 1);
         if group.removes_markers {
-            // A replay from an older snapshot would never end the transactions that are open in it.
+            // A replay from an older producer snapshot would miss the removed markers, and leave transactions open.
             remove_snapshots_below(&self.files, end)?;
         }
         let cleaned = self.files.cleaned_path(base_offset, LOG);
@@ -112,7 +112,7 @@ impl Log {
         self.poisoning(installed).map(|deletion| (true, deletion))
     }
 
-    /// The index of the group's first segment. `None` when not all of its segments are there, as they were read.
+    /// The index of the group's first segment. `None` if any of its segments has changed or gone since it was read.
     fn position_of(&self, group: &CleanedGroup) -> Option<usize> {
         let is_current = *self.durability.version() == group.version;
         let base_offset = group.replaced.first().filter(|_| is_current)?.base_offset;
@@ -149,7 +149,7 @@ impl Log {
         };
         self.segments.replace_closed(first, group.replaced.len(), installed);
         self.durability.on_names_changed();
-        // The tail may still have aborted records, which the new index no longer lists.
+        // The in-memory tail may still have aborted records, which the new `.txnindex` no longer lists.
         self.tail.release_below(end);
         self.aborted.replace(base_offset..end, &group.aborted);
         self.cleaner.on_installed();
@@ -157,7 +157,8 @@ impl Log {
     }
 }
 
-/// SWAP-2. The file is missing if the group has no aborted transactions, or if it is installed already.
+/// Installs the compacted `.txnindex` (SWAP-2). There is none if the group has no aborted transactions, or if the file
+/// is installed already.
 fn install_txn_index(files: &LogFiles, base_offset: Offset) -> Result<(), LogError> {
     let cleaned = files.cleaned_path(base_offset, TXN_INDEX);
     ignore_not_found(files.fs().rename(&cleaned, &files.path(base_offset, TXN_INDEX))).during("rename", &cleaned)

@@ -13,7 +13,7 @@ pub(crate) struct CleanerProgress {
     first_dirty: Offset,
     /// This version of the file names has to be durable before `first_dirty` may be checkpointed (CLEAN-6).
     names_version: u64,
-    /// Counts compacted segments that were installed, for copies and look-ups outside the lock.
+    /// Counts installed compacted segments. Copies and look-ups outside the lock use it to detect a compaction.
     installed: u64,
 }
 
@@ -26,7 +26,7 @@ impl CleanerProgress {
         }
     }
 
-    /// May be outside the log: retention moves the log start without it.
+    /// The first offset that isn't compacted. It may be below the log start, because retention doesn't update it.
     pub(crate) fn first_dirty(&self) -> Offset {
         self.first_dirty
     }
@@ -47,7 +47,7 @@ impl CleanerProgress {
         self.installed += 1;
     }
 
-    /// A pass has ended at `end`, with the file names of this version.
+    /// Records that a pass has ended at `end`. Its renames are durable once `names_version` is synced.
     pub(crate) fn on_cleaned(&mut self, end: Offset, names_version: u64) {
         self.first_dirty = self.first_dirty.max(end);
         self.names_version = names_version;

@@ -9,8 +9,8 @@
 //! - CLEAN-3: a pass that fails, or whose segments retention or a truncation removes, has replaced whole groups only.
 //! - CLEAN-4: a damaged batch ends the pass and is kept.
 //! - CLEAN-5: a pass leaves room on the disk for records.
-//! - CLEAN-6: the progress is checkpointed only when no power cut can bring the old segments back. Otherwise a later pass would take their
-//!   records for compacted ones, and remove the tombstones that hide them.
+//! - CLEAN-6: the progress is checkpointed only when no power cut can bring the old segments back. Otherwise a later
+//!   pass would treat their records as compacted, and remove the tombstones that hide them.
 
 use std::collections::HashMap;
 use std::hash::RandomState;
@@ -33,7 +33,7 @@ use crate::segment::{AbortedTransaction, ActiveSegment, ClosedSegment, aborted_t
 
 /// Bytes of one write.
 const WRITE_BYTES: usize = 256 << 10;
-/// Bytes of one sync: a sync of a whole segment could take so long that the disk seems to hang.
+/// Bytes between two syncs. A sync of a whole segment could take so long that the disk seems to hang.
 const SYNC_BYTES: u64 = 8 << 20;
 
 /// A pass over a log. See the module for its invariants.
@@ -52,7 +52,7 @@ pub struct Cleaning {
     pub(crate) last_of_producers: HashMap<ProducerId, Offset>,
     /// All segments below the pass's end, oldest first.
     pub(crate) segments: Vec<Source>,
-    /// How many of them this stage has finished.
+    /// How many of `segments` the current stage has finished.
     pub(crate) done: usize,
     pub(crate) stage: Stage,
 }
@@ -166,7 +166,7 @@ impl Cleaning {
         Ok(self.begin_writing(read))
     }
 
-    /// Returns false when there is no room for its keys.
+    /// Notes the keys of one batch. Returns false when the memory for keys is full.
     fn note_batch(&mut self, batch: &Batch) -> Result<bool, LogError> {
         if !self.transactions.supersedes(&batch.header) {
             return Ok(true);
@@ -254,7 +254,7 @@ impl Cleaning {
         };
         let written = self.write_group(&mut writing, bytes);
         if !matches!(written, Ok(None)) {
-            // Also after a failure, so that `abandon` can remove the files.
+            // Keep the stage after a failure, too, so that `abandon` can remove the files.
             self.stage = Stage::Write(Some(writing));
             return written.map(|read| CleaningStep::More(read.unwrap_or(0)));
         }
@@ -262,7 +262,8 @@ impl Cleaning {
         Ok(group.map_or(CleaningStep::More(0), |group| CleaningStep::Group(Box::new(group))))
     }
 
-    /// Returns the bytes read and written when the step has had enough of them. `None` at the end of the group.
+    /// Continues to rewrite the group. Returns the bytes read and written once they reach `bytes`, or `None` at its
+    /// end.
     fn write_group(&mut self, writing: &mut Writing, bytes: u64) -> Result<Option<u64>, LogError> {
         let mut read = 0;
         loop {
@@ -351,7 +352,7 @@ impl Cleaning {
             CleanedGroup::remove_files(&self.files, base_offset);
             return Ok(None);
         }
-        // The file keeps the time of its records, also for the next start. Kafka's Cleaner does the same.
+        // The new file keeps the old modification time, so its age survives a restart. Kafka's Cleaner does the same.
         writing.output.last_append = last_append.unwrap_or(writing.output.created);
         let finished = self.write_out(&mut writing).and_then(|()| {
             let output = &writing.output;

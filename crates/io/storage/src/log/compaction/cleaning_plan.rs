@@ -25,12 +25,12 @@ pub struct CleaningInput {
     pub all_in_sync: bool,
     /// The recovery point in the directory's checkpoint: a start scans from there on.
     pub checkpointed: Offset,
-    /// The most memory for keys.
+    /// The maximum memory for keys, in bytes.
     pub key_bytes_max: usize,
 }
 
 impl Log {
-    /// Earlier passes have compacted everything below.
+    /// Earlier passes have compacted everything below this offset.
     #[must_use]
     pub fn first_dirty_offset(&self) -> Offset {
         let first_dirty = self.cleaner.first_dirty();
@@ -45,7 +45,7 @@ impl Log {
         (cleaned > self.log_start_offset && is_durable).then_some(cleaned)
     }
 
-    /// Takes the offset over from `cleaner-offset-checkpoint`. One outside the log is ignored: nothing counts as compacted.
+    /// Restores the offset from `cleaner-offset-checkpoint`. If it is outside the log, nothing counts as compacted.
     pub fn set_first_dirty_offset(&mut self, offset: Offset) {
         let within = offset >= self.log_start_offset && offset <= self.log_end_offset;
         let first_dirty = if within { offset } else { self.log_start_offset };

@@ -234,8 +234,8 @@ fn an_epoch_starts_with_the_gap_before_it() {
     let end = log.log_end_offset();
     drop(log);
 
-    // EPOCH-2, for a follower that gets the compacted log, and for a start without an epoch file: both truncate too much rather than too
-    // little.
+    // Check EPOCH-2 for a follower that gets the compacted log, and for a start without an epoch file. Both must
+    // truncate too much rather than too little.
     let copy = MemoryFileSystem::new();
     let mut follower = open(&copy, &config(), unclean(Offset(0)));
     follower.append(&left, NOW).unwrap();
@@ -578,7 +578,7 @@ impl Known {
     fn run(&mut self, log: &mut Log, step: &Step) -> Result<(), LogError> {
         match step {
             Step::Append(records) => {
-                // Before the append, because a killed process may have written the batch.
+                // Record the batch before the append, because a killed process may have written it.
                 self.all.push(keyed(log.log_end_offset().0, 1, records));
                 append(log, 1, records)?;
             }

@@ -62,7 +62,7 @@ fn appends_are_refused_while_the_process_has_too_many_open_files() {
         let disk = MemoryFileSystem::new();
         let mut log = open(&disk, &small_segments(), unclean(Offset(0)));
         let mut taken = fill(&mut log, 3, 1);
-        // Stands for any limit of the process: `ErrorKind` has no value for too many open files.
+        // `OutOfMemory` stands for any limit of the process, because `ErrorKind` has none for too many open files.
         disk.fail(Operation::Open, file, ErrorKind::OutOfMemory);
         taken.extend(fill_up(&mut log));
         disk.heal();
@@ -95,7 +95,7 @@ fn a_log_opens_on_a_full_disk_after_a_kill() {
         disk.kill();
         let mut log = open(&disk, &small_segments(), unclean(Offset(0)));
         assert_eq!(read_all(&log, Offset(0), 5000), taken);
-        // The start has freed the producer snapshots above the recovery point.
+        // The start has removed the producer snapshots above the recovery point, so make the disk full again.
         disk.set_capacity(Some(disk.size_bytes()));
         assert_eq!(fill_up(&mut log), Vec::<Bytes>::new(), "it is still full");
     }
@@ -135,7 +135,7 @@ fn a_follower_truncates_on_a_full_disk() {
         let kept = taken.len() / 2;
         let cut = Offset(i64::try_from(kept).unwrap() * 3);
         let outcome = log.truncate_to(cut, NOW);
-        // Without room for the marker's name the truncation fails, and changes nothing.
+        // Without room to create `truncation.pending`, the truncation fails and changes nothing.
         let Ok(outcome) = outcome else { continue };
         assert_eq!(outcome.log_end_offset, cut);
         if let Some(deletion) = outcome.deletion {

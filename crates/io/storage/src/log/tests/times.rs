@@ -12,7 +12,7 @@ use crate::{FileSystem, Log, LogConfig, OpenInput, OpenMode};
 
 const HOUR: i64 = 3_600_000;
 
-/// Sarama has sent such batches for years.
+/// Unsets a batch's MaxTimestamp. Sarama has sent such batches for years.
 fn unset(bytes: &Bytes) -> Bytes {
     let batch = Batch::parse(bytes).unwrap();
     batch.with_max_timestamp(TimestampMs(-1)).unwrap().bytes
@@ -171,7 +171,7 @@ fn records_behind_unset_headers_are_found_by_time() {
     }
 }
 
-/// Earlier releases have written time indexes without an entry for such segments.
+/// Earlier releases wrote an empty time index for a segment whose batches have no MaxTimestamp.
 #[test]
 fn an_empty_time_index_hides_no_record() {
     let disk = MemoryFileSystem::new();

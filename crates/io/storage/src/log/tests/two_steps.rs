@@ -97,7 +97,7 @@ fn an_index_that_cannot_be_opened_refuses_no_batch() {
         ..LogConfig::default()
     };
     let mut log = open(&disk, &config, unclean(Offset(0)));
-    // As in a process with too many open files.
+    // Simulate a process with too many open files.
     disk.fail(Operation::Open, "index", std::io::ErrorKind::OutOfMemory);
     let mut batches = fill(&mut log, 200, 1);
     for _ in 0..200 {

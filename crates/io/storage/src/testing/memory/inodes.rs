@@ -25,7 +25,7 @@ impl SeededRandom {
     }
 }
 
-/// Added to the creation time of a copied file. More than any disk has files, whose numbers are their creation times.
+/// Added to the creation time of a copied file. Creation times are file numbers, and no disk has this many files.
 const COPIED_LATER_NS: u64 = 1 << 40;
 
 #[derive(Debug, Clone)]
@@ -110,8 +110,8 @@ impl FileNode {
         }
     }
 
-    /// Keeps the durable content and a prefix of the other changes. Of the first lost write, some bytes may remain, followed by zeroes:
-    /// then the length was durable before the content.
+    /// Keeps the durable content and a prefix of the other changes. The first lost write may leave some bytes, followed
+    /// by zeroes, as if the file's length had reached the disk before its content.
     pub(super) fn power_cut(&mut self, random: &mut SeededRandom) {
         let changes = std::mem::take(&mut self.unsynced);
         let kept = random.up_to(changes.len());

@@ -1,7 +1,8 @@
 //! A file system in memory. Tests end its process, cut its power, make calls fail, and limit its room.
 //!
-//! It is stricter than any real one: a sync of a file doesn't make its name durable, nor the other way round. So a missing sync shows
-//! after a power cut. Names in one directory become durable in their order, as in a journal.
+//! It is stricter than any real file system, so that a power cut reveals every missing sync. Syncing a file doesn't
+//! make its name durable, and syncing a directory doesn't make its files' content durable. Names in one directory
+//! become durable in their order, as in a journal.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -55,7 +56,7 @@ pub struct Step {
     pub operation: Operation,
     /// The call's path contains this text.
     pub path_part: &'static str,
-    /// This many such calls succeed before.
+    /// The number of matching calls that succeed first.
     pub skip: u32,
     /// Whether the process ends after the call. Otherwise the call has no effect, except that half of a write is done.
     pub after: bool,
@@ -73,7 +74,7 @@ pub(super) struct State {
     root: DirectoryNode,
     /// Counts ends of the process. Handles of an earlier process fail.
     pub(super) life: u64,
-    /// The number of changing calls that will succeed. `None` is no limit.
+    /// The number of calls that may still change the disk. `None` means no limit.
     pub(super) calls_left: Option<u64>,
     calls_made: u64,
     files_made: u64,
