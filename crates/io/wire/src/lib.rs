@@ -36,7 +36,7 @@ pub use beyond_codec::{TopicReference, expected_node, marker_transaction_version
 pub use client::{ApiRange, Client};
 pub use client_error::ClientError;
 pub use connector::{ConnectError, Connector, Opened};
-pub use decode_guard::{DECODED_ELEMENTS_MAX, GuardError, Violation, check_body};
+pub use decode_guard::{DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, Violation, check_body};
 pub use fetch_response::{
     FetchAbortedTransaction, FetchEpochEnd, FetchLeader, FetchNodeEndpoint, FetchPartition, FetchResponse,
     FetchSnapshotId, FetchTopic,

@@ -10,6 +10,12 @@ use super::{schemas, walk};
 /// has several megabytes itself. The largest ordinary requests name each partition of a broker once.
 pub const DECODED_ELEMENTS_MAX: usize = 1 << 20;
 
+/// The limit for the length of each string, times the elements in the arrays of the string's structure (DECODE-3).
+///
+/// It allows [`DECODED_ELEMENTS_MAX`] partitions of topics with the longest valid name. Without it, a request of 4 MB
+/// could repeat a name of 32 KB a million times.
+pub const REPEATED_BYTES_MAX: usize = 256 * DECODED_ELEMENTS_MAX;
+
 /// The most tagged fields of one request that its schema doesn't have. The codec stores them in a tree for each
 /// structure. The first field needs some 400 bytes of memory, but only two bytes in the request. Current clients send
 /// none.
@@ -111,6 +117,9 @@ pub enum Violation {
     /// More than [`DECODED_ELEMENTS_MAX`] elements in all.
     #[error("more than {DECODED_ELEMENTS_MAX} elements")]
     TooManyElements,
+    /// The names exceed [`REPEATED_BYTES_MAX`], when each is counted once for every element below it.
+    #[error("long names apply to too many elements: more than {REPEATED_BYTES_MAX} bytes in all")]
+    TooManyRepeatedBytes,
     /// More than 16384 unknown tagged fields in all.
     #[error("more than {UNKNOWN_TAGGED_FIELDS_MAX} unknown tagged fields")]
     TooManyTaggedFields,

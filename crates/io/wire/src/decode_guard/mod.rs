@@ -4,9 +4,10 @@
 //! abort the process. If [`check_body`] accepts a body, it has enough bytes for every count, and at most
 //! [`DECODED_ELEMENTS_MAX`] elements.
 //!
-//! - DECODE-1: every valid body from a conforming client is accepted. Guard and codec then read the same number of
-//!   bytes.
+//! - DECODE-1: every valid body within the limits is accepted. Guard and codec then read the same number of bytes.
 //! - DECODE-2: for an accepted body, the codec allocates at most a constant times the body's length.
+//! - DECODE-3: a handler may copy or hash a name once for each element below it, such as a topic's name for each
+//!   partition. For an accepted body, that costs at most [`REPEATED_BYTES_MAX`] bytes.
 //!
 //! In the broker, only `request` calls the guard. `schemas/` has one file for each family of APIs.
 
@@ -19,4 +20,4 @@ mod walk;
 
 use check::UNKNOWN_TAGGED_FIELDS_MAX;
 pub(crate) use check::check_header;
-pub use check::{DECODED_ELEMENTS_MAX, GuardError, Violation, check_body};
+pub use check::{DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, Violation, check_body};

@@ -5,7 +5,7 @@
 //! numbers of elements and of unknown tagged fields are limited for each request, too.
 
 use super::schema::{Field, Kind, Schema};
-use super::{DECODED_ELEMENTS_MAX, GuardError, UNKNOWN_TAGGED_FIELDS_MAX, Violation};
+use super::{DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, UNKNOWN_TAGGED_FIELDS_MAX, Violation};
 
 /// Kafka refuses longer strings, also in the compact form.
 const STRING_BYTES_MAX: usize = i16::MAX as usize;
@@ -26,6 +26,7 @@ pub(super) struct Cursor<'a> {
     rest: &'a [u8],
     length: usize,
     elements_left: usize,
+    repeated_bytes_left: usize,
     unknown_tagged_fields_left: usize,
     field: &'static str,
 }
@@ -36,6 +37,7 @@ impl<'a> Cursor<'a> {
             rest: bytes,
             length: bytes.len(),
             elements_left: DECODED_ELEMENTS_MAX,
+            repeated_bytes_left: REPEATED_BYTES_MAX,
             unknown_tagged_fields_left: UNKNOWN_TAGGED_FIELDS_MAX,
             field: "",
         }
@@ -160,6 +162,14 @@ impl<'a> Cursor<'a> {
         }
     }
 
+    fn charge_repeated_bytes(&mut self, string_bytes: usize, elements: usize) -> Result<(), GuardError> {
+        let left = self
+            .repeated_bytes_left
+            .checked_sub(string_bytes.saturating_mul(elements));
+        self.repeated_bytes_left = left.ok_or_else(|| self.refuse(Violation::TooManyRepeatedBytes))?;
+        Ok(())
+    }
+
     /// Checks the tagged fields of a structure. `known` checks the value of a known tag, and returns false for an
     /// unknown one.
     pub(super) fn tagged_fields(
@@ -204,12 +214,18 @@ struct Walk {
 
 impl Walk {
     fn structure(&self, cursor: &mut Cursor<'_>, fields: &'static [Field]) -> Result<(), GuardError> {
+        let (elements_left, mut string_bytes) = (cursor.elements_left, 0);
         for field in fields {
             if field.tag.is_none() && field.exists_in(self.version) {
                 cursor.at(field.name);
+                let start = cursor.offset();
                 self.value(cursor, field)?;
+                if matches!(field.kind, Kind::String) {
+                    string_bytes += cursor.offset() - start;
+                }
             }
         }
+        cursor.charge_repeated_bytes(string_bytes, elements_left - cursor.elements_left)?;
         if !self.flexible {
             return Ok(());
         }

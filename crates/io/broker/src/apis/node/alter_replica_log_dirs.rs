@@ -33,27 +33,22 @@ fn answer(request: &ApiRequest, alter: impl Fn(&TopicName, i32, &str) -> ErrorCo
     let header = &request.header;
     let body: AlterReplicaLogDirsRequest = decode(header, request.body.clone())?;
     // If a partition is named twice, the last directory counts, as in Kafka.
-    let mut wanted: BTreeMap<(TopicName, i32), String> = BTreeMap::new();
-    for directory in body.dirs {
-        for topic in directory.topics {
-            for partition in topic.partitions {
-                wanted.insert((topic.name.clone(), partition), directory.path.to_string());
-            }
+    let mut wanted: BTreeMap<&TopicName, BTreeMap<i32, &str>> = BTreeMap::new();
+    for directory in &body.dirs {
+        for topic in directory.topics.iter().filter(|topic| !topic.partitions.is_empty()) {
+            let paths = topic.partitions.iter().map(|index| (*index, directory.path.as_str()));
+            wanted.entry(&topic.name).or_default().extend(paths);
         }
     }
-    let mut results: BTreeMap<TopicName, Vec<AlterReplicaLogDirPartitionResult>> = BTreeMap::new();
-    for ((topic, partition), path) in wanted {
-        let error = alter(&topic, partition, &path);
-        results.entry(topic).or_default().push(
+    let results = wanted.into_iter().map(|(topic, paths)| {
+        let partitions = paths.into_iter().map(|(partition, path)| {
             AlterReplicaLogDirPartitionResult::default()
                 .with_partition_index(partition)
-                .with_error_code(error.code()),
-        );
-    }
-    let results = results.into_iter().map(|(topic, partitions)| {
+                .with_error_code(alter(topic, partition, path).code())
+        });
         AlterReplicaLogDirTopicResult::default()
-            .with_topic_name(topic)
-            .with_partitions(partitions)
+            .with_topic_name(topic.clone())
+            .with_partitions(partitions.collect())
     });
     respond(
         header,

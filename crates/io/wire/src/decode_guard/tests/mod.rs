@@ -256,3 +256,17 @@ fn numbers_in_arrays_count_as_elements() {
         Violation::TooManyElements
     );
 }
+
+#[test]
+fn a_long_name_cannot_apply_to_many_partitions() {
+    // AddPartitionsToTxn 0: an empty id, the producer, and one topic.
+    let body = |name_bytes: u16, partitions: usize| {
+        let name = [&name_bytes.to_be_bytes()[..], &vec![b'a'; name_bytes.into()]].concat();
+        let count = u32::try_from(partitions).unwrap().to_be_bytes();
+        [&[0; 12][..], &[0, 0, 0, 1], &name, &count, &vec![0; 4 * partitions]].concat()
+    };
+    let key = ApiKey::AddPartitionsToTxn;
+    check_body(key as i16, 0, &body(249, DECODED_ELEMENTS_MAX - 1)).unwrap();
+    check_body(key as i16, 0, &body(32_767, 8_000)).unwrap();
+    assert_eq!(violation(key, 0, &body(32_767, 9_000)), Violation::TooManyRepeatedBytes);
+}
