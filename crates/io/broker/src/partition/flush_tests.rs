@@ -8,7 +8,7 @@ use metadata::PartitionRegistration;
 use partition::Acks;
 use records::{Batch, BatchBuilder, NewRecord};
 use tokio::time::{Instant, sleep};
-use types::{BrokerId, FollowId, LeaderEpoch, PartitionEpoch, PartitionIndex};
+use types::{BrokerId, EpochEnd, FollowId, LeaderEpoch, PartitionEpoch, PartitionIndex};
 
 use super::super::Appended;
 use super::*;
@@ -144,6 +144,31 @@ async fn a_follower_acknowledges_what_is_written_unless_flush_messages_is_1() {
     set_flush(&partition, Some(10_000), Some(1000));
     assert_eq!(acknowledged(), Offset(1));
     assert!(acks.drain().contains(&follow), "the leader is told at once");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_follower_syncs_the_rest_of_its_log_after_a_truncation() {
+    let lone = LoneBroker::with_topics(&["a"]).await;
+    let partition = partition(&lone);
+    let (kept, _) = (append(&partition), append(&partition));
+    partition.apply_registration(&registration(&lone, &partition, BrokerId(2)));
+    let turn = FollowTurn {
+        partition: Arc::clone(&partition),
+        leader_epoch: LeaderEpoch(7),
+        number: 1,
+    };
+    partition.begin_turn(&turn);
+    partition.begin_follow(&turn, FollowId(1), &Arc::default()).unwrap();
+    // This requests no sync, so it stands for a sync that the truncation cancels.
+    let mut settings = (*partition.settings()).clone();
+    settings.log.flush_messages = Some(1);
+    partition.lock().settings = Arc::new(settings);
+    let end = EpochEnd {
+        epoch: LeaderEpoch(0),
+        end_offset: kept.end_offset,
+    };
+    partition.on_truncate(FollowId(1), end).unwrap();
+    assert!(synced(&partition).await < Duration::from_secs(1));
 }
 
 fn registration(lone: &LoneBroker, partition: &Partition, leader: BrokerId) -> PartitionRegistration {

@@ -191,6 +191,8 @@ impl Partition {
         self.host.delete_later(truncated.deletion);
         follower.on_truncated(state.log.log_end_offset());
         follower.follow = None;
+        // A truncation cancels a sync that is under way. Without another one, the follower's acknowledgements would lag.
+        self.request_flush(state.sync_due());
         Ok(truncated.recovery_point_lowered)
     }
 
