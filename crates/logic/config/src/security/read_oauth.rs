@@ -69,8 +69,8 @@ fn jwks(view: &mut View<'_, '_>, jaas: &Jaas, url: Setting<&str>) -> JwksConfig 
         issuer: text(ISSUER),
         subject_claim: text("sasl.oauthbearer.sub.claim.name").unwrap_or_default(),
         scope_claim: text("sasl.oauthbearer.scope.claim.name").unwrap_or_default(),
+        tls: provider_tls(view, jaas, url.value),
         url: url.map(str::to_owned),
-        tls: provider_tls(view, jaas),
         refresh: view.get("sasl.oauthbearer.jwks.endpoint.refresh.ms", Reader::milliseconds),
         audiences: view.list(AUDIENCE).value,
         clock_skew: Duration::from_secs(skew.unwrap_or_default().into()),
@@ -157,7 +157,7 @@ fn endpoint(view: &mut View<'_, '_>, jaas: &Jaas, url: &str) -> Option<TokenSour
     let scope = view.given("sasl.oauthbearer.scope").map(|given| given.value.to_owned());
     Some(TokenSource::Endpoint {
         url: url.to_owned(),
-        tls: Box::new(provider_tls(view, jaas)),
+        tls: Box::new(provider_tls(view, jaas, url)),
         client_id: id?,
         client_secret: Secret::new(secret?),
         scope: scope.or_else(|| options.remove("scope")),
@@ -183,10 +183,11 @@ fn url<'a>(view: &mut View<'_, 'a>, key: &str) -> Option<Setting<&'a str>> {
         .iter()
         .any(|scheme| url.value.starts_with(scheme))
     {
-        view.invalid(&url, "expected a URL that begins with https://, http:// or file:");
+        // A URL's user and query may hold secrets.
+        view.invalid_secret(&url.key, "expected a URL that begins with https://, http:// or file:");
     } else if !is_allowed {
-        view.invalid(
-            &url,
+        view.invalid_secret(
+            &url.key,
             format!("the URL isn't allowed: add it to KAFKA_OPTS=-D{ALLOWED_URLS}=URL,URL"),
         );
     }
@@ -194,7 +195,10 @@ fn url<'a>(view: &mut View<'_, 'a>, key: &str) -> Option<Setting<&'a str>> {
 }
 
 /// The TLS settings for the identity provider. As in Kafka, they are options of the login module.
-fn provider_tls(view: &mut View<'_, '_>, jaas: &Jaas) -> TlsConfig {
+fn provider_tls(view: &mut View<'_, '_>, jaas: &Jaas, url: &str) -> TlsConfig {
+    if !url.starts_with("https://") {
+        return TlsConfig::default();
+    }
     let prefix = format!("{}, option ", jaas.origin);
     let options = jaas.options(OAuthBearer, "ssl.").into_iter();
     let options: Properties = options

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use sasl::Secret;
 
+use super::java::system_property;
 use super::view::View;
 use super::{ClientAuth, Setting, Store, TlsConfig};
 use crate::listeners::{Listener, SecurityProtocol};
@@ -30,7 +31,7 @@ impl TlsConfig {
                 view.invalid(&given, format!("must be {}", known.join(" or ")));
             }
         }
-        Self {
+        let config = Self {
             keystore: keystore(view),
             key_password: view.secret("ssl.key.password"),
             truststore: truststore(view),
@@ -38,7 +39,9 @@ impl TlsConfig {
             cipher_suites: view.list("ssl.cipher.suites"),
             skips_host_check: skips_host_check(view),
             ..Self::default()
-        }
+        };
+        check_java_options(view, &config);
+        config
     }
 
     /// The settings for a listener's incoming connections.
@@ -121,6 +124,26 @@ fn truststore(view: &mut View<'_, '_>) -> Option<Setting<Store>> {
     // With probe, librdkafka looks for the system's authorities.
     let location = location.or_else(|| view.of_client("ssl.ca.location").filter(|given| given.value != "probe"));
     store(view, inline, location, "ssl.truststore.password")
+}
+
+/// Names the options in `KAFKA_OPTS` that restrict Java's TLS, and that Klamm can't follow.
+fn check_java_options(view: &mut View<'_, '_>, config: &TlsConfig) {
+    // Without a truststore in its settings, Kafka trusts only this file. Klamm would trust the system's authorities.
+    let key = "javax.net.ssl.trustStore";
+    if let Some(path) = system_property(view.sources, key).filter(|_| config.truststore.is_none()) {
+        let expected = "Klamm doesn't read Java's default truststore: name the file in ssl.truststore.location";
+        view.reader.invalid(&format!("-D{key}"), path, expected);
+    }
+    let key = "com.sun.net.ssl.checkRevocation";
+    if let Some(value) = system_property(view.sources, key).filter(|value| value.eq_ignore_ascii_case("true")) {
+        let expected = "Klamm doesn't check whether a certificate is revoked: remove the option from KAFKA_OPTS";
+        view.reader.invalid(&format!("-D{key}"), value, expected);
+    }
+    let key = "java.security.properties";
+    if system_property(view.sources, key).is_some() {
+        let message = "the file isn't read: restrict TLS with ssl.enabled.protocols and ssl.cipher.suites";
+        view.reader.doubtful(&format!("-D{key}"), message);
+    }
 }
 
 fn store(

@@ -380,3 +380,25 @@ fn a_plaintext_client_may_have_leftovers_of_tls_and_sasl() {
     assert!(read("enable.ssl.certificate.verification=false\nsasl.kerberos.principal=x").is_ok());
     assert!(read("security.protocl=SSL").is_err());
 }
+
+#[test]
+fn javas_options_that_restrict_tls_are_refused_or_named() {
+    let revocation = Options("-Dcom.sun.net.ssl.checkRevocation=true");
+    assert!(node_on(&revocation, "OUT:PLAINTEXT", "").0.is_some());
+    let (config, said) = node_on(&revocation, "OUT:SSL", KEYSTORE);
+    assert!(config.is_none() && said.contains("checkRevocation"), "{said}");
+    let (config, said) = node_on(&Options("-Djava.security.properties=/p"), "OUT:SSL", KEYSTORE);
+    assert!(config.is_some() && said.contains("java.security.properties"), "{said}");
+    let truststore = Options("-Djavax.net.ssl.trustStore=/java");
+    let (config, said) = node_on(&truststore, "OUT:SSL", KEYSTORE);
+    assert!(config.is_none() && said.contains("javax.net.ssl.trustStore"), "{said}");
+    let own = format!("{KEYSTORE}ssl.truststore.location=/own");
+    assert!(node_on(&truststore, "OUT:SSL", &own).0.is_some());
+}
+
+#[test]
+fn an_error_doesnt_repeat_the_url_of_the_identity_provider() {
+    let lines = "sasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.jwks.endpoint.url=https://a?key=private";
+    let (_, said) = node_on(&URLS, "OUT:SASL_PLAINTEXT", lines);
+    assert!(said.contains("allowed.urls") && !said.contains("private"), "{said}");
+}
