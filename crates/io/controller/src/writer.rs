@@ -13,7 +13,7 @@
 
 use std::sync::Arc;
 
-use metadata::control::{BatchDecision, ControlContext, MutationAccount, decide_batch};
+use metadata::control::{BatchDecision, ChangeKind, ChangeReport, ControlContext, MutationAccount, decide_batch};
 use metadata::proto::{ControlRequest, ControlResponse};
 use parking_lot::Mutex;
 use quota::Windows;
@@ -81,6 +81,9 @@ struct Waiting {
 
 impl Waiting {
     fn answer(self, outcome: Result<(), WriteFailure>) {
+        if outcome.is_ok() {
+            self.decision.reports.iter().for_each(log_changes);
+        }
         let mut responses = self.decision.responses.into_iter();
         for reply in self.replies {
             let answer = match (outcome, responses.next()) {
@@ -221,6 +224,19 @@ impl Writer {
             account: MutationAccount::default(),
         };
         decide_batch(image, requests, &mut context)
+    }
+}
+
+fn log_changes(report: &ChangeReport) {
+    let (partitions, reason, first) = (report.partitions, &report.reason, report.first.join("; "));
+    match report.kind {
+        ChangeKind::UncleanElection => {
+            tracing::warn!(partitions, reason, first, "unclean election: records may be lost");
+        }
+        ChangeKind::LeaderLost => tracing::info!(partitions, reason, first, "partitions have no leader"),
+        ChangeKind::LeaderElected => tracing::info!(partitions, reason, first, "elected leaders"),
+        ChangeKind::IsrShrank => tracing::info!(partitions, reason, first, "shrank the ISR"),
+        ChangeKind::IsrExpanded => tracing::info!(partitions, reason, first, "expanded the ISR"),
     }
 }
 

@@ -13,6 +13,7 @@
 
 use types::ErrorCode;
 
+use super::partitions::change_report::{ChangeReport, report_changes};
 use super::{ApiError, ControlContext, Decision, MutationAccount, decide_one};
 use crate::image::MetadataImage;
 use crate::proto::control_request::Request;
@@ -32,6 +33,8 @@ pub struct BatchDecision {
     /// The responses to the first requests, in order. Requests without a response wait for the next batch. The first
     /// request always has one.
     pub responses: Vec<ControlResponse>,
+    /// The changes of leaders and ISRs. The writer logs them when the records are committed.
+    pub reports: Vec<ChangeReport>,
     /// The image after the replay of the records.
     pub image_after: MetadataImage,
 }
@@ -99,6 +102,7 @@ pub fn decide_batch(
         records: Vec::new(),
         whole: false,
         responses: Vec::new(),
+        reports: Vec::new(),
         image_after: image.clone(),
     };
     let mut bytes = 0_usize;
@@ -129,6 +133,10 @@ pub fn decide_batch(
                 }
                 // Only a batch of a single request can exceed the size.
                 batch.whole |= own_bytes > MAX_BATCH_BYTES && is_whole_or_nothing(request);
+                if let Some(request) = &request.request {
+                    let reports = report_changes(request, &decision.records, &batch.image_after, &after);
+                    batch.reports.extend(reports);
+                }
                 batch.records.extend(decision.records);
                 batch.responses.push(ControlResponse {
                     throttle_time_ms: i32::try_from(account.wait_ms).unwrap_or(i32::MAX),

@@ -40,6 +40,7 @@ pub use configs::kafka_config_rules::{KafkaConfigRules, stored_value_error};
 pub use decision::{ApiError, BrokerEpochError, ControlContext, ControlDefaults, Decision};
 pub use partitions::alter_partition::{AlterPartitionError, alter_partition};
 pub use partitions::alter_partition_reassignments::{ReassignmentError, alter_partition_reassignments};
+pub use partitions::change_report::{ChangeKind, ChangeReport};
 pub use partitions::elect_last_known::{elect_last_known, is_waiting_for_reports};
 pub use partitions::elect_leaders::{ElectLeadersError, elect_leaders};
 pub use partitions::rebalance_leaders::rebalance_leaders;

@@ -2,6 +2,7 @@
 
 pub(crate) mod alter_partition;
 pub(crate) mod alter_partition_reassignments;
+pub(crate) mod change_report;
 pub(crate) mod elect_last_known;
 pub(crate) mod elect_leaders;
 pub(crate) mod min_isr_change;

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use types::{BrokerEpoch, BrokerId, ErrorCode, PartitionIndex, TimestampMs, TopicIdPartition};
 
 use crate::control::{
-    AnyConfig, ConfigRules, ControlContext, ControlDefaults, MutationAccount, Unmetered, decide_batch,
+    AnyConfig, ChangeReport, ConfigRules, ControlContext, ControlDefaults, MutationAccount, Unmetered, decide_batch,
 };
 use crate::image::{MetadataImage, PartitionRegistration};
 use crate::invariants::{check_image, check_step};
@@ -17,6 +17,7 @@ pub(crate) struct Cluster {
     pub(crate) image: MetadataImage,
     pub(crate) defaults: ControlDefaults,
     pub(crate) records: Vec<MetadataRecord>,
+    pub(crate) reports: Vec<ChangeReport>,
     pub(crate) config_rules: Box<dyn ConfigRules>,
     pub(crate) now: TimestampMs,
     seed: u64,
@@ -38,6 +39,7 @@ impl Cluster {
             image: MetadataImage::new(),
             defaults,
             records: Vec::new(),
+            reports: Vec::new(),
             config_rules: Box::new(AnyConfig),
             now: TimestampMs(0),
             seed: 7,
@@ -98,6 +100,7 @@ impl Cluster {
             assert_eq!(restored.as_ref(), Ok(&self.image), "a snapshot has the whole image");
         }
         self.records.extend(batch.records);
+        self.reports.extend(batch.reports);
         batch.responses
     }
 

@@ -15,5 +15,6 @@ mod quotas;
 mod random_decisions;
 mod reachability;
 mod reassignments;
+mod reports;
 mod security;
 mod topics;

@@ -1,0 +1,166 @@
+//! Describes a decision's changes of leaders and ISRs, for the active controller's log.
+//!
+//! A failed broker changes thousands of partitions at once. So a report counts all partitions, and names only the first.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use types::{BrokerId, PartitionIndex, TopicId, TopicIdPartition};
+
+use crate::image::{LeaderRecovery, MetadataImage, PartitionRegistration};
+use crate::proto::MetadataRecord;
+use crate::proto::control_request::Request;
+use crate::proto::metadata_record::Record;
+use crate::record::uuid_from;
+
+/// The most partitions that a report names.
+const NAMED: usize = 5;
+/// The same for unclean elections. The operator needs the names, because these partitions may have lost records.
+const NAMED_UNCLEAN: usize = 1_000;
+
+/// What has happened to a partition. If several kinds apply, the first one counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ChangeKind {
+    /// The new leader may lack acknowledged records.
+    UncleanElection,
+    /// No replica can lead.
+    LeaderLost,
+    /// Another replica leads.
+    LeaderElected,
+    /// A replica has left the ISR.
+    IsrShrank,
+    /// A replica has joined the ISR.
+    IsrExpanded,
+}
+
+/// The partitions that one request has changed in the same way.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ChangeReport {
+    /// The kind of the changes.
+    pub kind: ChangeKind,
+    /// The event that caused the request.
+    pub reason: String,
+    /// The number of partitions.
+    pub partitions: usize,
+    /// The first partitions, each with its old and new values.
+    pub first: Vec<String>,
+}
+
+/// One report for each kind of change. The request's `records` lead from the image `before` to the image `after`.
+pub(in crate::control) fn report_changes(
+    request: &Request,
+    records: &[MetadataRecord],
+    before: &MetadataImage,
+    after: &MetadataImage,
+) -> Vec<ChangeReport> {
+    let changed: BTreeSet<TopicIdPartition> = records.iter().filter_map(changed_partition).collect();
+    let mut reports = BTreeMap::new();
+    for id in changed {
+        let (Some(old), Some(new), Some(topic)) = (
+            before.partition(id),
+            after.partition(id),
+            after.topic_by_id(id.topic_id),
+        ) else {
+            continue;
+        };
+        let Some(kind) = kind_of(old, new) else { continue };
+        let report = reports.entry(kind).or_insert_with(|| ChangeReport {
+            kind,
+            reason: reason(request, kind),
+            partitions: 0,
+            first: Vec::new(),
+        });
+        report.partitions += 1;
+        let is_unclean = kind == ChangeKind::UncleanElection;
+        if report.first.len() < if is_unclean { NAMED_UNCLEAN } else { NAMED } {
+            let change = format!("{}-{}: {}", topic.name, id.partition, describe(old, new));
+            report.first.push(change);
+        }
+    }
+    reports.into_values().collect()
+}
+
+fn changed_partition(record: &MetadataRecord) -> Option<TopicIdPartition> {
+    let Some(Record::PartitionChange(change)) = &record.record else {
+        return None;
+    };
+    Some(TopicIdPartition {
+        topic_id: TopicId(uuid_from(&change.topic_id).ok()?),
+        partition: PartitionIndex(change.index),
+    })
+}
+
+fn kind_of(old: &PartitionRegistration, new: &PartitionRegistration) -> Option<ChangeKind> {
+    let has_lost_member = |from: &[BrokerId], to: &[BrokerId]| from.iter().any(|replica| !to.contains(replica));
+    // A partition is still recovering if the leader of an earlier unclean election has died early.
+    let was_ineligible = |leader: BrokerId| !old.isr.contains(&leader) && !old.elr.contains(&leader);
+    let is_recovering = |partition: &PartitionRegistration| partition.recovery == LeaderRecovery::Recovering;
+    if is_recovering(new) && (!is_recovering(old) || new.leader.is_some_and(was_ineligible)) {
+        Some(ChangeKind::UncleanElection)
+    } else if old.leader != new.leader {
+        Some(new.leader.map_or(ChangeKind::LeaderLost, |_| ChangeKind::LeaderElected))
+    } else if has_lost_member(&old.isr, &new.isr) {
+        Some(ChangeKind::IsrShrank)
+    } else {
+        has_lost_member(&new.isr, &old.isr).then_some(ChangeKind::IsrExpanded)
+    }
+}
+
+/// For example `leader 1 -> 2, ISR [1,2,3] -> [2,3]`.
+fn describe(old: &PartitionRegistration, new: &PartitionRegistration) -> String {
+    let leader = |partition: &PartitionRegistration| partition.leader.map_or("none".to_owned(), |id| id.to_string());
+    let isr = |partition: &PartitionRegistration| {
+        let ids: Vec<String> = partition.isr.iter().map(ToString::to_string).collect();
+        format!("[{}]", ids.join(","))
+    };
+    let change = |old: String, new: String| if old == new { old } else { format!("{old} -> {new}") };
+    format!(
+        "leader {}, ISR {}",
+        change(leader(old), leader(new)),
+        change(isr(old), isr(new))
+    )
+}
+
+fn reason(request: &Request, kind: ChangeKind) -> String {
+    let of_broker = |id: i32, event: &str| format!("broker {id} {event}");
+    match request {
+        Request::FenceBroker(request) => of_broker(request.broker_id, "was fenced"),
+        Request::UnfenceBroker(request) => of_broker(request.broker_id, "was unfenced"),
+        Request::RegisterBroker(request) => of_broker(request.broker_id, "has registered after a restart"),
+        Request::UnregisterBroker(request) => of_broker(request.broker_id, "was unregistered"),
+        Request::ControlledShutdown(request) => of_broker(request.broker_id, "is shutting down"),
+        Request::DirectoriesOffline(request) => of_broker(request.broker_id, "has an offline log directory"),
+        Request::ReplicasFull(request) => of_broker(request.broker_id, "has reported a full or a freed disk"),
+        Request::BrokerReachability(request) if request.unreachable => of_broker(request.broker_id, "is unreachable"),
+        Request::BrokerReachability(request) => of_broker(request.broker_id, "is reachable again"),
+        Request::AlterPartition(request) => match kind {
+            ChangeKind::IsrExpanded => format!("a follower has caught up with broker {}", request.broker_id),
+            ChangeKind::IsrShrank => format!(
+                "a follower of broker {} lags, has a full disk, or was reassigned",
+                request.broker_id
+            ),
+            ChangeKind::UncleanElection | ChangeKind::LeaderLost | ChangeKind::LeaderElected => {
+                of_broker(request.broker_id, "has changed the ISR, and no longer leads")
+            }
+        },
+        Request::ElectLeaders(_) => "a client has requested an election".to_owned(),
+        Request::ElectLastKnown(_) => "the last known ISR has reported its log end offsets".to_owned(),
+        Request::RebalanceLeaders(_) => "the preferred leader is in sync".to_owned(),
+        Request::AlterPartitionReassignments(_) => "a client has changed a reassignment".to_owned(),
+        Request::AlterConfigs(_) => "a client has changed a configuration".to_owned(),
+        // These requests change no existing partition.
+        Request::CreateTopics(_)
+        | Request::DeleteTopics(_)
+        | Request::CreatePartitions(_)
+        | Request::AlterClientQuotas(_)
+        | Request::UpdateFeatures(_)
+        | Request::CreateAcls(_)
+        | Request::DeleteAcls(_)
+        | Request::AlterScramCredentials(_)
+        | Request::CreateToken(_)
+        | Request::RenewToken(_)
+        | Request::ExpireToken(_)
+        | Request::RemoveExpiredTokens(_)
+        | Request::AllocateProducerIds(_)
+        | Request::Bootstrap(_) => "the metadata has changed".to_owned(),
+    }
+}
