@@ -86,13 +86,19 @@ impl Consumers {
     /// Stops the consumers.
     pub(super) fn finish(self, recorder: &Recorder) -> Result<()> {
         self.stop.store(true, Ordering::Relaxed);
-        join("consumer", self.threads, recorder).map(drop)
+        join_closing("consumer", self.threads, recorder).map(drop)
     }
 }
 
-/// Waits until threads have stopped, but not forever. librdkafka may wait for a coordinator that never returns, and
-/// the run must still end with a verdict.
-pub(super) fn join<T>(what: &str, threads: Vec<JoinHandle<T>>, recorder: &Recorder) -> Result<Vec<T>> {
+/// Waits for readers to close, after the run has checked that every consumer and group reaches the end. A reader that
+/// doesn't stop only gets a note. An unanswered request ends at the socket timeout, so such a reader hangs in librdkafka.
+pub(super) fn join_closing<T>(what: &str, threads: Vec<JoinHandle<T>>, recorder: &Recorder) -> Result<Vec<T>> {
+    join(what, threads, |text| recorder.record(Event::Note { text }))
+}
+
+/// Waits for the threads' results, at most [`END_WITHIN`], so that a run always ends with a verdict. `on_late` gets a
+/// message for each thread that is still running.
+pub(super) fn join<T>(what: &str, threads: Vec<JoinHandle<T>>, on_late: impl Fn(String)) -> Result<Vec<T>> {
     let deadline = Instant::now() + END_WITHIN;
     let mut ended = Vec::new();
     for thread in threads {
@@ -102,8 +108,10 @@ pub(super) fn join<T>(what: &str, threads: Vec<JoinHandle<T>>, recorder: &Record
         if thread.is_finished() {
             ended.push(thread.join().map_err(|_| anyhow!("the thread of a {what} panicked"))?);
         } else {
-            let what = format!("a {what} hasn't stopped {} s after the request", END_WITHIN.as_secs());
-            recorder.record(Event::Stalled { what });
+            on_late(format!(
+                "a {what} hasn't stopped {} s after the request",
+                END_WITHIN.as_secs()
+            ));
         }
     }
     Ok(ended)

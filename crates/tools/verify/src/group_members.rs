@@ -18,7 +18,7 @@ use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer as _, ConsumerContext
 use rdkafka::message::Message as _;
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 
-use super::consumers::{Quiet, join, note_refusal};
+use super::consumers::{Quiet, join_closing, note_refusal};
 use super::plan::Plan;
 use super::read_runs::ReadRuns;
 use super::recorder::Recorder;
@@ -99,7 +99,9 @@ impl GroupMembers {
     /// Stops the members. They leave their groups.
     pub(super) fn finish(self, recorder: &Recorder) -> Result<()> {
         self.stop.store(true, Ordering::Relaxed);
-        join("group's member", self.threads, recorder)?.into_iter().collect()
+        join_closing("group's member", self.threads, recorder)?
+            .into_iter()
+            .collect()
     }
 }
 

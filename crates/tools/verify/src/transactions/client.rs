@@ -87,8 +87,16 @@ impl Client {
         })
     }
 
-    /// Runs one instance after the other, until the work is done.
+    /// Does the client's work. Another thread closes its consumer, because librdkafka has no time limit for that.
     pub(super) fn run(mut self) -> Result<()> {
+        let result = self.run_instances();
+        // If there is no thread, the closure and the client are dropped here.
+        let _ = std::thread::Builder::new().spawn(move || drop(self));
+        result
+    }
+
+    /// Runs one instance after the other, until the work is done.
+    fn run_instances(&mut self) -> Result<()> {
         while !self.signals.give_up.load(Ordering::Relaxed) {
             let mut instance = Instance::new(&self.plan, &self.recorder, self.number, TRANSACTION_TIMEOUT)?;
             match self.work(&mut instance) {
