@@ -5,6 +5,8 @@
 const POWER_ALL: &str = "power-all";
 /// The short run with most kinds of faults. Its nodes are secured.
 const EACH: &str = "each";
+/// The long run with secured nodes.
+const SECURED: &str = "secured";
 /// The number of faults of each kind in the long campaign. There are more kills.
 const FULL: u32 = 20;
 const FULL_KILLS: u32 = 200;
@@ -49,8 +51,11 @@ pub(super) fn full(can: &[String]) -> Vec<PlannedRun> {
     let times = |kind: &str| if kind == "kill" { FULL_KILLS } else { FULL };
     let each = all.iter().map(|kind| (*kind, vec![*kind], times(kind), false));
     let together: Vec<&str> = all.iter().copied().filter(|kind| *kind != POWER_ALL).collect();
-    let overlapping = [("overlapping", together, 3 * FULL, true)];
-    numbered(each.chain(overlapping), can)
+    let mixed = [
+        ("overlapping", together.clone(), 3 * FULL, true),
+        (SECURED, together, 3 * FULL, false),
+    ];
+    numbered(each.chain(mixed), can)
 }
 
 fn numbered<'a>(runs: impl IntoIterator<Item = (&'a str, Vec<&'a str>, u32, bool)>, can: &[String]) -> Vec<PlannedRun> {
@@ -63,7 +68,7 @@ fn numbered<'a>(runs: impl IntoIterator<Item = (&'a str, Vec<&'a str>, u32, bool
             kinds: kinds.into_iter().map(str::to_owned).collect(),
             faults,
             overlap,
-            secure: name == EACH,
+            secure: [EACH, SECURED].contains(&name),
             seed,
         })
         .collect()

@@ -9,6 +9,9 @@ use serde_json::Value;
 
 use crate::klamm_binary::klamm_binary;
 
+/// The file for the standard output of a run.
+const REPORT: &str = "verify.txt";
+
 /// The `klamm` binary.
 #[derive(Debug, Clone)]
 pub(super) struct Klamm {
@@ -49,7 +52,7 @@ impl Klamm {
         }
         fs::create_dir_all(out)?;
         eprintln!("klamm verify {}", arguments.join(" "));
-        let said = fs::File::create(out.join("verify.txt"))?;
+        let said = fs::File::create(out.join(REPORT))?;
         let status = Command::new(&self.program)
             .arg("verify")
             .args(arguments)
@@ -59,6 +62,10 @@ impl Klamm {
             .stdout(said)
             .status()
             .with_context(|| format!("{} can't be started", self.program.display()))?;
+        if !status.success() {
+            // The log of CI must name the violation, because the run's files don't outlive the machine.
+            eprint!("{}", fs::read_to_string(out.join(REPORT)).unwrap_or_default());
+        }
         // An aborted run has no summary.
         let summary = fs::read(out.join("summary.json"))
             .ok()
