@@ -12,11 +12,11 @@ const POOL_JOBS: usize = 16;
 /// Runs blocking work.
 #[derive(Debug, Clone)]
 pub enum BlockingPool {
-    /// On threads of the runtime's blocking pool.
+    /// Runs the work on threads of the runtime's blocking pool.
     Threads(Arc<Semaphore>),
-    /// On the calling task, for tests.
+    /// Runs the work on the calling task, for tests.
     Inline,
-    /// On the calling task, while the gate is open. The simulator closes it to stall the disk.
+    /// Runs the work on the calling task, once the flag is true. The simulator clears the flag to stall the disk.
     Gated(watch::Receiver<bool>),
 }
 

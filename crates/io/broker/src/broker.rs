@@ -37,18 +37,19 @@ use crate::replicas::{ReplicaManager, cleaner, directory_watch};
 use crate::replication::{ReplicaFetchers, ReplicationServer, report_isr_changes};
 use crate::transactions::TransactionCalls;
 
-/// Maximum partitions that wait for the ISR reporter. On overflow it searches all partitions.
+/// Capacity of the queue of partitions with an ISR change to send to the controller. If it overflows, the ISR reporter
+/// scans all partitions instead.
 const PROPOSALS_DEPTH: usize = 16_384;
-/// Maximum partitions that wait for a sync.
+/// Capacity of the queue of partitions that wait for an fsync.
 const FLUSHES_DEPTH: usize = 16_384;
-/// Maximum deletions that wait for their delay.
+/// Capacity of the queue of file deletions that wait for `file.delete.delay.ms`.
 const DELETIONS_DEPTH: usize = 16_384;
-/// Maximum bytes of recent batches that all logs keep in memory. Enough for 64 busy partitions. With thousands, followers read
-/// from the page cache.
+/// Maximum bytes of recent batches that all logs together keep in memory. This is enough for 64 busy partitions. With
+/// thousands of busy partitions, followers are served from the page cache.
 const TAILS_BYTES: usize = 64 << 20;
 
-/// How many session timeouts a registration is retried after its refusal as a duplicate. A dead process's session ends
-/// after one timeout, so a session that lasts longer belongs to another running process.
+/// A registration that is refused as a duplicate is retried for this many session timeouts. A dead process's session
+/// ends after one timeout, so a session that lasts longer belongs to another running process.
 const DUPLICATE_SESSIONS: u32 = 3;
 
 /// Everything that a broker needs from outside: disk, network, clock, configuration.
@@ -60,7 +61,7 @@ pub struct BrokerEnvironment {
     pub file_system: Arc<dyn FileSystem>,
     /// The connections to other nodes.
     pub network: Arc<dyn Network>,
-    /// The loaded stores and logins of `config.security`.
+    /// The keystores, truststores and login mechanisms, loaded from `config.security`.
     pub security: Arc<NodeSecurity>,
     /// This node's identity in messages to other nodes.
     pub identity: PeerIdentity,
@@ -293,7 +294,8 @@ impl Broker {
         self.faults.clone()
     }
 
-    /// Writes the incarnation and the cluster id to the data directories, after the controller has committed the registration.
+    /// Writes the cluster id, and this process's boot id and broker epoch, to the data directories. Call it after the
+    /// controller has committed the registration.
     ///
     /// # Errors
     /// A disk error, or a directory belongs to another cluster.

@@ -18,13 +18,14 @@ use crate::metrics::BrokerMetrics;
 pub struct BrokerShared {
     /// This broker.
     pub local: BrokerId,
-    /// Its broker epoch; [`BrokerEpoch::NONE`] before registration.
+    /// This broker's epoch, or [`BrokerEpoch::NONE`] before registration.
     pub broker_epoch: AtomicI64,
     /// The wall clock.
     pub clock: Arc<dyn Clock>,
-    /// The metadata as applied here.
+    /// The newest cluster metadata that this broker has applied.
     pub image: ArcSwap<MetadataImage>,
-    /// Whether the image shows replicas in full log directories. Appends check for them only if it does.
+    /// Whether the metadata shows any replica in a full log directory. If not, appends skip the check for such
+    /// replicas.
     pub any_full: AtomicBool,
     /// Reachability of the other brokers, as seen from here.
     pub peers: Peers,
@@ -32,7 +33,7 @@ pub struct BrokerShared {
     pub lag_time_max_ms: i64,
     /// Partitions whose ISR proposal waits to be sent.
     pub proposals: mpsc::Sender<TopicIdPartition>,
-    /// A proposal didn't fit into `proposals`, so the ISR reporter searches all partitions.
+    /// Set when an ISR proposal didn't fit into `proposals`. The ISR reporter then scans all partitions.
     pub proposals_overflowed: AtomicBool,
     /// Partitions whose log needs a sync before the periodic one.
     pub flushes: mpsc::Sender<FlushRequest>,
@@ -40,13 +41,13 @@ pub struct BrokerShared {
     pub deletions: mpsc::Sender<DeletionTask>,
     /// Notified when a directory is full: deletions no longer wait for their delay.
     pub hurry: Notify,
-    /// Until when this broker's view of its leaderships is reliable.
+    /// Until when this broker can be sure that it isn't fenced, and so still leads its partitions.
     pub lease: SessionLease,
     /// Budget for the recently appended batches that all logs keep in memory.
     pub tails: TailBudget,
-    /// Threads that are writing an append (WRITER-3).
+    /// The number of threads that are writing batches to a log right now (WRITER-3).
     pub writing: AtomicUsize,
-    /// When the warning about a process limit was last logged, in milliseconds since 1970.
+    /// When the warning about too many open files or too little memory was last logged, in milliseconds since 1970.
     pub limit_warned_at: AtomicI64,
     /// The broker's metrics.
     pub metrics: Arc<BrokerMetrics>,
@@ -57,11 +58,12 @@ pub struct BrokerShared {
 pub struct FlushRequest {
     /// The partition.
     pub partition: TopicIdPartition,
-    /// The latest time for the sync, from now.
+    /// The sync is due within this time from now.
     pub within: Duration,
 }
 
-/// Minimum time between two warnings about a process limit. Once the limit is reached, every append and flush hits it.
+/// Minimum time between two warnings about too many open files or too little memory. Every append and flush would log
+/// one.
 const LIMIT_WARNING_MS: u64 = 10_000;
 
 impl BrokerShared {

@@ -45,7 +45,7 @@ pub struct BrokerContext {
     pub groups: Arc<GroupCoordinator>,
     /// The transaction coordinator, and the calls to those of other brokers.
     pub(crate) transaction_calls: Arc<TransactionCalls>,
-    /// The loaded stores and logins of `config.security`.
+    /// The keystores, truststores and login mechanisms, loaded from `config.security`.
     pub security: Arc<NodeSecurity>,
     /// The clients' quotas.
     pub quotas: ClientQuotas,
@@ -76,7 +76,7 @@ pub struct ApiRequest {
     pub header: RequestHeader,
     /// The encoded body.
     pub body: Bytes,
-    /// The connection that it came over.
+    /// The connection that the request arrived on.
     pub client: Arc<ClientConnection>,
 }
 
@@ -105,7 +105,7 @@ pub struct ClientConnection {
     pub may_use_tokens: bool,
     /// The connection's id, unique in this process.
     pub id: u64,
-    /// When it was accepted.
+    /// When the connection was accepted.
     pub opened: Instant,
     /// The client's software, if its ApiVersions request named it.
     pub software: OnceLock<ClientSoftware>,

@@ -23,7 +23,8 @@ impl FaultSink {
         (Self(Arc::new(tx)), rx)
     }
 
-    /// Reports a fault (promise DISK). Only the first one counts.
+    /// Reports a fault that must end the process, such as the loss of the last disk (promise DISK). Later reports are
+    /// ignored.
     pub fn report(&self, reason: String) {
         self.0.send_if_modified(|fault| {
             let first = fault.is_none();

@@ -128,7 +128,7 @@ impl<'a> RequestAccess<'a> {
         self.record(action, verdict, purpose)
     }
 
-    /// Returns whether the verdict allows the action.
+    /// Reports the authorizer's verdict for the audit log. Returns whether the verdict allows the action.
     fn record(&self, action: Action<'_>, verdict: Verdict<'_>, purpose: Purpose) -> bool {
         let entry = AuditEntry {
             requester: self.client.requester(),

@@ -1,7 +1,8 @@
 //! Logs the authorizer's verdicts, with the target and in the form of Kafka's audit log.
 //!
-//! Refusals are INFO, permissions DEBUG, and the checks that filter a list TRACE. Clients choose the names in a line
-//! and the number of refusals. So names are cut and escaped, and the lines of a second are limited.
+//! Refusals are logged at INFO, granted requests at DEBUG, and the checks that filter a list at TRACE. Clients control
+//! the names in a line and the number of refusals. So names are shortened and escaped, and the number of lines per
+//! second is limited.
 
 use std::collections::HashSet;
 use std::fmt::{self, Write};
@@ -22,7 +23,7 @@ const LINES_MAX: usize = 1_000;
 pub(super) enum Purpose {
     /// The request names the resource.
     Named,
-    /// The response leaves out what the client may not see.
+    /// The check filters a list: the response omits the resources that the client may not see.
     Filter,
 }
 
@@ -34,7 +35,7 @@ pub(super) struct AuditEntry<'a> {
     pub(super) verdict: Verdict<'a>,
 }
 
-/// The current second, and the hashes of its refusals.
+/// The refusals logged in the current second, as hashes, so that repeated ones can be skipped.
 #[derive(Debug, Default)]
 pub(super) struct AuditLog(Mutex<(i64, HashSet<u64>)>);
 
@@ -56,7 +57,8 @@ impl AuditLog {
         }
     }
 
-    /// The refusal's number in its second. `None` if it repeats one of them, or exceeds the limit.
+    /// Counts a refusal, and returns its number within this second. Returns `None` if it must not be logged, because it
+    /// is a repeat or exceeds the limit per second.
     fn admit(&self, entry: &AuditEntry<'_>, second: i64) -> Option<usize> {
         let (current, seen) = &mut *self.0.lock();
         if std::mem::replace(current, second) != second {

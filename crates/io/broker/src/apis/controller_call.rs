@@ -17,7 +17,7 @@ use crate::metadata::ControllerError;
 
 /// Minimum wait for the controller. With less time than an election takes, a client would never get an answer.
 const WAIT_MIN: Duration = Duration::from_secs(1);
-/// For requests without a timeout: half of the clients' default `request.timeout.ms`.
+/// The timeout for requests that have no timeout field: half of the clients' default `request.timeout.ms`.
 pub(super) const DEFAULT_TIMEOUT_MS: i32 = 15_000;
 
 /// An error code with its message, for a request that failed as a whole (Kafka: `ApiError`).
@@ -47,7 +47,8 @@ impl From<ControllerError> for ApiError {
     }
 }
 
-/// Asks the active controller. This broker has applied the change when the response comes, so that the client finds it.
+/// Sends a request to the active controller. Returns after this broker has applied the change, so that the client's
+/// next request sees it.
 ///
 /// # Errors
 /// The request failed as a whole, or no answer came.

@@ -7,7 +7,7 @@ use crate::apis::records::fetch_session_cache::FetchSessionCache;
 use crate::apis::records::producer_ids::ProducerIdAllocator;
 use crate::apis::topics::creation_warnings::CreationWarnings;
 
-/// The state of one broker.
+/// The state that the API handlers of one broker keep between requests.
 #[derive(Debug)]
 pub struct ApiState {
     pub(super) fetch_sessions: FetchSessionCache,

@@ -17,7 +17,7 @@ use crate::context::{ApiRequest, BrokerContext};
 
 type Handler = fn(Arc<BrokerContext>, ApiRequest) -> Handling;
 
-/// Makes the response with this error for a client that lacks the permission.
+/// A function that builds an API's error response for a client that lacks the permission.
 type Refuse = fn(&ApiRequest, &ApiError) -> Handled;
 
 /// One API with its handler, and the permissions that its clients need.
@@ -156,7 +156,7 @@ static TABLE: &[ApiRow] = rows! {
 };
 
 impl ApiRow {
-    /// The response for a client that lacks the permission for a request on the cluster.
+    /// Checks an API that needs a permission on the cluster. Returns the error response if the client lacks it.
     fn refusal(&self, broker: &BrokerContext, request: &ApiRequest) -> Option<Handled> {
         let Access::Cluster { rule, refuse } = self.access else {
             return None;

@@ -64,7 +64,7 @@ pub struct ClientQuotas {
     rates: Mutex<ClientMap<RateKey, Rate>>,
 }
 
-/// A recorded use, and its throttle time.
+/// One use of a quota that was recorded for a client, and the resulting throttle time.
 #[derive(Debug)]
 pub(crate) struct Charge {
     key: RateKey,
@@ -74,7 +74,8 @@ pub(crate) struct Charge {
 }
 
 impl Charge {
-    /// Whether this is the client's only recent use. If it alone exceeds the quota, a retry after waiting would, too.
+    /// Whether the client has used nothing else recently. Then a request above the quota would exceed it after any
+    /// wait.
     pub(crate) fn is_alone(&self) -> bool {
         self.is_alone
     }

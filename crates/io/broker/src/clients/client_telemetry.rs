@@ -31,7 +31,7 @@ pub struct ClientTelemetry {
     max_bytes: usize,
     clock: Arc<dyn Clock>,
     pool: BlockingPool,
-    /// Held while a push is parsed, so that only one uses memory for it.
+    /// Held while a client's metrics are parsed. Parsing needs much memory, so only one push is parsed at a time.
     reading: tokio::sync::Mutex<()>,
     state: Mutex<State>,
 }
@@ -154,8 +154,8 @@ impl Collector for ClientTelemetry {
     }
 }
 
-/// The type of a pushed metric. Clients send each value of a histogram or counter as a metric of its own, and
-/// Prometheus reserves their suffixes. So a metric with such a suffix gets no type.
+/// The Prometheus type of a pushed metric. Clients send each value of a histogram or counter as a separate metric.
+/// Prometheus reserves the suffixes of such names for its own types, so these metrics are exported as untyped.
 fn type_of(name: &str) -> MetricType {
     let is_part = ["_count", "_sum", "_total"].iter().any(|suffix| name.ends_with(suffix));
     if is_part {
@@ -165,7 +165,7 @@ fn type_of(name: &str) -> MetricType {
     }
 }
 
-/// The labels of one value: the client's, in the order of [`OWN_LABELS`], and those that the client sent.
+/// The labels of one metric value: those that identify the client, in the order of [`OWN_LABELS`], and those it sent.
 #[derive(Debug)]
 struct Labels<'a> {
     who: [&'a String; 4],
@@ -191,7 +191,7 @@ impl EncodeLabelSet for Labels<'_> {
 }
 
 impl State {
-    /// Updates the subscriptions if the image has other ones.
+    /// Rebuilds the subscriptions if their configurations in the metadata image have changed.
     fn follow(&mut self, image: &MetadataImage) {
         let same = image
             .client_metrics()

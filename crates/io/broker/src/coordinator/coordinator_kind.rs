@@ -11,7 +11,7 @@ use super::shard_metrics::LoadMetrics;
 
 /// One kind of coordinator: its topic, its shards, its settings.
 pub(super) trait CoordinatorKind: Debug + Send + Sync + 'static {
-    /// Decides the requests for one partition.
+    /// The coordinator's state for one partition of its topic. It decides that partition's requests.
     type Shard: CoordinatorShard;
 
     /// The topic that holds the coordinator's records.
@@ -23,7 +23,8 @@ pub(super) trait CoordinatorKind: Debug + Send + Sync + 'static {
     /// The part of the metadata that shards see.
     fn cluster(image: &ImageView) -> &<Self::Shard as CoordinatorShard>::Cluster;
 
-    /// How long a response waits until its records are committed, and a request for its place in the queue.
+    /// Maximum wait for a response's records to be committed. It also limits a request's wait for room in the shard's
+    /// queue.
     fn commit_timeout(&self) -> Duration;
 
     /// The metrics that this coordinator's shards update.

@@ -17,7 +17,7 @@ use super::shard_task::ShardTask;
 use crate::partition::Partition;
 use crate::replicas::ReplicaManager;
 
-/// A shard led here. Dropping it ends its task.
+/// The coordinator's state (shard) for one partition that this broker leads. Dropping it ends the shard's task.
 #[derive(Debug)]
 struct LedShard<Kind: CoordinatorKind> {
     topic_id: TopicId,
@@ -36,7 +36,7 @@ pub(super) struct CoordinatorRuntime<Kind: CoordinatorKind> {
 }
 
 impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
-    /// Runs no shard until the first image.
+    /// Creates the runtime. It starts shards when the first metadata image arrives.
     pub(super) fn new(kind: Kind, replicas: Arc<ReplicaManager>) -> Self {
         Self {
             kind: Arc::new(kind),

@@ -1,5 +1,5 @@
-//! Replies that wait for the high watermark (CO-2). Needed offsets and deadlines both ascend, so that replies leave the
-//! queue in the order in which they came.
+//! A coordinator's replies that wait until their records are committed (CO-2). Their offsets and deadlines both ascend,
+//! so replies leave the queue in the order in which they entered it.
 
 use std::collections::VecDeque;
 
@@ -10,7 +10,7 @@ use types::Offset;
 /// One reply and the condition for sending it.
 #[derive(Debug)]
 struct Held<Response> {
-    /// The high watermark that releases it.
+    /// The reply is sent when the high watermark reaches this offset.
     needs: Offset,
     deadline: Instant,
     reply: Reply<Response>,

@@ -19,8 +19,8 @@ impl ImageSource for BrokerShared {
     }
 }
 
-/// The newest image, with the metadata offset of the last change of its topics or ACLs. Most changes concern leaders
-/// and ISRs, and give a group no reason to look at its topics again.
+/// The newest metadata image, with the metadata offset at which topics or ACLs last changed. Most changes concern only
+/// leaders and ISRs, and after those a group needn't check its subscribed topics again.
 #[derive(Debug, Default)]
 pub(super) struct ImageView {
     pub(super) image: Arc<MetadataImage>,

@@ -3,7 +3,8 @@
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// Shared by the shards that begin to load together. It is logged when the last of them has loaded or lost its leadership.
+/// Totals of the coordinator partitions (shards) that begin to load together. They are logged in one line when the last
+/// shard has loaded or lost its leadership.
 #[derive(Debug)]
 pub(super) struct LoadRound {
     topic: &'static str,

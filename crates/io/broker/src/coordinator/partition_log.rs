@@ -24,7 +24,8 @@ pub(super) struct PartitionLog {
     leader_epoch: LeaderEpoch,
     pool: BlockingPool,
     waiter: ReadWaiter,
-    /// Whether the partition will wake the waiter, or has done so since the last [`ShardLog::woken`].
+    /// Whether the waiter is registered with the partition. It stays set after a wake-up, until [`ShardLog::woken`]
+    /// sees that.
     armed: AtomicBool,
 }
 

@@ -19,7 +19,7 @@ pub(super) enum Phase {
     Loading,
     /// It decides requests.
     Active,
-    /// Its leadership is over.
+    /// This broker no longer leads the shard's partition.
     Over,
 }
 

@@ -59,7 +59,7 @@ pub(crate) trait ShardLog: Debug + Send + Sync + 'static {
     /// The log can't be read, with the reason.
     fn read(&self, from: Offset) -> BoxFuture<'_, Result<ReadChunk, String>>;
 
-    /// Begins to record changes of the high watermark and of the role, for [`ShardLog::woken`].
+    /// Starts to watch the high watermark and the replica's role. A later change wakes [`ShardLog::woken`].
     fn arm(&self);
 
     /// Waits for a change since [`ShardLog::arm`]. It may wake spuriously. Dropping the future loses no change.

@@ -19,7 +19,7 @@ pub(super) struct LoadMetrics {
     pub(super) entries: Gauge,
 }
 
-/// One shard's part of the gauges. Dropping it subtracts that part.
+/// One shard's contribution to the coordinator's gauges. Dropping it subtracts the contribution.
 #[derive(Debug)]
 pub(super) struct ShardMetrics {
     metrics: LoadMetrics,

@@ -23,9 +23,9 @@ use super::shard_handle::{Operation, Phase, ShardHandle, ShardState, Write};
 use super::shard_log::{InTransaction, ShardLog};
 use super::shard_metrics::ShardMetrics;
 
-/// Operations that wait for a shard. A request that finds the queue full waits for a place, up to the commit timeout.
+/// Capacity of a shard's request queue. If it is full, a request waits for room, up to the commit timeout.
 const QUEUED_OPERATIONS: usize = 1_024;
-/// Operations applied before the high watermark is read again.
+/// Maximum requests that a shard handles before it reads the high watermark again.
 const OPERATIONS_PER_STEP: usize = 64;
 /// Tombstones in one batch. Each has about 100 bytes, so that the batch stays far below any limit.
 const TOMBSTONES_PER_BATCH: usize = 4_000;
@@ -47,12 +47,12 @@ pub(super) struct ShardTask<Kind: CoordinatorKind> {
     operations: mpsc::Receiver<Operation<Kind>>,
     state: Arc<ShardState<Kind>>,
     shard: Kind::Shard,
-    /// Requests without a response.
+    /// The response channels of the requests that aren't answered yet.
     waiting: HashMap<ReplyToken, oneshot::Sender<Response<Kind>>>,
     next_token: u64,
     held: HeldReplies<Response<Kind>>,
     high_watermark: Offset,
-    /// The next attempt to remove records about deleted topics, after a refused one.
+    /// When to retry removing the records about deleted topics, if the log refused the last attempt.
     removal_at: Option<Instant>,
     metrics: ShardMetrics,
     /// The shards that began to load together with this one. Dropped when this shard is loaded.
@@ -178,8 +178,8 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
                     let is_scrape = Kind::is_scrape(&operation.request);
                     self.decide(operation);
                     if is_scrape {
-                        // A scrape changes nothing, so the rest of the step is skipped: it takes the partition's lock
-                        // (SCRAPE-1).
+                        // A request for metrics changes nothing. So it skips the rest of the step, which takes the
+                        // partition's lock. Metrics must never wait for that lock (SCRAPE-1).
                         continue;
                     }
                     for _ in 1..OPERATIONS_PER_STEP {
@@ -262,7 +262,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         self.execute_as(Write::Records, effects);
     }
 
-    /// Appends, replays and replies, as the contract of the `coordinator` crate says.
+    /// Carries out a shard's decision: appends its records, replays them into the shard, and replies.
     fn execute_as(&mut self, write: Write, effects: ShardEffects<Kind::Shard>) {
         let appended = match write {
             Write::Records => self.append(&effects.records, None),
@@ -294,7 +294,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         Ok(())
     }
 
-    /// Appends the records as one batch and replays them. Only tombstones may be too many for one batch.
+    /// Appends the records as one batch and replays them. Only a list of tombstones may be split into several batches.
     fn append(&mut self, records: &[CoordinatorRecord], transaction: Option<InTransaction>) -> Result<(), ErrorCode> {
         let producer_id = transaction.map(|transaction| transaction.producer.id);
         let all_tombstones = records.iter().all(|record| record.value.is_none());
@@ -355,7 +355,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         }
     }
 
-    /// Responds to every request: the leadership is over (CO-3).
+    /// Answers all pending requests, because this broker no longer leads the partition (CO-3).
     fn unload(&mut self) {
         self.state.set(Phase::Over);
         self.operations.close();

@@ -1,4 +1,4 @@
-//! The coordinator of transactional ids. `transactions/` writes its markers.
+//! The transaction coordinator. The module `transactions` sends its commit and abort markers to the partitions.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -24,7 +24,7 @@ use crate::transactions::TransactionCalls;
 /// The topic that holds the transactional ids.
 pub(crate) const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 
-/// How long a response waits for its record. A dead follower leaves the ISR sooner.
+/// Maximum wait for a response's record to be committed. A dead follower leaves the ISR within this time.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
@@ -94,7 +94,7 @@ pub(crate) struct TransactionCoordinator {
 }
 
 impl TransactionCoordinator {
-    /// Coordinates nothing until the first image.
+    /// Creates the coordinator. It loads its transactions when the first metadata image arrives.
     pub(crate) fn new(
         replicas: Arc<ReplicaManager>,
         config: &config::TransactionConfig,
@@ -133,7 +133,8 @@ impl TransactionCoordinator {
         self.ask(transactional_id, TransactionRequest::Producer(request)).await
     }
 
-    /// Sends a request to the shard of a transactional id. A refusal is an error.
+    /// Sends a request to the shard of a transactional id. If the shard refuses the request, its code is returned as
+    /// `Err`.
     pub(crate) async fn ask(
         &self,
         transactional_id: &str,
@@ -144,7 +145,8 @@ impl TransactionCoordinator {
             return Err(ErrorCode::InvalidRequest);
         }
         if self.host.image.load().level() < Level::TRANSACTIONS {
-            // The upgrade isn't finished. The client then calls FindCoordinator, whose error says so.
+            // Transactions are off until the cluster's upgrade is finished. After NOT_COORDINATOR the client calls
+            // FindCoordinator, whose error message explains that.
             return Err(ErrorCode::NotCoordinator);
         }
         self.runtime

@@ -24,7 +24,7 @@ const METADATA_TOPIC: &str = "__cluster_metadata";
 pub(crate) struct DataDirectory {
     /// Its health.
     pub(crate) health: Arc<DirectoryHealth>,
-    /// `None` if it was offline at the start.
+    /// The opened directory, or `None` if it was offline at the start.
     pub(crate) open: Option<OpenDirectory>,
 }
 
@@ -42,9 +42,9 @@ pub(crate) struct OpenDirectory {
 /// Why a directory can't be opened.
 #[derive(Debug)]
 pub(crate) enum UseError {
-    /// It belongs to another node or process. The start fails, because only the operator can correct this.
+    /// The directory belongs to another node or process. The start fails, because only the operator can correct this.
     Foreign(LogManagerError),
-    /// It is unreadable or invalid. The other directories are used without it.
+    /// The directory is unreadable or invalid. The broker starts with the other directories.
     Broken(DirectoryError),
 }
 
@@ -102,7 +102,7 @@ impl DataDirectory {
 #[derive(Debug, Default)]
 pub(crate) struct LoadedDirectory {
     pub(crate) logs: HashMap<TopicIdPartition, FoundLog>,
-    /// Unsynced writes may be lost.
+    /// Whether writes that weren't synced before the last stop may be lost.
     pub(crate) synced_only: bool,
     pub(crate) unclean_partitions: Vec<TopicIdPartition>,
     /// Logs that couldn't be opened because the directory is full.
@@ -113,9 +113,10 @@ pub(crate) struct LoadedDirectory {
 /// How the directory was left by the last process.
 #[derive(Debug, Clone, Copy)]
 struct LastEnd {
-    /// It has the clean-shutdown marker.
+    /// The directory has the clean-shutdown marker.
     clean: bool,
-    /// It has no incarnation, because the broker never registered or a write or sync failed.
+    /// The directory has no incarnation file (boot id and broker epoch): the broker never registered, or a write or
+    /// sync failed.
     unmarked: bool,
 }
 
@@ -150,8 +151,8 @@ pub(crate) fn load(
         tracing::warn!(path = %directory.path().display(), "this is a copy of a data directory in use: it counts as unclean");
     }
     let mut loaded = LoadedDirectory {
-        // Without an incarnation, the clean-shutdown marker proves nothing. A wiped directory has the marker, too, if
-        // the broker was stopped before it found a controller.
+        // Without an incarnation file, the clean-shutdown marker doesn't prove that the data is complete. A wiped
+        // directory has the marker, too, if the broker was stopped before it found a controller.
         synced_only: incarnation
             .as_ref()
             .is_none_or(|last| is_copy || (!last_end.clean && last.boot_id != *boot)),
@@ -198,8 +199,8 @@ pub(crate) fn load(
         };
         loaded.logs.insert(id, found);
     }
-    // A lowered recovery point must be durable before the next append. The clean-shutdown marker is removed, because from here
-    // on a kill must not look clean.
+    // A lowered recovery point must be durable before the next append. The clean-shutdown marker is removed, so that a
+    // crash from here on isn't mistaken for a clean shutdown.
     match directory.write_checkpoint(Checkpoint::RecoveryPoint, &recovered) {
         // A full directory accepts no appends until the checkpoint is written (HEALTH-3).
         Err(error) if error.is_full() => directory.health().note_full(),
@@ -226,7 +227,7 @@ fn open_place(
     now: TimestampMs,
 ) -> Result<Option<OpenedPlace>, LogManagerError> {
     if directory.is_left(&place.partition)? {
-        // Another directory holds the current log (MOVE-3 of `storage`), or may hold it.
+        // The log was moving to another data directory, which may hold the newer copy (MOVE-3 of `storage`).
         tracing::warn!(path = %place.path.display(), "not loading a log that has moved to another directory");
         return Ok(None);
     }

@@ -6,8 +6,8 @@ use types::{BootId, ProducerId, TimestampMs};
 
 use super::{FoundLog, FoundLogs, LogManager, LogManagerError, RecoveryThreads, data_directory, on_threads};
 
-/// Producer ids in the logs count only below this limit. No cluster has allocated so many, and a client that invents a
-/// higher id must not use up the ids.
+/// The search for the highest producer id in the logs ignores ids from this limit on. No cluster has allocated so many,
+/// and a client that invents a huge id must not exhaust the id range.
 const PLAUSIBLE_PRODUCER_IDS: ProducerId = ProducerId(1 << 48);
 
 impl FoundLogs {
@@ -47,8 +47,8 @@ impl LogManager {
                 return Ok(());
             };
             let loaded = loaded?;
-            // After a power cut, even a partition's whole directory may be missing, so the broker as a whole is unclean. The same
-            // holds for a directory without an incarnation.
+            // After a power cut, a partition's whole directory may be missing, so the whole broker counts as unclean.
+            // The same holds if a data directory has no incarnation file (its record of the last registration).
             found.unclean |= loaded.synced_only;
             epochs.push(loaded.previous_epoch);
             found.unclean_partitions.extend(loaded.unclean_partitions);
@@ -67,7 +67,7 @@ impl LogManager {
             }
             Ok(())
         })?;
-        // Different incarnations mean that a directory was swapped or restored from a backup.
+        // Directories that store different broker epochs show that one was swapped or restored from a backup.
         found.unclean |= epochs.windows(2).any(|pair| pair.first() != pair.last());
         found.previous_epoch = epochs
             .first()

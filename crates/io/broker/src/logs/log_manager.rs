@@ -46,9 +46,9 @@ pub struct FoundLog {
 pub struct FoundLogs {
     /// The open logs.
     pub logs: HashMap<TopicIdPartition, FoundLog>,
-    /// The whole broker counts as unclean.
+    /// Any replica on this broker may have lost records in the last shutdown.
     pub unclean: bool,
-    /// Partitions that count as unclean.
+    /// The partitions whose replica may have lost records in the last shutdown.
     pub unclean_partitions: Vec<TopicIdPartition>,
     /// The last broker epoch, if all directories store the same one.
     pub previous_epoch: Option<BrokerEpoch>,
@@ -64,7 +64,7 @@ pub struct LogManager {
     pub(super) partitions: Mutex<Vec<usize>>,
     /// The oldest running disk call of each directory, and when it was first seen.
     pub(super) pending: Mutex<Vec<Option<(u64, Instant)>>>,
-    /// This process's incarnation, once it is registered.
+    /// This process's boot id and broker epoch, once it is registered.
     pub(super) incarnation: Mutex<Option<Incarnation>>,
     /// Logs that the start couldn't open because their directory was full.
     pub(super) unopened: Mutex<BTreeMap<(TopicIdPartition, usize), UnopenedLog>>,
@@ -167,7 +167,7 @@ impl LogManager {
         self.directories.iter().any(|directory| directory.health.is_offline())
     }
 
-    /// The age of the oldest running write or sync. One that hangs takes its directory offline.
+    /// Returns the age of the oldest running write or sync. If one hangs, its directory is taken offline.
     ///
     /// Call it several times a second, from a task that never waits for a disk.
     pub fn watch_pending(&self, now: Instant) -> Duration {
@@ -325,7 +325,7 @@ impl LogManager {
         Ok(log)
     }
 
-    /// Counts one more partition in this directory.
+    /// Increments the partition count of directory `at`. New partitions go to the directory with the lowest count.
     pub fn take_place(&self, at: usize) {
         if let Some(count) = self.partitions.lock().get_mut(at) {
             *count += 1;

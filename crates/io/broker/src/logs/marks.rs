@@ -1,4 +1,5 @@
-//! The incarnation that marks a data directory as trustworthy for the next start (UNCLEAN-1).
+//! Writes and removes a data directory's incarnation file, which holds the boot id and the broker epoch. The next start
+//! uses it to tell whether the directory may have lost writes (UNCLEAN-1).
 //!
 //! MARK-1: when a directory has lost writes, its incarnation is removed, so that the next start is unclean. If the disk hangs
 //! or is read-only, the other directories' incarnations are removed instead. One missing incarnation makes the whole broker
@@ -10,8 +11,8 @@ use types::{BootId, BrokerEpoch};
 use super::{LogManager, LogManagerError};
 
 impl LogManager {
-    /// Writes the incarnation, after the controller has committed the registration. A full directory gets it later. Until then it
-    /// counts as unclean, which is safe.
+    /// Writes the boot id and broker epoch to each directory, after the controller has committed the registration. A
+    /// full directory gets them later. Until then a restart treats it as unclean, which is safe.
     ///
     /// # Errors
     /// A disk error.
@@ -55,7 +56,7 @@ impl LogManager {
         self.healths().any(|health| health.is_wrongly_marked())
     }
 
-    /// Removes one directory's incarnation (MARK-1). Blocks on the disk.
+    /// Deletes one directory's incarnation file, so that the next start is unclean (MARK-1). Blocks on the disk.
     pub(crate) fn unmark(&self, at: usize) {
         self.health(at).unmark();
         if let Ok(directory) = self.open_directory(at)

@@ -64,8 +64,8 @@ impl LogManager {
 
     /// Completes or undoes moves that a previous process didn't finish (MOVE-3 of `storage`).
     ///
-    /// A log that is marked as left is deleted if another directory holds its successor. Otherwise its mark is removed. While a
-    /// directory is unreadable the successor may be there, so the mark stays and the log isn't loaded.
+    /// A move marks the old log as "left". That log is deleted if another directory holds the new copy, and otherwise
+    /// the mark is removed. An unreadable directory may hold the copy, so then the mark stays and the log isn't loaded.
     pub(super) fn settle_moves(&self) -> Result<(), LogManagerError> {
         self.in_each(|at, directory, _| {
             for place in directory.partitions()? {
@@ -99,7 +99,7 @@ impl LogManager {
             });
         }
         if goes_on {
-            // If the rename fails, the log keeps its mark and isn't loaded.
+            // If the rename fails, the old log stays marked as moved away, and isn't loaded.
             for retired in directory.retire_partitions(&[(&left.partition, topic_id.0)])? {
                 let open = self.directories.get(at).and_then(|data| data.open.as_ref());
                 if let (Ok(Some(removal)), Some(open)) = (retired, open) {

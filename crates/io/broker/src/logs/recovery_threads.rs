@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 pub enum RecoveryThreads {
     /// Only the calling thread, in order: the simulator's runs must be repeatable.
     Caller,
-    /// This many for each directory.
+    /// This number of threads for each data directory.
     PerDirectory(usize),
 }
 

@@ -27,7 +27,7 @@ pub(crate) struct UnopenedLog {
 }
 
 impl UnopenedLog {
-    /// Its entry in a checkpoint.
+    /// This log's entry for the given checkpoint file.
     pub(crate) fn entry(&self, checkpoint: Checkpoint) -> Option<CheckpointEntry> {
         let offset = match checkpoint {
             Checkpoint::RecoveryPoint => self.input.recovery_point,
@@ -73,7 +73,8 @@ impl LogManager {
         (new, None)
     }
 
-    /// Notes that the replica's log is open. An unopened log of an earlier topic with the same name was deleted.
+    /// Notes that the replica's log is open. Also forgets an unopened log of an earlier topic with the same name, now
+    /// deleted.
     pub(super) fn on_opened(&self, at: usize, id: TopicIdPartition, partition: &TopicPartition) {
         let awaited = self.awaits_rewriting(at);
         self.unopened.lock().retain(|(other, place), log| {
@@ -89,7 +90,8 @@ impl LogManager {
         }
     }
 
-    /// Whether the directory must stay without an incarnation (UNOPENED-2).
+    /// Whether the directory has unopened logs whose unsynced records must be written again. Until then it gets no
+    /// incarnation file, so that the next start is unclean, too (UNOPENED-2).
     pub(super) fn awaits_rewriting(&self, at: usize) -> bool {
         let unopened = self.unopened.lock();
         let mut here = unopened.iter().filter(|((_, place), _)| *place == at);
@@ -110,8 +112,8 @@ impl LogManager {
         }
         let named: HashSet<&TopicPartition> = entries.iter().map(|entry| &entry.partition).collect();
         if checkpoint == Checkpoint::RecoveryPoint {
-            // Forgets the opened logs that now have entries of their own. This checkpoint is written first, and the
-            // other checkpoints name the same replicas.
+            // A log that has been opened since, and has its own entry, is no longer tracked here. One checkpoint is
+            // enough to decide that: it is written first, and the others list the same replicas.
             unopened.retain(|(_, place), log| *place != at || !log.is_open || !named.contains(&log.partition));
         }
         let here = unopened.iter().filter(|((_, place), _)| *place == at);

@@ -15,14 +15,14 @@ const QUEUE_DEPTH: usize = 256;
 /// The session's handle to the applier.
 #[derive(Debug)]
 pub(super) struct Applier {
-    /// Chunks in the feed's order.
+    /// Queues chunks of metadata records, in the order in which the controller sent them.
     pub(super) chunks: mpsc::Sender<MetadataChunk>,
     /// Counts chunks that could not be applied. The session then reconnects from the last applied offset.
     pub(super) misfits: watch::Receiver<u64>,
 }
 
 impl Applier {
-    /// Starts on the current runtime.
+    /// Starts the applier's task on the current runtime.
     pub(super) fn start(publisher: Arc<MetadataPublisher>) -> Self {
         let (chunks, rx) = mpsc::channel(QUEUE_DEPTH);
         let (misfits_tx, misfits) = watch::channel(0);

@@ -99,7 +99,7 @@ impl ControllerClient {
         *self.active.lock() = Some(address.clone());
     }
 
-    /// Takes over the active controller's address from the answer of an inactive one, if it names one.
+    /// Remembers the active controller's address, if the answer of an inactive controller names it.
     pub fn note_not_active(&self, answer: &NotActive) {
         *self.active.lock() = answer.address(&self.listener_name);
     }
@@ -218,7 +218,7 @@ impl ControllerClient {
         self.status_with_digest(None, deadline).await
     }
 
-    /// The cluster's level, and the releases of the brokers and of the quorum's members.
+    /// The cluster's format level (see `docs/upgrades.md`), and the releases that the brokers and controllers run.
     pub(crate) async fn versions(&self, quorum: &QuorumStatusReply) -> ClusterVersions {
         let controllers = controller_releases(self.network.as_ref(), &self.identity, quorum, &self.listener_name).await;
         let image = self.host.image.load();

@@ -9,7 +9,7 @@ use std::time::Duration;
 use rpc::PeerAddress;
 use tokio::time::Instant;
 
-/// A shorter search isn't logged.
+/// The first warning is logged after no active controller was found for this time.
 const PATIENCE: Duration = Duration::from_secs(5);
 /// Interval between two warnings.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);

@@ -35,7 +35,7 @@ impl SessionLease {
         self.0.lock().is_some_and(|until| Instant::now() >= until)
     }
 
-    /// Waits until the lease is over, including renewals.
+    /// Waits until the lease has expired. A renewal meanwhile extends the wait.
     pub(crate) async fn over(&self) {
         loop {
             let until = *self.0.lock();
@@ -53,7 +53,7 @@ impl SessionLease {
 pub(crate) struct Renewals(VecDeque<(MetadataOffset, Instant)>);
 
 impl Renewals {
-    /// Adds a reply: its lease, and the controller's metadata offset.
+    /// Remembers a heartbeat reply, which extends the lease to `until` once this broker has applied `metadata_offset`.
     pub(crate) fn answered(&mut self, until: Instant, metadata_offset: MetadataOffset) {
         match self.0.back_mut() {
             // Same offset, so one entry is enough.

@@ -25,32 +25,33 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 use types::BrokerId;
 
-/// How long a leader counts as lost (PEER-1): longer than it usually takes to fence a broker. Afterwards Metadata names
-/// the leader again, because only this broker may be unable to reach it.
+/// How long Metadata responses omit a leader whose replication stream broke (PEER-1). Fencing a dead broker usually
+/// takes less. Afterwards the leader is named again, because it may be unreachable only from this broker.
 const LOST_FOR: Duration = Duration::from_secs(2);
 /// How long a fenced broker stays listed (PEER-2): long enough for each of its clients to request Metadata once.
 const LISTED_FOR: Duration = Duration::from_secs(5);
 /// A fenced broker that was silent this long counts as hanging. This is shorter than the session timeout, after which
 /// hanging brokers are fenced.
 const HANGS_AFTER: Duration = Duration::from_secs(1);
-/// Maximum wait for a lost leader's successor (PEER-4). Fencing a broker usually takes less, even on the active
-/// controller's node. The wait also delays later responses on the connection.
+/// How long a Metadata request waits for an unreachable leader to be replaced (PEER-4). Fencing usually takes less,
+/// even if the active controller died with the broker. The wait also delays later responses on the connection.
 const REPLACED_WITHIN: Duration = Duration::from_millis(400);
 
-/// A message of the leader counts for a new client if it is at most this old.
+/// For a new client's Metadata request, a message from a leader proves that it is alive if it is at most this old.
 const FRESH: Duration = Duration::from_millis(50);
-/// Maximum wait of a new client (PEER-3). Fencing a hanging broker takes less, even on the active controller's node.
+/// How long a new client's Metadata request waits for the leaders' signs of life (PEER-3). Fencing a hanging broker
+/// takes less, even if the active controller hangs with it.
 const SPEAKS_WITHIN: Duration = Duration::from_millis(3_500);
-/// Maximum wait of other clients (PEER-3). Even a busy machine reports closed connections sooner. The wait also delays
-/// later responses on the connection.
+/// How long an established client's Metadata request waits for the leaders' signs of life (PEER-3). Even a busy machine
+/// notices a closed connection sooner. The wait also delays later responses on the connection.
 const SPEAKS_SOON: Duration = Duration::from_millis(100);
 
 /// The client that asks for Metadata (PEER-3).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Asker {
-    /// Its connection is new.
+    /// The client has just connected.
     New,
-    /// It has asked before.
+    /// The client has been connected for a while.
     Known,
 }
 
@@ -58,7 +59,7 @@ pub(crate) enum Asker {
 #[derive(Debug)]
 pub struct Peers {
     noticed: Mutex<Noticed>,
-    /// Number of the newest probe. Each replication stream sends one when it changes.
+    /// Sequence number of the newest liveness probe. When it changes, each replication stream probes its leader.
     asked: watch::Sender<u64>,
     /// Changes when a waiting Metadata request should check again.
     progress: watch::Sender<u64>,
@@ -68,7 +69,7 @@ pub struct Peers {
 struct Noticed {
     /// When the last probe was requested.
     asked_at: Option<Instant>,
-    /// Lost brokers, and since when.
+    /// The brokers whose replication stream broke or couldn't be opened, and since when.
     lost: HashMap<BrokerId, Instant>,
     /// Fenced brokers, and since when.
     fenced: HashMap<BrokerId, Instant>,
@@ -100,13 +101,14 @@ impl Default for Peers {
 }
 
 impl Peers {
-    /// A stream to this broker broke or couldn't be opened. Repeated calls don't extend the time.
+    /// Notes that a replication stream to `broker` broke or couldn't be opened. Repeated calls keep the time of the
+    /// first.
     pub(crate) fn on_lost(&self, broker: BrokerId) {
         self.noticed.lock().lost.entry(broker).or_insert_with(Instant::now);
         self.note_progress();
     }
 
-    /// A stream to this broker was closed.
+    /// Notes that a replication stream to `broker` was closed.
     pub(crate) fn on_closed(&self, broker: BrokerId) {
         let mut noticed = self.noticed.lock();
         if let Some(sign) = noticed.signs.get_mut(&broker) {
@@ -119,7 +121,7 @@ impl Peers {
         self.note_progress();
     }
 
-    /// A message came from this broker.
+    /// Notes that a message came from `broker`.
     pub(crate) fn on_heard(&self, broker: BrokerId) {
         let mut noticed = self.noticed.lock();
         let Some(sign) = noticed.signs.get_mut(&broker) else {
@@ -135,7 +137,7 @@ impl Peers {
         }
     }
 
-    /// This broker answered a probe.
+    /// Notes that `broker` has answered the liveness probe with the number `question`.
     pub(crate) fn on_answered(&self, broker: BrokerId, question: u64) {
         if let Some(sign) = self.noticed.lock().signs.get_mut(&broker) {
             sign.answered = sign.answered.max(question);
@@ -143,7 +145,7 @@ impl Peers {
         self.note_progress();
     }
 
-    /// Changes whenever a probe is to be sent.
+    /// A receiver that changes whenever the replication streams should send a liveness probe to their leaders.
     pub(crate) fn questions(&self) -> watch::Receiver<u64> {
         self.asked.subscribe()
     }
@@ -190,7 +192,8 @@ impl Peers {
         let deadline = Instant::now() + within;
         while silent(question) {
             if !matches!(timeout_at(deadline, progress.changed()).await, Ok(Ok(()))) {
-                // Timeout: Metadata is answered from the image.
+                // The wait has timed out, so the Metadata request is answered without a sign of life from these
+                // leaders.
                 if asker == Asker::New {
                     for (_, sign) in self.noticed.lock().signs.iter_mut() {
                         sign.in_vain |= sign.heard < since;
@@ -215,7 +218,7 @@ impl Peers {
         while lost() && matches!(timeout_at(deadline, progress.changed()).await, Ok(Ok(()))) {}
     }
 
-    /// A stream to this broker was opened.
+    /// Notes that a replication stream to `broker` was opened.
     pub(crate) fn on_reached(&self, broker: BrokerId) {
         let mut noticed = self.noticed.lock();
         noticed.lost.remove(&broker);
@@ -242,8 +245,8 @@ impl Peers {
             if !broker.fenced {
                 noticed.fenced.remove(&broker.id);
             } else if was_listed {
-                // A hanging broker has an open stream that was silent for long. A dead broker's stream breaks, though the fencing
-                // may arrive here first.
+                // A fenced broker counts as hanging only if its open stream has been silent for long. An open stream
+                // alone isn't enough: a dead broker's fencing may arrive here before its stream breaks.
                 let silent = |sign: &Sign| sign.heard.elapsed() >= HANGS_AFTER;
                 let hangs = noticed.signs.get(&broker.id).is_some_and(silent) && !noticed.lost.contains_key(&broker.id);
                 if !hangs {

@@ -16,7 +16,7 @@ use types::MetadataOffset;
 use crate::broker_shared::BrokerShared;
 use crate::replicas::ReplicaManager;
 
-/// Maximum log end offsets reported in one heartbeat. The other partitions follow when these have leaders.
+/// Maximum log end offsets of leaderless partitions in one heartbeat. The rest are reported once these have leaders.
 const REPORTS_MAX: usize = 1_000;
 
 /// Is called with every new image, after the replicas were changed.
@@ -48,7 +48,7 @@ pub struct MetadataPublisher {
     replicas: Arc<ReplicaManager>,
     listeners: Vec<Arc<dyn ImageListener>>,
     applied: watch::Sender<MetadataOffset>,
-    /// The image has held this incarnation's registration (PUB-1).
+    /// Set once the metadata has shown this process's registration. Until then the replicas aren't changed (PUB-1).
     live: AtomicBool,
 }
 

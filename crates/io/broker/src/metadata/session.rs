@@ -30,8 +30,8 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 const REGISTER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for continuing a session at another controller, which waits for nothing.
 const RESUME_TIMEOUT: Duration = Duration::from_millis(500);
-/// After this many heartbeats without an answer the broker tries the other controllers. One of them may be active already, and
-/// fences brokers that don't reach it within the session timeout. That timeout is at least as many heartbeats long.
+/// After this many unanswered heartbeats the broker tries the other controllers. One of them may be active already, and
+/// would fence this broker after the session timeout. That timeout lasts at least this many heartbeats.
 const UNANSWERED_BEATS: u32 = 4;
 /// Pause between attempts: an election takes tens of milliseconds.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
@@ -45,8 +45,8 @@ const RETRY_PAUSE_MAX: Duration = Duration::from_millis(250);
 pub struct BrokerIdentity {
     /// The registration. Its flags for an unclean shutdown come from the data directories.
     pub registration: RegisterBrokerRequest,
-    /// How long a refusal as a duplicate is retried, because the controller may not have noticed the end of the last process.
-    /// After that, another process uses this broker id.
+    /// How long to retry after DUPLICATE_BROKER_REGISTRATION. The controller may not have noticed yet that the previous
+    /// process has ended. A longer refusal means that another running process has this broker id.
     pub duplicate_wait: Duration,
 }
 
@@ -99,7 +99,8 @@ enum Ended {
     Rejected(ErrorCode, String),
 }
 
-/// Calls `look` whenever the session has closed, until the session's task ends. The active controller may be dead then.
+/// Calls `look` each time the session with the controller closes, because the active controller may have died. Returns
+/// when the session's task ends.
 pub async fn whenever_closed<F: Future<Output = ()>>(
     mut session: watch::Receiver<SessionState>,
     mut look: impl FnMut() -> F,
@@ -345,9 +346,10 @@ impl BrokerSession {
                     }
                     true
                 }
-                // A client's request may wait until this broker has applied the offset (promise META).
+                // Reports a newly applied metadata offset at once, because a client's request may wait for it (promise
+                // META).
                 changed = applied.changed() => changed.is_ok(),
-                // The controller must move the leaderships of these replicas.
+                // Reports offline replicas at once, because the controller must move their leaderships.
                 changed = offline.changed() => changed.is_ok(),
                 _ = self.applier.misfits.changed() => return Ended::Retry,
                 message = rx.recv(), if room => {

@@ -8,7 +8,7 @@ use metadata::control::stored_value_error;
 use metadata::{ConfigResource, ImageDelta, MetadataImage};
 use types::BrokerId;
 
-/// Checks the configurations that a metadata change touched. At the start these are all.
+/// Warns about ignored values in the configurations that `delta` changed. At the start, that covers all configurations.
 pub(crate) fn warn_of_ignored(local: BrokerId, defaults: &BrokerDefaults, image: &MetadataImage, delta: &ImageDelta) {
     let mut idle: BTreeMap<&str, Idle<'_>> = BTreeMap::new();
     for resource in &delta.configs_changed {
@@ -39,7 +39,7 @@ pub(crate) fn warn_of_ignored(local: BrokerId, defaults: &BrokerDefaults, image:
     }
 }
 
-/// Keys without effect for one reason, and the entities that set them.
+/// Configuration keys that are ignored for the same reason, and the entities that set them.
 #[derive(Default)]
 struct Idle<'a> {
     keys: BTreeSet<&'a str>,

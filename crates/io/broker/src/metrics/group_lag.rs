@@ -47,7 +47,7 @@ pub struct PartitionLag {
     pub index: PartitionIndex,
     /// The committed offset.
     pub committed: Offset,
-    /// Offsets from there to the high watermark, if both are known.
+    /// The high watermark minus the committed offset, if both are known.
     pub lag: Option<i64>,
 }
 
@@ -62,7 +62,8 @@ pub(super) async fn group_lags(broker: &BrokerContext, image: &MetadataImage) ->
         let topics = existing.map(|(topic, offsets)| {
             let partitions = offsets.into_iter().map(|(index, committed)| {
                 let end = ends.get(&(topic.clone(), index)).filter(|_| committed.0 >= 0);
-                // A follower may learn the high watermark later than the consumer.
+                // The lag is never negative, although this broker's high watermark may trail the committed offset if it
+                // is a follower.
                 let lag = end.map(|end| end.0.saturating_sub(committed.0).max(0));
                 PartitionLag { index, committed, lag }
             });

@@ -20,7 +20,7 @@ use crate::partition::ReplicaGauges;
 
 /// Maximum wait for a disk, a coordinator or a leader (SCRAPE-2). Prometheus waits 10 s for the whole scrape.
 pub(super) const SOURCE_WAIT: Duration = Duration::from_secs(1);
-/// All of Kafka's API keys are smaller.
+/// An upper bound for Kafka's API keys.
 const API_KEYS: i16 = 256;
 
 /// A replica on this broker.
@@ -75,7 +75,8 @@ pub struct BrokerSnapshot {
 /// Takes the snapshots of one broker.
 #[derive(Debug, Default)]
 pub struct BrokerScraper {
-    /// Unfinished calls by data directory. The next scrape waits for the same call, so a hanging disk blocks only one thread.
+    /// Unfinished queries of the volume's size, by data directory. The next scrape waits for the same query instead of
+    /// starting another, so a hanging disk blocks only one thread.
     volume_calls: BTreeMap<usize, JoinHandle<Option<(u64, u64)>>>,
 }
 

@@ -58,7 +58,7 @@ fn add(counter: &AtomicU64, amount: u64) {
     }
 }
 
-/// An error that only sends the client to another leader or offset is part of normal operation.
+/// Whether an error counts as a failed request. Errors that only send the client to another leader or offset don't.
 fn is_failure(error: ErrorCode) -> bool {
     !matches!(
         error,

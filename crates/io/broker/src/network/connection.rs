@@ -332,7 +332,7 @@ pub(super) async fn stopped(shutdown: &mut watch::Receiver<bool>) {
     let _ = shutdown.wait_for(|stop| *stop).await;
 }
 
-/// Waits for the memory budget of a held request.
+/// Waits until the node's memory budget has room for the request in `held`.
 async fn room(held: &mut Option<WaitingRequest>) -> Option<OwnedSemaphorePermit> {
     match held {
         Some(WaitingRequest::ForRoom(_, room)) => room.await,

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use crate::apis::{Handled, Handling, api_name, dispatch};
 use crate::context::{ApiRequest, BrokerContext, ClientConnection};
 
-/// Takes a connection's requests in their order.
+/// Receives a connection's requests in order, and starts their handlers.
 pub(crate) trait Dispatcher: Debug + Send + Sync + 'static {
     /// Starts a request's handler. The connection polls it once before the next request (CONN-1).
     fn dispatch(&self, request: ApiRequest) -> Handling;

@@ -13,9 +13,9 @@ use crate::apis::{Handled, Handling};
 pub(super) struct Started {
     /// The API's name.
     pub(super) api: &'static str,
-    /// When it arrived.
+    /// When the request arrived.
     pub(super) started: Instant,
-    /// Its size.
+    /// The request's size.
     pub(super) bytes: usize,
     /// Whether it is a Fetch, whose response may be large.
     pub(super) is_fetch: bool,

@@ -26,12 +26,12 @@ impl RequestBudget {
         }
     }
 
-    /// Takes a request's share, if it is free.
+    /// Reserves `bytes` of the memory budget for a request, or returns `None` if they aren't available now.
     pub(super) fn try_take(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.units).try_acquire_many_owned(self.share(bytes)).ok()
     }
 
-    /// Waits for a request's share, first come first served.
+    /// Waits until `bytes` of the memory budget are available, and reserves them. Requests are served in order.
     pub(super) async fn take(self, bytes: usize) -> Option<OwnedSemaphorePermit> {
         let share = self.share(bytes);
         self.units.acquire_many_owned(share).await.ok()

@@ -40,7 +40,7 @@ use crate::metrics::BrokerMetrics;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Time for the last responses when the node stops.
 const CLOSING_WAIT: Duration = Duration::from_secs(2);
-/// Interval at which a waiting client's connection is checked.
+/// While a client waits to be served, the broker checks at this interval whether it has disconnected.
 const GONE_ROUND: Duration = Duration::from_millis(250);
 
 /// A bound listener.
@@ -217,7 +217,7 @@ impl KafkaServer {
             grpc.serve(stream, accepted.slot, permission).await;
             return Some(());
         }
-        // Only for clients, because a fixed buffer size slows replication down.
+        // Only clients' sockets get the configured buffer sizes, because a fixed size slows replication down.
         set_buffers(peer.stream.tcp(), &self.broker.config.network);
         let is_admitted = match secured {
             Some(_) => peer.may_be_client(),
@@ -263,7 +263,8 @@ impl KafkaServer {
         }
     }
 
-    /// Waits for the limits on new connections, and for LISTEN-1. False if the connection must be closed.
+    /// Waits until the connection rate limits allow this connection, and the broker serves clients (LISTEN-1). Returns
+    /// false if the connection must be closed.
     async fn admit(&self, stream: &TcpStream, accepted: &Accepted, mut shutdown: watch::Receiver<bool>) -> bool {
         let (broker, peer) = (&self.broker, accepted.peer);
         let admitted = broker
@@ -296,7 +297,7 @@ impl KafkaServer {
         ClientConnection::new(listener, peer, self.next_id.fetch_add(1, Ordering::Relaxed))
     }
 
-    /// Serves a client's connection, after waiting for LISTEN-1.
+    /// Serves a client's connection, once the broker has been unfenced for the first time (LISTEN-1).
     pub(crate) async fn converse<R, W>(
         &self,
         source: R,
@@ -367,7 +368,7 @@ fn set_buffers(stream: &TcpStream, network: &NetworkConfig) {
     }
 }
 
-/// A new connection, of either protocol.
+/// A new connection from a client or another node.
 struct Accepted {
     peer: SocketAddr,
     slot: ConnectionSlot,

@@ -1,4 +1,4 @@
-//! The follows of one stream with offsets to acknowledge.
+//! The partitions on one replication stream for which this follower must send an acknowledgement to the leader.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,8 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use types::FollowId;
 
-/// Pushes and syncs mark a follow, the stream's task drains the marks. So one acknowledgement covers many pushes.
+/// Writes and syncs mark a partition here, and the stream's task collects the marks. So one acknowledgement to the
+/// leader covers many writes.
 #[derive(Debug, Default)]
 pub(crate) struct AckQueue {
     marked: Mutex<BTreeSet<FollowId>>,
@@ -14,18 +15,18 @@ pub(crate) struct AckQueue {
 }
 
 impl AckQueue {
-    /// Marks a follow that has a new offset to acknowledge.
+    /// Marks a replicated partition (a follow) as having a new offset to acknowledge.
     pub(crate) fn mark(&self, follow: FollowId) {
         self.marked.lock().insert(follow);
         self.notify.notify_one();
     }
 
-    /// Waits for a mark.
+    /// Waits until a partition has a new offset to acknowledge.
     pub(crate) async fn marked(&self) {
         self.notify.notified().await;
     }
 
-    /// Takes all marks.
+    /// Removes and returns the ids of all partitions (follows) with a new offset to acknowledge.
     pub(crate) fn drain(&self) -> BTreeSet<FollowId> {
         std::mem::take(&mut *self.marked.lock())
     }

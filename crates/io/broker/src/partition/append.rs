@@ -79,16 +79,16 @@ struct Decided {
 /// The kind of a batch, which decides its checks.
 #[derive(Clone, Copy)]
 pub(super) enum BatchKind<'a> {
-    /// Records. The first batch of a transaction needs a guard.
+    /// Ordinary records. The first batch of a transaction needs a verification guard (KIP-890).
     Records(Option<VerificationGuard>),
-    /// A marker. With a producer's state, it is appended only if this state is unchanged.
+    /// A transaction marker. If a producer state is given, the marker is appended only if that state is still current.
     Marker(&'a TransactionMarker, Option<&'a ProducerEntry>),
 }
 
 enum Decision {
     /// The log holds the batch already.
     Duplicate(Appended),
-    /// The stamped batch is to be written.
+    /// The batch has its base offset and leader epoch, and must be written.
     Write(Bytes, Decided),
 }
 
@@ -117,7 +117,8 @@ impl Partition {
             state.refused_at = Some(now);
         }
         let decision = decision.map_err(|error| match error {
-            // A newer leader may have appended the batches that are missing here (LEASE-1).
+            // This broker may have been deposed (LEASE-1). The batches missing from the sequence may be on the new
+            // leader.
             AppendError::Refused(AdmissionRefusal::Sequence(_)) if self.host.lease.is_over() => AppendError::NotLeader,
             error => error,
         })?;
@@ -132,7 +133,8 @@ impl Partition {
             Ok(Written::Deposed) => return Err(AppendError::NotLeader),
             Err(error) => return Err(self.on_not_written(error, now)),
         };
-        // The guards are updated after the write, so that a marker also revokes those that were taken during the write.
+        // The verification guards (KIP-890) are updated after the write, so that a marker also revokes those taken
+        // during it.
         match kind {
             BatchKind::Records(None) => {}
             BatchKind::Records(Some(_)) => state.guards.on_append(&header),

@@ -29,7 +29,7 @@ impl Partition {
         self.uncleanable.load(Ordering::Acquire)
     }
 
-    /// Stores whether the current pass lacks disk space. Returns whether the previous one did.
+    /// Stores whether this compaction pass lacks disk space. Returns whether the previous pass lacked it.
     pub(crate) fn wants_room_to_clean(&self, now: bool) -> bool {
         self.cleaning_wants_room.swap(now, Ordering::AcqRel)
     }
@@ -85,7 +85,7 @@ impl Partition {
             .partition(self.id)
             .is_some_and(|partition| partition.replicas.iter().all(|id| partition.isr.contains(id)));
         let input = CleaningInput {
-            // Without a lease the image may be outdated.
+            // If this broker may have been fenced (its lease is over), its view of the ISR may be outdated.
             all_in_sync: is_isr_full && !self.host.lease.is_over(),
             now,
             high_watermark: state.high_watermark(),

@@ -16,7 +16,7 @@ pub enum DeleteRecordsError {
     /// Another broker leads.
     #[error("this broker does not lead the partition")]
     NotLeader,
-    /// Above the high watermark, or negative.
+    /// The requested offset is above the high watermark, or negative.
     #[error("offset {0} is out of range")]
     OutOfRange(Offset),
     /// Deleted on the leader, but a replica on an unfenced broker hasn't confirmed it in time.
@@ -146,7 +146,8 @@ impl Partition {
                 && let Role::Follower(follower) = &state.role
                 && let (Some(acks), Some(follow_id)) = (&state.acks, follower.follow)
             {
-                // A DeleteRecords request on the leader may wait for this offset. No push will change it, so acknowledge it now.
+                // A DeleteRecords request on the leader may wait for this log start offset. The leader may send nothing
+                // more that would trigger an acknowledgement, so one is sent now.
                 acks.mark(follow_id);
             }
             self.host.delete_later(retired.deletion);

@@ -99,7 +99,8 @@ impl Partition {
 }
 
 impl State {
-    /// Takes note of a new acknowledgeable end, after a sync or a change of `flush.messages`.
+    /// Updates the leader or follower state after a sync or a change of `flush.messages`. Both can change the offset
+    /// that this replica may acknowledge.
     pub(super) fn on_synced(&mut self) -> super::wakes::Wakes {
         let (log_end, acknowledgeable) = (self.log.log_end_offset(), self.acknowledgeable_end());
         match &mut self.role {

@@ -19,7 +19,7 @@ use super::partition::{LogEpochs, Partition, Role, State};
 use super::wakes::Wakes;
 use super::writer::{NotWritten, Written};
 
-/// The replica's offsets after a push.
+/// This follower's offsets after it has written the batches that the leader sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PushOutcome {
     /// The end that this replica acknowledges: the log end, or the synced end with `flush.messages=1`.
@@ -30,17 +30,17 @@ pub struct PushOutcome {
     pub log_start: Offset,
 }
 
-/// The order to follow a partition. Each new order for the partition has a higher number.
+/// A command to replicate a partition from its leader. Each new command (turn) for the partition has a higher number.
 #[derive(Debug)]
 pub(crate) struct FollowTurn {
     pub(crate) partition: Arc<Partition>,
     pub(crate) leader_epoch: LeaderEpoch,
-    /// REPL-4: a lane may hold an old turn, because its unfollow command is still queued. The partition refuses that turn, so
-    /// only the lane with the newest one follows.
+    /// The partition accepts only the newest number, so only one stream replicates it at a time (REPL-4). Another
+    /// stream may still hold an older command, because its unfollow command is still queued.
     pub(crate) number: u64,
 }
 
-/// The effects of a written push.
+/// The work that is left after the leader's batches were written.
 struct Taken {
     outcome: PushOutcome,
     wakes: Wakes,
@@ -48,10 +48,10 @@ struct Taken {
     deletion: Option<DeletionTask>,
 }
 
-/// Why a push wasn't written.
+/// Why a follower didn't write the batches that the leader sent (a push).
 #[derive(Debug, Error)]
 pub enum PushError {
-    /// The push belongs to another follow, or doesn't start at the log end.
+    /// The batches answer another replication request than the current one, or don't start at the log end.
     #[error(transparent)]
     Refused(#[from] PushRefusal),
     /// This replica isn't a follower.
@@ -96,13 +96,13 @@ impl From<NotWritten> for PushError {
 }
 
 impl Partition {
-    /// Refuses follows of earlier turns from now on (REPL-4).
+    /// From now on, refuses to start replication for any command older than `turn` (REPL-4).
     pub(crate) fn begin_turn(&self, turn: &FollowTurn) {
         self.turn.fetch_max(turn.number, Ordering::AcqRel);
     }
 
-    /// Starts a follow, so that its pushes are accepted from now on. `None` if the replica has another leader epoch or a newer
-    /// turn by now.
+    /// Starts to replicate: the leader's batches for this follow id are accepted from now on. Returns `None` if the
+    /// replica has another leader epoch or a newer replication command by now.
     pub(crate) fn begin_follow(
         &self,
         turn: &FollowTurn,
@@ -225,7 +225,7 @@ impl Partition {
         Ok(truncated.recovery_point_lowered)
     }
 
-    /// The offsets to acknowledge under that follow; `None` if it is over.
+    /// The offsets to acknowledge to the leader, or `None` if the replication with this follow id has ended.
     pub(crate) fn current_ack(&self, follow_id: FollowId) -> Option<PushOutcome> {
         let state = self.lock();
         match &state.role {

@@ -51,7 +51,7 @@ impl ReplicaGauges {
     }
 }
 
-/// The shared form of [`ReplicaGauges`].
+/// The values of [`ReplicaGauges`] as atomics, so that metrics can read them without the partition's lock.
 #[derive(Debug, Default)]
 pub(super) struct SharedGauges {
     is_leader: AtomicBool,
@@ -59,10 +59,10 @@ pub(super) struct SharedGauges {
     at_min_isr: AtomicBool,
     log_start_offset: AtomicI64,
     high_watermark: AtomicI64,
-    /// -1 for none.
+    /// The latest offset that ListOffsets returns, or -1 if there is none.
     latest_offset: AtomicI64,
     last_stable_offset_lag: AtomicI64,
-    /// -1 for none.
+    /// The first offset of the earliest open transaction, or -1 if there is none.
     transaction_start: AtomicI64,
     transaction_written: AtomicI64,
     log_end_offset: AtomicI64,
@@ -125,7 +125,7 @@ impl SharedGauges {
     }
 }
 
-/// Holds a partition's lock (GAUGE-1).
+/// Holds a partition's lock. Before it unlocks, it updates the copies of the offsets that metrics read (GAUGE-1).
 pub(super) struct StateGuard<'a> {
     state: MutexGuard<'a, State>,
     gauges: &'a SharedGauges,

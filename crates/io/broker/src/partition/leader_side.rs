@@ -15,10 +15,11 @@ use types::{BrokerId, FollowId, Offset};
 use super::partition::{LogEpochs, Partition, Role, State};
 use super::push_stream::PushStream;
 
-/// A follower with at most this many bytes left to fetch uses the tail lane, any other the catch-up lane.
+/// A follower at most this many bytes behind uses the stream for caught-up replicas (the tail lane). Any other follower
+/// uses the catch-up lane.
 const TAIL_BYTES: u64 = 1 << 20;
 
-/// An accepted follow.
+/// The leader's state for one follower whose replication request (follow) it has accepted.
 #[derive(Debug)]
 pub(super) struct FollowSlot {
     replica: BrokerId,
@@ -47,40 +48,40 @@ impl FollowSlot {
 }
 
 impl Drop for FollowSlot {
-    /// Frees the in-flight bytes of the follow, however it ends.
+    /// Returns the follower's unacknowledged bytes to the stream's budget, however the replication ends.
     fn drop(&mut self) {
         self.stream.freed(self.in_flight.iter().map(|(_, bytes)| bytes).sum());
     }
 }
 
-/// The leader's reply to a follow.
+/// The leader's reply to a follower's request to replicate (a follow).
 #[derive(Debug)]
 pub(crate) enum FollowReply {
-    /// Accepted: pushes will come.
+    /// The request is accepted, and the leader will send records.
     Appends {
         /// The leader's log end offset.
         log_end: Offset,
     },
-    /// Too far behind for the tail lane.
+    /// The follower is too far behind for this stream (the tail lane), and must use the catch-up lane.
     Behind,
     /// The follower must truncate, or start anew at the leader's log start offset.
     Answer(FollowAnswer),
     /// This broker doesn't lead the partition.
     NotLeader,
-    /// Fenced or unknown epoch, or no replica of the partition.
+    /// The follower's leader epoch is fenced or unknown, or its broker has no replica of the partition.
     Refused(FollowRefusal),
 }
 
-/// The next step for a follow's stream.
+/// What a replication stream should do next for one partition.
 #[derive(Debug)]
 pub(crate) enum NextPush {
     /// Send this push.
     Push(Push),
-    /// Nothing to send, or the follow is over.
+    /// There is nothing to send, or the follower no longer replicates the partition.
     Nothing,
-    /// The next record can't be read, so the follower must send a new follow.
+    /// The next record can't be read, so the follower must request replication again.
     Lost,
-    /// Run this read outside the lock, then ask again with its result.
+    /// The records must be read from the disk. Run this read outside the lock, then ask again with its result.
     Cold(Offset, FileRead),
 }
 
@@ -92,7 +93,8 @@ pub(crate) struct ColdRead {
 }
 
 impl Partition {
-    /// Handles a follow that came over `stream`. `log_start` is the follower's log start offset.
+    /// Handles a follower's request to replicate, which came over `stream`. `log_start` is the follower's log start
+    /// offset.
     pub(crate) fn on_follow(
         &self,
         request: &FollowRequest,
@@ -160,14 +162,14 @@ impl Partition {
         }
     }
 
-    /// Bytes that were pushed for the follow and aren't acknowledged.
+    /// The bytes of this partition that were sent to the follower and aren't acknowledged yet.
     pub(crate) fn in_flight(&self, stream: &dyn PushStream, follow_id: FollowId) -> usize {
         let state = self.lock();
         let slot = state.slots.iter().find(|slot| slot.is_of(stream, follow_id));
         slot.map_or(0, |slot| slot.in_flight.iter().map(|(_, bytes)| bytes).sum())
     }
 
-    /// The follow's next push: record batches, or only a new high watermark or log start offset.
+    /// The next message for the follower: record batches, or only a new high watermark or log start offset.
     pub(crate) fn next_push(
         &self,
         stream: &dyn PushStream,
@@ -198,7 +200,7 @@ impl Partition {
                 up_to: log_end,
                 min_one_batch: true,
             };
-            // The follow may have advanced or restarted during the read.
+            // Discards the disk read if the follower's next offset has changed meanwhile.
             let cold = cold.filter(|cold| cold.from == slot.next_offset);
             match read_or_resume(&state.log, wanted, cold) {
                 Ok(CachedRead::Cold(read)) => return NextPush::Cold(slot.next_offset, read),
@@ -229,7 +231,8 @@ impl Partition {
         NextPush::Push(push)
     }
 
-    /// Handles an acknowledgement. It counts only if it came over the follow's own stream.
+    /// Handles a follower's acknowledgement. It counts only if it came over the stream on which replication was
+    /// requested.
     pub(crate) fn on_ack(&self, stream: &dyn PushStream, ack: &Ack) {
         let follow_id = FollowId(ack.follow_id);
         let log_start = Offset(ack.log_start_offset);
@@ -265,7 +268,7 @@ impl Partition {
         self.run(wakes);
     }
 
-    /// Ends a follow, because its stream closed or the follower unfollowed.
+    /// Stops replicating to a follower, because its stream closed or it sent Unfollow.
     pub(crate) fn on_unfollow(&self, stream: &dyn PushStream, follow_id: FollowId) {
         let mut state = self.lock();
         let state = &mut *state;
@@ -287,7 +290,7 @@ impl State {
         Some(slot.log_start)
     }
 
-    /// All follows, with their streams.
+    /// The stream and follow id of each follower that replicates this partition.
     pub(super) fn followers(&self) -> Vec<(Arc<dyn PushStream>, FollowId)> {
         self.slots
             .iter()

@@ -62,13 +62,14 @@ pub struct Partition {
     pub(super) settings: ArcSwap<PartitionSettings>,
     /// Held while the log's files are changed, taken before `state` (WRITER-1).
     pub(super) writer: Mutex<()>,
-    /// The replica was given up, so waits for `writer` end (WRITER-2).
+    /// Set when the replica is dropped after a disk failure. Threads then stop waiting for `writer` (WRITER-2).
     pub(super) given_up: AtomicBool,
     /// A timer for `flush.ms` is running.
     pub(super) flush_timed: AtomicBool,
     /// See [`Partition::is_behind`].
     pub(super) behind: AtomicBool,
-    /// Number of the newest `FollowTurn`, the order to follow this partition's leader (REPL-4).
+    /// The number of the newest command to replicate this partition (`FollowTurn`). Older commands are refused
+    /// (REPL-4).
     pub(super) turn: AtomicU64,
     /// The log can't be compacted, so the cleaner skips it.
     pub(super) uncleanable: AtomicBool,
@@ -86,7 +87,7 @@ pub(super) struct State {
     /// Health of the log's directory.
     pub(super) health: Arc<DirectoryHealth>,
     pub(super) settings: Arc<PartitionSettings>,
-    /// Partition epoch of the last registration that was applied.
+    /// The partition epoch of the last partition metadata that this replica has applied.
     pub(super) partition_epoch: PartitionEpoch,
     pub(super) waiters: OffsetWaiters<Waiter>,
     pub(super) readers: Vec<Weak<Notify>>,
@@ -97,11 +98,11 @@ pub(super) struct State {
     pub(super) slots: Vec<FollowSlot>,
     /// On a follower: acknowledgements that wait to be sent.
     pub(super) acks: Option<Arc<AckQueue>>,
-    /// An ISR proposal without an outcome.
+    /// The ISR change that this leader has proposed, until the controller commits or refuses it.
     pub(super) proposal: Option<IsrProposal>,
     /// When a batch was last refused with a retriable error (ADM-5).
     pub(super) refused_at: Option<TimestampMs>,
-    /// Log end offset at the last round of the background sync.
+    /// The log end offset when the periodic background sync last ran.
     pub(super) end_at_round: Offset,
     /// The topic was deleted or the replica was reassigned, so it serves no requests.
     pub(super) retired: bool,
@@ -173,7 +174,7 @@ fn status_of(state: &State) -> PartitionStatus {
 }
 
 impl Partition {
-    /// A replica without a leader to follow, until its first registration is applied.
+    /// Creates a replica. It neither leads nor follows until its partition's metadata is applied.
     #[must_use]
     pub fn new(
         id: TopicIdPartition,
@@ -263,7 +264,7 @@ impl Partition {
         status_of(&self.lock())
     }
 
-    /// Offsets and role, without the lock. A hanging disk may hold it.
+    /// The replica's offsets and role, read without the partition's lock, which a write to a hanging disk may hold.
     pub fn gauges(&self) -> ReplicaGauges {
         self.gauges.load()
     }
@@ -297,7 +298,7 @@ impl Partition {
         self.leave_full_behind();
     }
 
-    /// Frees the in-memory tail up to the log end of the previous background round: consumers at the tail have read that by
+    /// Frees the cached batches that were appended before the previous call. Consumers that keep up have read them by
     /// now. An idle log frees all of its buffers.
     pub fn release_old(&self) {
         let mut state = self.lock();
@@ -352,7 +353,8 @@ impl Partition {
         }
     }
 
-    /// On a follower: whether the last push left the log below the leader's high watermark. No produce request waits for it then.
+    /// On a follower: whether the log was below the leader's high watermark after the leader's last message. If so, no
+    /// produce request waits for this replica.
     pub(crate) fn is_behind(&self) -> bool {
         self.behind.load(Ordering::Acquire)
     }
@@ -404,7 +406,8 @@ impl State {
         }
     }
 
-    /// Turns the leader's effects into wakes. The followers' streams are woken when the high watermark advanced.
+    /// Collects the requests and streams to wake for the leader's effects. A higher high watermark wakes the followers'
+    /// streams.
     pub(super) fn settle(&mut self, effects: LeaderEffects) -> Wakes {
         let mut wakes = Wakes::default();
         if let Some(high_watermark) = effects.high_watermark {

@@ -6,12 +6,13 @@ use types::FollowId;
 
 /// Carries the pushes of many partitions to one follower.
 pub(crate) trait PushStream: Debug + Send + Sync {
-    /// The follow has records to send.
+    /// Tells the stream that this partition has records to send to the follower.
     fn mark_ready(&self, follow: FollowId);
 
-    /// The follow has only a new high watermark or log start offset to send (REPL-3).
+    /// Tells the stream that this partition has only a new high watermark or log start offset to send (REPL-3).
     fn mark_moved(&self, follow: FollowId);
 
-    /// Pushed bytes were acknowledged, or their follow is over (REPL-1).
+    /// Returns `bytes` to the stream's budget of unacknowledged bytes, after an acknowledgement or when replication
+    /// ends (REPL-1).
     fn freed(&self, bytes: usize);
 }

@@ -51,7 +51,7 @@ pub struct ReadResult {
     pub diverging: Option<EpochEnd>,
 }
 
-/// A read without a result.
+/// Why a read failed.
 #[derive(Debug, Error)]
 pub enum ReadError {
     /// This replica may not serve the read.
@@ -105,7 +105,8 @@ impl Partition {
             if aborted_version.is_some() && !outcome.is_empty() {
                 let state = self.lock();
                 if state.log.aborted_version(request.from) != aborted_version {
-                    // The batches may belong to an aborted transaction that the log has removed during the read.
+                    // Reads again: during the read, the log may have dropped the record of an aborted transaction that
+                    // covers these batches.
                     continue;
                 }
                 result.aborted = state.log.aborted_transactions(request.from, outcome.next_offset);
@@ -207,7 +208,7 @@ impl Partition {
         let now = self.host.clock.now();
         let mut state = self.lock();
         let view = state.view();
-        // The ordinary read reports a wrong epoch.
+        // With a wrong leader epoch there is no redirect. The ordinary read then reports the error.
         view.check_leader(request.leader_epoch).ok()?;
         let State { role, redirects, .. } = &mut *state;
         let Role::Leader(leader) = role else {

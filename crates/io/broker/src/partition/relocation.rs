@@ -12,7 +12,7 @@ use thiserror::Error;
 use super::partition::Partition;
 use crate::logs::LogManagerError;
 
-/// Maximum bytes to copy while writes wait.
+/// Maximum bytes for the last step of a move between directories. Writes to the partition wait during that step.
 const REST_BYTES: u64 = 4 << 20;
 
 /// The data directory of the future replica.
@@ -26,7 +26,7 @@ pub(crate) struct NewDirectory {
 
 /// The steps that turn a finished copy into the partition's log, in this order.
 pub(crate) trait Adoption {
-    /// Whether the move wasn't cancelled. Asked when writes to the log already wait.
+    /// Whether the move is still wanted. This is called after writes to the log have been paused.
     fn is_wanted(&self) -> bool;
     /// Adds the log to the checkpoints of the new directory.
     ///
@@ -127,7 +127,7 @@ impl Partition {
         Ok(flushes)
     }
 
-    /// MOVE-3 of `storage`: marks the old log as left before the copy gets the partition's name.
+    /// Marks the old log as moved away, then renames the copy to the partition's name (MOVE-3 of `storage`).
     fn take_place(&self, copy: &LogCopy, adoption: &dyn Adoption) -> Result<PathBuf, RelocationError> {
         let stay = |error| match copy.stay() {
             Ok(()) => Err(error),

@@ -13,15 +13,15 @@ use super::PartitionSettings;
 use super::partition::{Partition, Role, State};
 use super::wakes::Wakes;
 
-/// If the lock isn't free after this time, a hanging write holds it.
+/// If the partition's lock isn't free after this time, a hanging write is assumed to hold it.
 const GIVE_UP_WAIT: Duration = Duration::from_millis(50);
 
-/// A replica's role after a registration was applied.
+/// A replica's role after new metadata of its partition was applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RoleChange {
     /// It is the leader.
     Leads {
-        /// It wasn't the leader in this epoch before.
+        /// Whether this replica has just become the leader of this epoch.
         newly: bool,
     },
     /// It is a follower.
@@ -30,7 +30,7 @@ pub enum RoleChange {
         leader: BrokerId,
         /// The leader epoch.
         leader_epoch: LeaderEpoch,
-        /// It followed the same leader in the same epoch before.
+        /// Whether the replica already followed this leader in this epoch.
         unchanged: bool,
     },
     /// The partition has no leader.
@@ -38,7 +38,7 @@ pub enum RoleChange {
 }
 
 impl Partition {
-    /// Applies a committed registration, unless it is older than the last one.
+    /// Applies the partition's committed metadata (leader, ISR, epochs), unless newer metadata was applied already.
     pub fn apply_registration(&self, registration: &PartitionRegistration) -> RoleChange {
         let local = self.host.local;
         let now = self.host.clock.now();
@@ -68,7 +68,7 @@ impl Partition {
         change
     }
 
-    /// The committed ISR, where this replica leads.
+    /// The committed ISR, or `None` if this replica isn't the leader.
     pub(crate) fn leading_isr(&self) -> Option<Vec<BrokerId>> {
         match &self.lock().role {
             Role::Leader(leader) => Some(leader.isr().committed().to_vec()),

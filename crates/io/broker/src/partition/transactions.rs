@@ -83,7 +83,8 @@ impl Partition {
         Ok(state.log.producers().entries().filter(is_inherited).cloned().collect())
     }
 
-    /// Ends an open transaction, unless the producer's state has changed since it was read (LOST-1). The marker raises no epoch.
+    /// Appends a marker for an open transaction whose marker was lost, unless the producer's state has changed since it
+    /// was read (LOST-1). The marker doesn't bump the producer epoch.
     pub(crate) fn append_lost_marker(&self, open: &ProducerEntry, committed: bool) -> Result<Appended, AppendError> {
         let marker = TransactionMarker {
             producer: ProducerIdAndEpoch {

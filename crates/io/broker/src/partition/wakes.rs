@@ -9,18 +9,19 @@ use super::push_stream::PushStream;
 
 /// Outcome of a wait for the high watermark.
 type WaitResult = Result<(), ErrorCode>;
-/// The waiting request's half.
+/// The receiver on which a request waits for the high watermark.
 pub(super) type Wait = oneshot::Receiver<WaitResult>;
-/// The partition's half, which ends the wait.
+/// The sender with which the partition ends a request's wait for the high watermark.
 pub(crate) type Waiter = oneshot::Sender<WaitResult>;
 
-/// Collected under the lock, run after unlocking. Dropping it loses acknowledgements.
+/// The requests and streams to wake once the partition's lock is released. If this is dropped instead, their
+/// acknowledgements are lost.
 #[must_use]
 #[derive(Debug, Default)]
 pub(crate) struct Wakes {
     /// Produce requests whose records are committed.
     pub(crate) released: Vec<Waiter>,
-    /// Produce requests whose leadership ended.
+    /// Produce requests that fail because this broker is no longer the leader.
     pub(crate) ended: Vec<Waiter>,
     /// Fetch requests that wait for records.
     pub(crate) readers: Vec<Weak<Notify>>,

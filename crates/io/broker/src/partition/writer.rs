@@ -57,7 +57,8 @@ fn handed_over<T>(work: impl FnOnce() -> T) -> T {
     }
 }
 
-/// Writes an append's bytes (WRITER-3). Handing tasks over costs more than an ordinary write, so the first writers don't.
+/// Writes an append's bytes (WRITER-3). The first few concurrent writers block their runtime thread, because
+/// `block_in_place` costs more than an ordinary write.
 fn write(pending: &PendingAppend, writing: &AtomicUsize, health: &DirectoryHealth) -> Result<(), LogError> {
     let few = writing.fetch_add(1, Ordering::AcqRel) < REACTOR_WRITES;
     let began = Instant::now();
@@ -107,7 +108,7 @@ impl Partition {
         mut state: StateGuard<'a>,
         has_role: impl FnOnce(&State) -> bool,
     ) -> Result<Written<StateGuard<'a>>, NotWritten> {
-        // A full directory keeps its last bytes for checkpoints.
+        // A full directory accepts no records, so that its remaining space is left for checkpoint files.
         if state.health.is_full() {
             return Err(NotWritten::Full);
         }

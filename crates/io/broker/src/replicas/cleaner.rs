@@ -21,7 +21,7 @@ use crate::replication::Throttle;
 /// Bytes that one job on the directory's pool reads.
 const STEP_BYTES: u64 = 4 << 20;
 
-/// Interval for logs that must stay small (the offsets topic).
+/// Interval at which the cleaner checks the offsets topic, whose logs must stay small.
 const EARLY_BACKOFF: Duration = Duration::from_secs(1);
 
 /// Kafka's minimum for `log.cleaner.dedupe.buffer.size`.
@@ -34,7 +34,7 @@ const KEY_BYTES: &str = "log.cleaner.dedupe.buffer.size";
 #[derive(Debug)]
 pub(crate) struct CleanerSettings {
     backoff_ms: AtomicU64,
-    /// Memory for the keys of a pass.
+    /// Bytes of memory for the key map of one compaction pass.
     key_bytes: AtomicU64,
     throttle: Throttle,
 }
@@ -130,7 +130,7 @@ impl ReplicaManager {
         partition.is_cleanable() && is_here() && !self.is_moving(partition.id())
     }
 
-    /// The logs that are due, each with its durable recovery point. Blocks on the disk.
+    /// The logs that are due for compaction, each with its durable recovery point. Blocks on the disk.
     fn due(&self, directory: usize, candidates: Vec<Arc<Partition>>) -> Vec<(Arc<Partition>, Offset)> {
         let mut due = Vec::new();
         for partition in candidates {

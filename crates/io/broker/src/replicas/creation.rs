@@ -178,8 +178,9 @@ impl ReplicaManager {
             return wanted;
         }
         let mut found = self.found.lock();
-        // A found log with this name and another topic id belongs to a deleted topic. It is closed here, and the new
-        // log replaces its directory. Otherwise the later removal of stray logs would delete the new directory (RM-1).
+        // A log found at the start with this name but another topic id belongs to a deleted topic. It is closed here,
+        // and the new log replaces its directory. Otherwise the later removal of stray logs would delete the new
+        // directory (RM-1).
         found.retain(|other, log| {
             names
                 .get(&(&log.topic, other.partition))

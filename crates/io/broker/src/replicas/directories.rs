@@ -96,7 +96,7 @@ impl ReplicaManager {
             start.push(entry(status.log_start_offset));
             cleaned.extend(partition.cleaned_up_to().map(entry));
         }
-        // Logs without a replica yet keep their offsets.
+        // Logs that were found at the start but have no replica yet keep their checkpoint entries.
         for (id, found) in self
             .found
             .lock()
@@ -165,8 +165,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Waits for work on a directory; `None` if the directory goes offline first. Hanging work never returns, and the metadata
-    /// must still be applied.
+    /// Waits for work on a directory, or returns `None` if the directory goes offline first. Work on a hanging disk
+    /// never returns, and must not keep this broker from applying metadata.
     pub async fn unless_offline<T>(&self, directory: usize, work: impl Future<Output = Option<T>>) -> Option<T> {
         tokio::pin!(work);
         loop {

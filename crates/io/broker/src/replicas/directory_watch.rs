@@ -37,8 +37,8 @@ pub(crate) fn start(replicas: &Arc<ReplicaManager>, faults: FaultSink) {
     tokio::spawn(watch(Arc::clone(replicas), changed));
 }
 
-/// Removes the directories' incarnations, so that the next start is unclean (MARK-1). Each directory gets new threads, because a
-/// hanging disk may block all threads of its pool.
+/// Deletes the directories' incarnation files, so that the next start is unclean (MARK-1). This runs on new threads,
+/// because a hanging disk may block all threads of its pool.
 fn unmark(runtime: &Handle, replicas: &Arc<ReplicaManager>) {
     for at in 0..replicas.logs().directory_count() {
         let (job, pool) = (Arc::clone(replicas), replicas.pool().another());

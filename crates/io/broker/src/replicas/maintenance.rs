@@ -40,7 +40,7 @@ pub(crate) fn start(replicas: &Arc<ReplicaManager>, config: &ServerConfig, queue
     tokio::spawn(flush_on_demand(Arc::clone(replicas), queues.flushes));
     tokio::spawn(delete_files(Arc::clone(replicas), queues.deletions));
     let log = config.log;
-    // Only lagging replicas need this check. A replica that catches up is proposed at once, without it.
+    // This periodic check only shrinks the ISR. A replica that catches up is proposed for the ISR at once.
     let look = config.replication.replica_lag_time_max / LAG_LOOKS;
     every(look.clamp(LAG_LOOK_MIN, LAG_LOOK_MAX), replicas, |replicas| {
         for partition in replicas.partitions() {
@@ -141,7 +141,7 @@ async fn write_checkpoints(replicas: Arc<ReplicaManager>, directory: usize, kind
     }
 }
 
-/// Passes requested syncs to the directories' tasks, those for `flush.ms` when their time has come.
+/// Passes each requested sync to the task of its data directory. A sync for `flush.ms` is held until it is due.
 async fn flush_on_demand(replicas: Arc<ReplicaManager>, mut flushes: mpsc::Receiver<FlushRequest>) {
     let tasks: Vec<_> = (0..replicas.logs().directory_count())
         .map(|directory| {

@@ -11,15 +11,15 @@ const NAMED: usize = 20;
 /// Replicas of this broker without a log in any of its directories.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct MissingLogs {
-    /// Partitions with other replicas, from which the log is copied.
+    /// Partitions that have other replicas, from which the missing log will be copied.
     pub(super) copied: Vec<String>,
     /// Partitions without another replica.
     pub(super) lost: Vec<String>,
 }
 
 impl ReplicaManager {
-    /// Logs the missing replicas, once, with the first image. Not while a directory is offline: it may hold the logs, and none are
-    /// created.
+    /// Logs the replicas without a log, once, with the first metadata image. Does nothing while a directory is offline,
+    /// because it may hold those logs, and no empty ones are created then.
     pub(super) fn warn_of_missing_logs(&self, image: &MetadataImage) {
         if *self.sorted_out.lock() || self.logs.any_offline() {
             return;

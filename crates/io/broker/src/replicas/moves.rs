@@ -42,7 +42,7 @@ pub(super) struct Moves {
 #[derive(Debug, Default)]
 struct RequestedMoves {
     moves: BTreeMap<TopicIdPartition, Arc<Move>>,
-    /// A task is running. There is only one, because a disk copies two logs no faster than one after the other.
+    /// Whether the copying task is running. There is only one, because copying two logs at once is no faster.
     is_worked_on: bool,
 }
 
@@ -322,7 +322,8 @@ impl ReplicaManager {
         self.unless_either_offline(from, moving.to, moved).await
     }
 
-    /// Deletes the old log. If its directory can't be renamed, it keeps its mark, and the next start deletes it.
+    /// Deletes the old log after a move. If that fails, the log stays marked as moved away, and the next start deletes
+    /// it.
     async fn leave(self: &Arc<Self>, moving: &Move, from: usize, name: TopicPartition, flushes: FlushesEnd) {
         let (to, partition) = (moving.to, &moving.partition);
         let paths = (self.logs.path(from).display(), self.logs.path(to).display());
@@ -342,7 +343,8 @@ impl ReplicaManager {
                 self.remove_later(from, removals.collect());
             }
         }
-        // Each directory has its own replication task, so a follower must follow again.
+        // Each data directory has its own replication streams, so a follower that has moved must restart its
+        // replication.
         let image = self.host.image.load();
         if !self.moves.stopped.load(Ordering::Acquire)
             && let Some(registration) = image.partition(partition.id())

@@ -46,8 +46,8 @@ impl ReplicaManager {
         self.retire_directories(retiring).await;
     }
 
-    /// Removes found logs that belong to no replica of this broker. Runs once, with the first image that holds this broker's
-    /// registration.
+    /// Removes the logs on disk that belong to no replica of this broker. Runs once, with the first metadata image that
+    /// holds this broker's registration.
     pub(super) async fn remove_strays(self: &Arc<Self>, image: &Arc<MetadataImage>) {
         if image
             .broker(self.host.local)

@@ -53,8 +53,8 @@ pub struct ReplicaManager {
     /// For each directory: held while its checkpoints are collected and written, so that an older state can't overwrite a newer
     /// one. Holds the last cleaner checkpoint.
     pub(super) checkpoints: Vec<Mutex<Option<Vec<CheckpointEntry>>>>,
-    /// For each directory: replicas were removed since its checkpoints were written. A new log of the same name must not get the
-    /// old offsets.
+    /// For each directory: whether replicas were removed since its checkpoints were written. If so, the checkpoints are
+    /// rewritten before a log is created, so that a new log of the same name doesn't get the old offsets.
     pub(super) left: Vec<AtomicBool>,
     /// Held while an image is applied, which creates and removes replicas.
     pub(super) applying: tokio::sync::Mutex<()>,
@@ -191,7 +191,7 @@ impl ReplicaManager {
             .collect()
     }
 
-    /// The partitions with an ISR proposal without an outcome.
+    /// The partitions with a proposed ISR change that the controller hasn't committed or refused yet.
     #[must_use]
     pub fn partitions_with_proposals(&self) -> Vec<TopicIdPartition> {
         let partitions = self.partitions();
@@ -255,7 +255,7 @@ impl ReplicaManager {
             }
         }
         self.warn_of_missing_logs(image);
-        // After the settings, so that a new ISR is compared with the new `min.insync.replicas`.
+        // Partitions are applied after the settings, so that a new ISR is compared with the new `min.insync.replicas`.
         self.apply_partitions(image, &delta.partitions_changed).await;
         if !delta.brokers_changed.is_empty() {
             // Replicas on a broker that was just unfenced may join the ISR.

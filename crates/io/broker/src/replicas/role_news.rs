@@ -1,4 +1,4 @@
-//! Log lines about new leaderships and ISR changes on this broker, one each for a metadata change.
+//! Logs new leaderships and ISR changes on this broker. Each kind of change gets one line per metadata update.
 //!
 //! A failed broker changes thousands of partitions at once, so a line names only the first few.
 

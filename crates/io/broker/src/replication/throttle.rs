@@ -3,8 +3,8 @@
 //! They limit the bandwidth of replicas that catch up. The rate is the sum over all of a broker's throttled replicas.
 //!
 //! - The leader (`leader.replication.throttled.rate`) delays pushes.
-//! - The follower (`follower.replication.throttled.rate`) stops following until its average rate is below the limit. To such a
-//!   replica the leader sends one push at a time, so that few bytes arrive in vain.
+//! - The follower (`follower.replication.throttled.rate`) pauses replication until its average rate is below the limit.
+//!   The leader sends such a replica one message at a time, so that few bytes are discarded when it pauses.
 //!
 //! THR-1: a throttle never delays a replica that the high watermark waits for.
 
@@ -127,11 +127,11 @@ impl Throttles {
 /// Whether the leader may send more to a replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Sending {
-    /// Yes, without a limit.
+    /// The leader may send, and no throttle applies.
     Free,
-    /// Yes, and the bytes count for the throttle.
+    /// The leader may send, and the bytes count towards the throttle.
     Counted,
-    /// Not before this time has passed, or an acknowledgement has come.
+    /// The leader must wait for this time, or until the follower acknowledges.
     Held(Duration),
 }
 
@@ -161,13 +161,15 @@ impl ReplicaManager {
         self.throttles.sending.take(bytes);
     }
 
-    /// Counts a push that this broker's replica has written. Returns whether the replica must wait, see [`Self::must_wait`].
+    /// Counts batches from the leader towards the follower throttle. Returns how long to pause, see
+    /// [`Self::must_wait`].
     pub(crate) fn taken(&self, partition: &Partition, push: &Push, log_end: Offset) -> Option<Duration> {
         let local = self.host().local;
         if !partition.throttled(local, local).by_follower {
             return None;
         }
-        // THR-1: a replica that has every record below the high watermark may be in the ISR, whatever this broker's image says.
+        // A replica with every record below the high watermark may be in the ISR, even if this broker's metadata
+        // doesn't show that yet. So it isn't throttled (THR-1).
         partition.set_behind(log_end.0 < push.high_watermark);
         if push.base_offset < push.high_watermark {
             self.throttles.taking.take(push.records.len());
@@ -175,7 +177,7 @@ impl ReplicaManager {
         self.must_wait(partition)
     }
 
-    /// How long this broker's replica must not follow; `None` if it may.
+    /// How long the follower throttle pauses replication of this partition, or `None` if it needn't pause.
     pub(crate) fn must_wait(&self, partition: &Partition) -> Option<Duration> {
         let local = self.host().local;
         if !partition.throttled(local, local).by_follower || !partition.is_behind() {

@@ -115,7 +115,7 @@ impl TransactionCalls {
         })
     }
 
-    /// Waits until an image shows another leader epoch.
+    /// Waits until the metadata shows that this leadership has ended, that is, the partition has another leader epoch.
     pub(super) async fn end_of(&self, leadership: Leadership<'_>) {
         let is_over = |(): &()| self.leadership(leadership.topic, leadership.partition) != Some(leadership);
         let _ = self.image_changes.subscribe().wait_for(is_over).await;

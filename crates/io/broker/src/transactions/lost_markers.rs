@@ -24,7 +24,8 @@ use crate::apis::KafkaError;
 use crate::coordinator::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::partition::Partition;
 
-/// The pause after a failed check, because each check writes a record to every shard. New metadata ends the pause.
+/// The pause after a failed check for lost markers. It is long because each check writes a record to every partition of
+/// `__transaction_state`. New metadata ends the pause.
 const PAUSE: Duration = Duration::from_secs(5);
 
 /// The partitions that this broker leads after an unclean election, until their open transactions are checked.
@@ -99,7 +100,7 @@ impl TransactionCalls {
         Ok(())
     }
 
-    /// Asks all shards, because a partition doesn't know the transactional id.
+    /// Asks every transaction coordinator about a producer id, because the partition doesn't know its transactional id.
     async fn ask_coordinators(
         &self,
         producer: ProducerIdAndEpoch,

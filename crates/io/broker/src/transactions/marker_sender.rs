@@ -15,7 +15,8 @@ use types::{ErrorCode, PartitionIndex, TopicPartition, TransactionMarker};
 use super::TransactionCalls;
 use crate::coordinator::TRANSACTIONS_TOPIC;
 
-/// The pause after a failure doubles from the first value to the second. New metadata ends it.
+/// The first and the longest pause between attempts to send a marker. The pause doubles, and new metadata ends it
+/// early.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(500));
 /// A marker that has failed this often, for about ten seconds, is logged.
 const WARN_AT_ATTEMPT: u64 = 25;

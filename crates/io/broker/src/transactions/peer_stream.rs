@@ -11,7 +11,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{MissedTickBehavior, interval};
 use types::BrokerEpoch;
 
-/// Calls that wait for the stream. Further callers wait for a place.
+/// Capacity of the queue of calls to one broker. If it is full, further callers wait.
 const QUEUE_DEPTH: usize = 1_024;
 const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 /// A stream is closed when a call has had no reply for this time. A running broker answers each call sooner.
@@ -36,7 +36,8 @@ impl PeerStreams {
         }
     }
 
-    /// `None` if the stream ended before the reply. The call may have been carried out.
+    /// Sends a call to another broker. Returns `None` if the stream ended before the reply. The call may still have
+    /// taken effect.
     pub(super) async fn call(&self, to: PeerAddress, call: TransactionCall) -> Option<TransactionReply> {
         let (reply, replied) = oneshot::channel();
         self.queue(to).send((call, reply)).await.ok()?;

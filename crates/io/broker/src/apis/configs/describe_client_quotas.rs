@@ -62,7 +62,7 @@ fn entries(image: &MetadataImage, body: &DescribeClientQuotasRequest) -> Result<
     Ok(entries.collect())
 }
 
-/// Kafka's rules for filters.
+/// Validates the components of the request's filter by Kafka's rules.
 fn check(components: &[ComponentData]) -> Result<(), ApiError> {
     let invalid = |message: String| Err(ApiError::new(ErrorCode::InvalidRequest, message));
     let mut kinds = BTreeSet::new();

@@ -86,7 +86,7 @@ impl TopicFilter for DescribableTopics {
     }
 }
 
-/// Checks the group, and the topics that the member names.
+/// Checks the client's permissions on the group, and on the topics that the member subscribes to by name.
 fn authorize(access: &RequestAccess<'_>, body: &messages::ConsumerGroupHeartbeatRequest) -> Result<(), ErrorCode> {
     access.check(Operation::Read, Resource::group(&body.group_id.0))?;
     let mut topics = body.subscribed_topic_names.iter().flatten();

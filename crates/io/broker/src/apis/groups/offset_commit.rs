@@ -22,7 +22,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let mut body: messages::OffsetCommitRequest = decode(&header, request.body)?;
     let mut topics = {
         let image = broker.host.image.load();
-        // Topic ids are resolved only from this version on. An older response has names, and would reveal an id's name.
+        // Topic ids are resolved only in versions that use them. An older response has topic names, so it would reveal
+        // the name that belongs to an id.
         if header.api_version >= FIRST_VERSION_WITH_TOPIC_IDS {
             name_topics(&image, &mut body);
         }
@@ -168,7 +169,7 @@ mod tests {
             .with_topics(vec![topic])
     }
 
-    /// The lone broker leads partition 0 of three, which belongs to group `f`.
+    /// The test broker leads only partition 0 of the offsets topic's three partitions. Group `f` maps to it.
     #[tokio::test]
     async fn a_commit_goes_through_the_partitions_log_and_is_fetched() {
         let lone = LoneBroker::with_topics(&["a", crate::coordinator::OFFSETS_TOPIC]).await;

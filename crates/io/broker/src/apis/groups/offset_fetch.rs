@@ -40,8 +40,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         let known = |group: &OffsetFetchRequestGroup| -> Option<Vec<TopicPartitions>> {
             let known = group.topics.as_ref()?.iter().filter_map(|topic| {
                 let name = match topic_reference(&topic.name) {
-                    // Topic ids are resolved only from this version on. An older response has names, and would reveal
-                    // an id's name.
+                    // Topic ids are resolved only in versions that use them. An older response has topic names, so it
+                    // would reveal the name that belongs to an id.
                     TopicReference::Id(id) if version >= FIRST_VERSION_WITH_TOPIC_IDS => {
                         wire_topic(&image.topic_by_id(id)?.name)
                     }
@@ -100,9 +100,10 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &to_response(answer, topics.as_deref(), version))
 }
 
-/// Decides how stable the offsets must be. After its lease has ended, this broker must prove that it is still the
-/// coordinator. A transaction may have committed newer offsets elsewhere, and a job that began at the old ones would
-/// write its output twice. Refusing instead would stop all consumers while the controllers are down.
+/// Decides how stable the offsets must be. If this broker may have been fenced (its lease has ended), it must first
+/// prove that it is still the coordinator. Otherwise a transaction may have committed newer offsets elsewhere, and a
+/// job that resumed at the old ones would write its output twice. Refusing the request instead would stop all consumers
+/// while the controllers are down.
 fn stability(broker: &BrokerContext, require_stable: bool) -> Stability {
     if !require_stable {
         Stability::NotRequired

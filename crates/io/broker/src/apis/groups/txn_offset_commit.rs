@@ -50,7 +50,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &TxnOffsetCommitResponse::default().with_topics(topics))
 }
 
-/// The response, with an error for each partition that doesn't exist or isn't permitted, and the offsets of the others.
+/// Returns the response's topics, with an error for each unknown or forbidden partition. Also returns the offsets to
+/// commit for the other partitions.
 fn check(
     image: &MetadataImage,
     access: &RequestAccess<'_>,
@@ -260,7 +261,7 @@ mod tests {
         assert_eq!(write_marker(&lone, 0).await, Err(ErrorCode::InvalidProducerEpoch));
     }
 
-    /// KAFKA-12671: these offsets would stay pending for ever.
+    /// KAFKA-12671: offsets written after their transaction's marker would stay pending for ever.
     #[tokio::test]
     async fn a_commit_that_its_marker_has_overtaken_is_refused() {
         let (lone, guard) = guarded().await;

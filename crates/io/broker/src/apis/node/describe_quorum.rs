@@ -109,8 +109,8 @@ fn state(replica: &QuorumReplica, now: TimestampMs, version: i16) -> ReplicaStat
     state
 }
 
-/// The controller endpoints of the voters, and of those observers that can become voters. A controller with a
-/// single listener sends no name, so it gets the name by which this broker connects to it.
+/// The controller endpoints of the voters, and of the observers that can become voters. A controller with a single
+/// listener reports no listener name. Its endpoint gets `own_name`, this broker's controller listener name.
 fn nodes(status: &QuorumStatusReply, own_name: &str) -> Vec<Node> {
     let listener = |name: &str, host: &str, port: u32| {
         Listener::default()

@@ -30,8 +30,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             } else if told.insert((topic.name.clone(), *index)) {
                 partition(&broker, &topic_name(&topic.name), *index)
             } else {
-                // Each partition is described once. A request that repeats it a million times would otherwise get
-                // gigabytes.
+                // A repeated partition is refused. Otherwise a request that names one partition a million times would
+                // get a response of gigabytes.
                 refused(*index, ErrorCode::InvalidRequest)
             }
         });

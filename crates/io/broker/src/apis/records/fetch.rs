@@ -130,7 +130,8 @@ fn count_by_topic(broker: &BrokerContext, image: &MetadataImage, answers: &Answe
     }
 }
 
-/// A random session id. So a client from before this broker's restart doesn't use another client's session.
+/// Draws a random fetch session id, so that an id from before this broker's restart won't match another client's
+/// session.
 fn session_id(broker: &BrokerContext) -> i32 {
     let [a, b, c, d, ..] = *broker.new_uuid.new_uuid().as_bytes();
     i32::from_be_bytes([a, b, c, d])
@@ -220,7 +221,8 @@ struct Reader<'a> {
     broker: &'a BrokerContext,
     access: RequestAccess<'a>,
     limits: Limits,
-    /// The client has sent a replica id without CLUSTER_ACTION. As in Kafka, every partition is refused.
+    /// The client has sent a replica id but lacks the CLUSTER_ACTION permission. As in Kafka, every partition is
+    /// refused.
     claims_replica: bool,
     isolation: IsolationLevel,
     from_follower: bool,
@@ -238,7 +240,7 @@ impl Reader<'_> {
         drop(answers);
         let lease = &self.broker.host.lease;
         loop {
-            // Each round uses a new waiter. Partitions that didn't wake the old one remove it later.
+            // Each pass of the loop registers a new waiter. Partitions that still hold the previous one drop it later.
             let waiter = ReadWaiter::default();
             let mut follows = false;
             for (target, _) in partitions {
@@ -254,7 +256,8 @@ impl Reader<'_> {
             let woken = async {
                 tokio::select! {
                     () = waiter.woken() => {}
-                    // Without a lease, a follower serves no reads: the client returns to the leader.
+                    // When this broker may have been fenced (its lease ends), it stops serving reads as a follower. The
+                    // client then returns to the leader.
                     () = lease.over(), if follows => {}
                 }
             };

@@ -85,7 +85,7 @@ impl FetchSession {
         cached.map(|(target, cached)| (target.clone(), cached.wanted)).collect()
     }
 
-    /// Removes the partitions from `answers` that have no news for the client.
+    /// Removes from `answers` the partitions that haven't changed since the client's last response.
     pub(crate) fn keep_changed(&mut self, answers: &mut Vec<(FetchTarget, FetchPartition)>) {
         answers.retain(|(target, answer)| self.tell(target, answer));
     }

@@ -18,8 +18,8 @@ use wire::FetchPartition;
 
 use super::fetch_session::FetchSession;
 
-/// A session that was unused for this time may be evicted for any new session. One that is older than this may be
-/// evicted for a larger one (Kafka's `min.incremental.fetch.session.eviction.ms`).
+/// A session that was unused for this time may be evicted for any new session. A session older than this may be evicted
+/// for one with more partitions (Kafka's `min.incremental.fetch.session.eviction.ms`).
 const EVICTION_AGE: Duration = Duration::from_secs(120);
 /// Maximum number of partitions in all sessions together. They need up to 200 MB.
 const CACHED_PARTITIONS_MAX: usize = 1 << 20;

@@ -131,7 +131,7 @@ async fn find(
     let epoch = known_epoch(asked.current_leader_epoch);
     let (target, is_tiered) = match target(asked.timestamp, version)? {
         RequestedOffset::Target(target) => (target, false),
-        // The lookup still checks the leadership and the leader epoch.
+        // Klamm has no tiered storage, but the lookup still runs, to check the leadership and the leader epoch.
         RequestedOffset::Tiered => (ListOffsetsTarget::Earliest, true),
     };
     let pool = replicas.reads_of(partition.directory());

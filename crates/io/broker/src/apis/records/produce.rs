@@ -44,8 +44,8 @@ const RECORD_ERRORS_SINCE: i16 = 8;
 const ZSTD_SINCE: i16 = 7;
 /// From this version on, the response names the leader (KIP-951).
 const CURRENT_LEADER_SINCE: i16 = 10;
-/// Smaller batches are always copied. Small requests share a read buffer of half this size, and one batch would keep all
-/// of it in memory.
+/// A batch below this size is always copied out of its request. Small requests share a read buffer of half this size,
+/// and an uncopied batch would keep that whole buffer in memory.
 const OWN_FRAME_MIN_BYTES: usize = 16 << 10;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
@@ -76,7 +76,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     };
     let mut topic_data = topic_data;
     for topic in &mut topic_data {
-        // The topic's name must not keep the frame in memory (PRODUCE-4).
+        // Copies the topic's name. As a slice of the request's frame, it would keep the frame in memory (PRODUCE-4).
         topic.name = TopicName(text(&topic.name.0));
     }
     let mut topics: Vec<Topic> = topic_data.into_iter().map(|topic| doorkeeper.topic(topic)).collect();
@@ -230,8 +230,8 @@ impl Doorkeeper<'_> {
         } else {
             image.topic(data.name.0.as_str())
         };
-        // The permission is checked first, so that an error doesn't reveal whether a name exists. Ids needn't be
-        // protected.
+        // The permission is checked first, so that an error doesn't reveal whether a topic name exists. Whether a topic
+        // id exists is no secret.
         let name = topic.map(|topic| topic.name.as_str());
         if let Some(name) = name.or((!by_id).then_some(data.name.0.as_str())) {
             self.access
@@ -299,7 +299,8 @@ impl Doorkeeper<'_> {
         counted(&partition, taken)
     }
 
-    /// Takes the verification guard (KIP-890) if the batch begins a transaction in this partition.
+    /// If the batch begins a transaction in this partition, takes a verification guard (KIP-890). The guard detects a
+    /// transaction that ends while the coordinator is being asked.
     fn guard(&self, partition: &Partition, batch: &Batch) -> Result<Option<VerificationGuard>, Failure> {
         if !batch.header.is_transactional() {
             return Ok(None);
@@ -352,7 +353,7 @@ impl Doorkeeper<'_> {
                 _ => failure,
             })?;
         if self.version < ZSTD_SINCE && batch.header.compression() == Ok(Compression::Zstd) {
-            // Consumers before KIP-110 couldn't read the batch.
+            // Clients from before KIP-110 don't know zstd, and couldn't read the batch.
             return Err(Failure::new(
                 ErrorCode::UnsupportedCompressionType,
                 "produce requests before version 7 can't carry zstd",

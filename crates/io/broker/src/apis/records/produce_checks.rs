@@ -77,7 +77,7 @@ pub(super) fn check_batch(
     Ok(batch)
 }
 
-/// The records without a key. The producer retries the other records of the batch. At most [`RECORDS_NAMED_MAX`].
+/// Lists the records without a key, at most [`RECORDS_NAMED_MAX`]. The producer then retries the batch's other records.
 fn keyless_records(batch: &Batch) -> Result<Vec<(usize, String)>, BatchError> {
     let records = batch.records_within(MAX_DECOMPRESSED_BYTES)?.enumerate();
     let keyless = records.filter(|(_, record)| record.as_ref().is_ok_and(|record| record.key.is_none()));

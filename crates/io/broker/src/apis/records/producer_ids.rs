@@ -1,7 +1,7 @@
 //! Allocates ids for idempotent producers, from blocks that the controller gives to this incarnation of the broker.
 //!
-//! PID-6: an id is allocated at most [`BLOCK_AGE`] before its producer receives it. So a partition can tell from the id
-//! that it can't have forgotten the producer's state (PID-5 in `producer_state`).
+//! PID-6: a producer receives its id at most [`BLOCK_AGE`] after the controller allocated it. So a partition can tell
+//! from an id that the producer is too new for its state to have expired (PID-5 in `producer_state`).
 //! PID-7: an id is never allocated twice in a cluster. If the controller's reply is lost, the block stays unused.
 
 use std::ops::Range;
@@ -37,7 +37,7 @@ impl ProducerIdAllocator {
         self.next_of(|| next_block(broker)).await
     }
 
-    /// As [`Self::next`], with the source of new blocks.
+    /// As [`Self::next`], but calls `next_block` to get a new block of ids.
     async fn next_of<F>(&self, next_block: impl FnOnce() -> F) -> Result<ProducerId, ErrorCode>
     where
         F: Future<Output = Result<Range<i64>, ErrorCode>>,
@@ -83,7 +83,8 @@ mod tests {
 
     use super::*;
 
-    /// Allocates an id. A new block has 1,000 ids from `first` on, and arrives after the time `controller`.
+    /// Allocates an id. If a new block is needed, it has 1,000 ids from `first` on, and arrives after the delay
+    /// `controller`.
     async fn next(ids: &ProducerIdAllocator, first: i64, controller: Duration) -> i64 {
         let block = || async move {
             sleep(controller).await;

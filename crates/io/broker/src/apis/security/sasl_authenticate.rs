@@ -1,4 +1,4 @@
-//! SaslAuthenticate (36) on a connection where no login is due. The connection handles logins itself.
+//! Answers SaslAuthenticate (36) when no login is in progress. During a login, the crate `login` answers it.
 
 use std::sync::Arc;
 

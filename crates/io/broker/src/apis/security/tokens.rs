@@ -43,7 +43,7 @@ pub(super) fn limited_ms(asked_ms: i64, configured: Duration) -> i64 {
     }
 }
 
-/// The id of the token with this HMAC. The search begins with the user's own tokens, and lets other tasks run.
+/// Finds the id of the token with this HMAC. The search begins with the user's own tokens, and yields to other tasks.
 pub(super) async fn find(
     broker: &BrokerContext,
     settings: &TokenConfig,
@@ -67,7 +67,8 @@ pub(super) async fn change_token(broker: &BrokerContext, request: Request) -> Re
         Ok(Response::CreateToken(token) | Response::RenewToken(token) | Response::ExpireToken(token)) => Ok(token),
         Ok(_) => Err(ErrorCode::UnknownServerError),
         Err(refused) => {
-            // These codes don't explain themselves, and the responses have no field for a message.
+            // The cause of these errors is logged, because the code doesn't explain it and the response has no message
+            // field.
             if matches!(refused.code, ErrorCode::PolicyViolation | ErrorCode::UnsupportedVersion)
                 && broker.apis.creation_warnings.is_due(&refused.message, Instant::now())
             {

@@ -78,7 +78,7 @@ fn reason(broker: &BrokerContext, topic: &TopicName, error: ErrorCode, message: 
     format!("{message}; start more brokers or lower {setting}")
 }
 
-/// Logs the reason once, not for each request. Clients retry several times a second without showing it.
+/// Logs why a topic can't be created, but not for every request: clients retry several times a second.
 fn warn_once(broker: &BrokerContext, topic: &TopicName, error: ErrorCode, reason: &str) {
     let is_retried = error == ErrorCode::LeaderNotAvailable || is_internal(topic.as_str());
     if is_retried && broker.apis.creation_warnings.is_due(reason, Instant::now()) {

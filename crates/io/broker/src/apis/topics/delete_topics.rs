@@ -119,8 +119,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &response)
 }
 
-/// The error for a topic that the client may not delete. For a topic requested by id, it has the name only if the
-/// client may describe the topic.
+/// The error result for a topic that the client may not delete. If the request names the topic by id, the result
+/// reveals its name only to a client that may describe the topic.
 fn denial(image: &MetadataImage, access: &RequestAccess<'_>, topic: &DeleteTopicState) -> Option<DeletableTopicResult> {
     if access.may_see(Operation::Delete, Resource::CLUSTER) {
         return None;

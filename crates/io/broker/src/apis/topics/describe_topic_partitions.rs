@@ -102,7 +102,8 @@ struct Page<'a> {
 }
 
 impl Page<'_> {
-    /// Adds a topic from a partition on. `None` if the page was already full.
+    /// Adds a topic's partitions to the page, starting at the given partition. Returns `None` if the page was already
+    /// full.
     fn topic(
         &mut self,
         name: &TopicName,

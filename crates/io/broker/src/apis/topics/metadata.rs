@@ -30,8 +30,8 @@ const CLUSTER_OPERATIONS_UNTIL: i16 = 10;
 /// Maximum number of topics that a request creates. More would block the controller for too long, and are probably a
 /// mistake.
 const CREATED_TOPICS_MAX: usize = 1_000;
-/// A connection counts as new for this time. A new client requests Metadata to find the cluster, an older one usually
-/// because a broker has died (PEER-3).
+/// A connection counts as new for this time. A new client requests Metadata to discover the cluster. An established
+/// client usually requests it because a broker has died (PEER-3).
 const SETTLED: Duration = Duration::from_secs(1);
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
@@ -177,9 +177,9 @@ impl View<'_> {
         }
     }
 
-    /// The brokers that are alive, or were until a moment ago (PEER-2). If all are fenced, for example after a long
-    /// network partition, the response lists all of them. After an empty list, librdkafka 2.12 drops its connections,
-    /// and may never bootstrap again.
+    /// Lists the live brokers, and those that were fenced a moment ago (PEER-2). If all are fenced, for example after a
+    /// long network partition, it lists all of them. After an empty list, librdkafka 2.12 drops its connections, and
+    /// may never bootstrap again.
     fn brokers(&self) -> Vec<MetadataResponseBroker> {
         let anybody_alive = self.image.brokers().any(|broker| !broker.fenced);
         let listed = self.image.brokers();
@@ -197,8 +197,8 @@ impl View<'_> {
         answer.collect()
     }
 
-    /// Every broker forwards requests to the controller, so it names itself. While it is fenced, it names another
-    /// broker.
+    /// The broker to report as the controller. Every broker forwards requests to the real controller, so it reports
+    /// itself, or another broker while it is fenced.
     fn controller(&self, brokers: &[MetadataResponseBroker], local: BrokerId) -> BrokerId {
         let own = brokers.iter().find(|broker| broker.node_id.0 == local.0);
         own.or(brokers.first())

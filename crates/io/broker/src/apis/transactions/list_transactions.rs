@@ -52,8 +52,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 async fn list(broker: &BrokerContext, body: &ListTransactionsRequest) -> Result<Vec<TransactionListing>, ErrorCode> {
     let pattern = match body.transactional_id_pattern.clone() {
         Some(pattern) if !pattern.is_empty() => {
-            // The pattern is compiled on the pool. Large character classes compile slowly, and would delay this
-            // thread's other connections.
+            // The pattern is compiled on the blocking pool. Large character classes compile slowly, and would delay
+            // this thread's other connections.
             let compiled = broker.replicas.pool().run(move || ListTransactions::compile(&pattern));
             Some(compiled.await.ok_or(ErrorCode::UnknownServerError)??)
         }
@@ -69,7 +69,8 @@ async fn list(broker: &BrokerContext, body: &ListTransactionsRequest) -> Result<
     for answer in broker.transaction_calls.coordinator.list(filters).await {
         match answer {
             Ok(TransactionResponse::Listed(of_shard)) => listings.extend(of_shard),
-            // NOT_COORDINATOR isn't reported: the shard has just moved, and its new broker lists it.
+            // NOT_COORDINATOR isn't reported: the coordinator's partition has just moved, and its new leader lists its
+            // ids.
             Ok(_) | Err(ErrorCode::NotCoordinator) => {}
             Err(error) => return Err(error),
         }

@@ -1,4 +1,4 @@
-//! The APIs of transactions. TxnOffsetCommit is among those of groups.
+//! The APIs of transactions. TxnOffsetCommit is in `apis/groups`.
 
 pub(super) mod add_offsets_to_txn;
 pub(super) mod add_partitions_to_txn;

@@ -8,7 +8,7 @@ use crate::context::BrokerContext;
 /// From this version on, clients know PRODUCER_FENCED (KIP-588). InitProducerId has its own constant.
 pub(super) const FENCED_SINCE: i16 = 2;
 
-/// Asks this broker's coordinator, and allocates a producer id if it needs one.
+/// Sends an operation to this broker's transaction coordinator. Allocates a producer id if the coordinator needs one.
 pub(super) async fn ask_coordinator(
     broker: &BrokerContext,
     transactional_id: &str,

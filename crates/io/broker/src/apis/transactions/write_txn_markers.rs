@@ -1,4 +1,5 @@
-//! WriteTxnMarkers (27): an operator aborts a hanging transaction. Klamm's coordinators use `transactions/` instead.
+//! WriteTxnMarkers (27): an operator aborts a hanging transaction. Klamm's own coordinators don't use this API: they
+//! send their markers through the module `transactions`.
 
 use std::sync::Arc;
 

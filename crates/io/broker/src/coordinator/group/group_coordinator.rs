@@ -77,7 +77,7 @@ pub struct GroupCoordinator {
 }
 
 impl GroupCoordinator {
-    /// Coordinates nothing until the first image.
+    /// Creates the coordinator. It loads its groups when the first metadata image arrives.
     #[must_use]
     pub fn new(replicas: Arc<ReplicaManager>, config: &config::GroupConfig) -> Arc<Self> {
         let kind = GroupKind {
@@ -123,7 +123,8 @@ impl GroupCoordinator {
         self.runtime.ask(partition, request).await
     }
 
-    /// Takes the guard for offsets in a transaction. `None` if the transaction is open in this partition already.
+    /// Takes the verification guard (KIP-890) for a transactional offset commit. Returns `None` if the transaction is
+    /// already open in the group's partition.
     ///
     /// # Errors
     /// NOT_COORDINATOR, or INVALID_PRODUCER_EPOCH for a fenced producer.
@@ -198,7 +199,7 @@ impl GroupCoordinator {
         groups
     }
 
-    /// Asks every shard led here for its groups.
+    /// Lists the groups of every `__consumer_offsets` partition that this broker leads.
     pub(crate) async fn list_groups(&self, request: &ListGroupsRequest) -> Vec<Result<GroupResponse, ErrorCode>> {
         self.runtime.ask_all(GroupRequest::ListGroups(request.clone())).await
     }

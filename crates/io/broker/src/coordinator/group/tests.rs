@@ -282,7 +282,7 @@ async fn failed_over(shard: Shard) -> Shard {
     next
 }
 
-/// redpanda#5543, KAFKA-17507.
+/// A regression test for the bugs redpanda#5543 and KAFKA-17507.
 #[tokio::test(start_paused = true)]
 async fn pending_offsets_wait_for_their_marker_at_the_next_coordinator() {
     let producer = ProducerIdAndEpoch::new(4, 0);

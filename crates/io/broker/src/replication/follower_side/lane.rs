@@ -28,7 +28,7 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 const REOPEN_PAUSE: Duration = Duration::from_millis(50);
 /// The pause doubles up to this value while the leader is unreachable.
 const REOPEN_PAUSE_MAX: Duration = Duration::from_millis(500);
-/// Pause before a refused follow is repeated: the leader's metadata may lag slightly.
+/// Pause before repeating a replication request that the leader refused. The leader's metadata may lag slightly.
 const REFUSED_PAUSE: Duration = Duration::from_millis(20);
 /// Interval at which a replica in a full directory checks for free space.
 const FULL_PAUSE: Duration = Duration::from_millis(500);
@@ -48,11 +48,11 @@ pub(super) enum LaneCommand {
 struct Followed {
     turn: FollowTurn,
     follow_id: Option<FollowId>,
-    /// The log directory was too full for a push of this turn.
+    /// Whether the leader's batches couldn't be written because the log directory was full.
     lacks_room: bool,
 }
 
-/// One lane to one leader's broker.
+/// The follower's end of one replication stream (a lane) to a leader's broker.
 #[derive(Debug)]
 pub(super) struct LaneTask {
     shared: Arc<FetcherShared>,
@@ -62,7 +62,7 @@ pub(super) struct LaneTask {
     by_follow: HashMap<FollowId, TopicIdPartition>,
     retries: BTreeSet<(Instant, TopicIdPartition)>,
     acks: Arc<AckQueue>,
-    /// Probes that were sent over this stream and have no reply yet (see `metadata/peers`).
+    /// Unanswered liveness probes to the leader on this stream (see `metadata/peers`).
     questions: VecDeque<u64>,
 }
 
@@ -130,7 +130,8 @@ impl LaneTask {
     /// Takes a command while no stream is open.
     fn take(&mut self, command: LaneCommand) {
         match command {
-            // A handover from the other lane may arrive after a newer follow command (REPL-4).
+            // Ignores an outdated command: a handover from the leader's other stream may arrive after a newer one
+            // (REPL-4).
             LaneCommand::Follow(turn) if self.is_outdated(&turn) => {}
             LaneCommand::Follow(turn) => {
                 let followed = Followed {
@@ -276,7 +277,7 @@ impl LaneTask {
         Some(follow_id)
     }
 
-    /// Sends a follow with a new follow id. False when the stream is broken.
+    /// Asks the leader to replicate the partition, under a new follow id. Returns false if the stream is broken.
     async fn follow(&mut self, id: TopicIdPartition, tx: &ToLeaderTx) -> bool {
         let before = self.forget(id);
         let Some(followed) = self.followed.get_mut(&id) else {
@@ -292,7 +293,7 @@ impl LaneTask {
         }
         let follow_id = self.shared.next_follow_id();
         let Some(request) = partition.begin_follow(&followed.turn, follow_id, &self.acks) else {
-            // The replica has another role or a newer turn by now. A later command covers it.
+            // The replica has another role or a newer follow command by now, so this command is obsolete.
             self.followed.remove(&id);
             return unfollow(tx, before).await;
         };
@@ -423,7 +424,7 @@ impl LaneTask {
                 self.pause(partition.id(), FULL_PAUSE, tx).await
             }
             Err(error) => {
-                // REPL-2: the other partitions on this stream continue.
+                // A failed partition doesn't stop the others on this stream (REPL-2).
                 tracing::warn!(id = %partition.id(), %error, "could not append the records that the leader pushed");
                 self.retry(partition.id());
                 true
@@ -445,7 +446,7 @@ impl LaneTask {
         self.retry_after(id, REFUSED_PAUSE);
     }
 
-    /// Stops following for a while. False when the stream is broken.
+    /// Stops replicating the partition for the time `pause`. Returns false if the stream is broken.
     async fn pause(&mut self, id: TopicIdPartition, pause: Duration, tx: &ToLeaderTx) -> bool {
         let before = self.forget(id);
         self.retry_after(id, pause);

@@ -18,11 +18,11 @@ use crate::broker_shared::BrokerShared;
 use crate::partition::{FollowTurn, Partition};
 use crate::replicas::ReplicaManager;
 
-/// Commands that may wait for a lane's task. Applying a metadata image never waits for a lane. If the queue is full, the task
-/// hangs on its disk, and the command is dropped.
+/// Capacity of the command queue of a replication stream's task. A full queue means that the task hangs on its disk.
+/// The command is then dropped, because applying metadata must never wait for a stream.
 const COMMAND_DEPTH: usize = 65_536;
 
-/// The state that all lanes share.
+/// The state that all of this broker's replication streams to leaders (lanes) share.
 #[derive(Debug)]
 pub(crate) struct FetcherShared {
     pub(crate) host: Arc<BrokerShared>,
@@ -33,7 +33,8 @@ pub(crate) struct FetcherShared {
     turns: AtomicU64,
     /// The runtime for the lanes' tasks.
     runtime: tokio::runtime::Handle,
-    /// By leader, lane and data directory. A task that hangs in a write delays only the replicas of its own directory.
+    /// The command queue of each stream's task, by leader, lane and data directory. So a task that hangs in a write
+    /// delays only the replicas of its own directory.
     lanes: Mutex<HashMap<(BrokerId, bool, usize), mpsc::Sender<LaneCommand>>>,
     this: OnceLock<std::sync::Weak<FetcherShared>>,
     replicas: OnceLock<std::sync::Weak<ReplicaManager>>,
@@ -77,7 +78,8 @@ impl FetcherShared {
         Some(tx.clone())
     }
 
-    /// Moves a partition to another lane of the same leader.
+    /// Moves a partition between the two streams to its leader: one for caught-up replicas, one for those that catch
+    /// up.
     pub(crate) fn hand_over(&self, leader: BrokerId, lane: Lane, turn: FollowTurn) {
         if let Some(tx) = self.lane(leader, lane, turn.partition.directory()) {
             let _ = tx.try_send(LaneCommand::Follow(turn));
@@ -128,7 +130,7 @@ impl ReplicaFetchers {
         let _ = self.shared.replicas.set(Arc::downgrade(replicas));
     }
 
-    /// Follows a leader, instead of the partition's previous one.
+    /// Starts to replicate the partition from `leader`, and stops replicating it from its previous leader.
     pub fn follow(&self, partition: &Arc<Partition>, leader: BrokerId, leader_epoch: LeaderEpoch) {
         let id = partition.id();
         let directory = partition.directory();
@@ -140,7 +142,7 @@ impl ReplicaFetchers {
         partition.begin_turn(&turn);
         let before = self.following.lock().insert(id, (leader, directory));
         if let Some(before) = before {
-            // The partition may be on either lane.
+            // The partition may be on either of the two streams to its previous leader.
             self.command(before, Lane::CatchUp, LaneCommand::Unfollow(id));
             if before != (leader, directory) {
                 self.command(before, Lane::Tail, LaneCommand::Unfollow(id));

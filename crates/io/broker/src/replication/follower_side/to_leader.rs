@@ -11,7 +11,7 @@ pub(super) async fn send(tx: &ToLeaderTx, message: ToLeader) -> bool {
     tx.send(FollowerToLeader { message: Some(message) }).await.is_ok()
 }
 
-/// Ends a follow on the leader. False if the stream is broken.
+/// Tells the leader to stop sending a partition's records. Returns false if the stream is broken.
 pub(super) async fn unfollow(tx: &ToLeaderTx, follow_id: Option<FollowId>) -> bool {
     match follow_id {
         Some(follow_id) => send(tx, ToLeader::Unfollow(Unfollow { follow_id: follow_id.0 })).await,

@@ -14,7 +14,7 @@ use super::ready_queue::ReadyQueue;
 use crate::partition::ColdRead;
 use crate::replication::throttle::Sending;
 
-/// A follow whose next records must be read from the disk.
+/// A replicated partition whose next records for the follower must be read from the disk.
 #[derive(Debug)]
 pub(super) struct ColdFollow {
     pub(super) follow: FollowId,
@@ -33,12 +33,12 @@ struct Reading {
     follow: FollowId,
     /// Set when the read is done.
     read: Option<(Sending, ColdRead)>,
-    /// Follows that wait for the same directory.
+    /// The partitions that wait for their turn to read from this directory.
     waiting: ReadyQueue,
 }
 
 impl ColdReads {
-    /// Whether the follow may read from the directory now. If not, it is queued.
+    /// Whether the partition (`follow`) may read from the directory now. If another read is under way, it is queued.
     pub(super) fn begin(&self, directory: usize, follow: FollowId) -> bool {
         let mut reads = self.0.lock();
         if let Some(reading) = reads.get_mut(&directory) {
@@ -54,7 +54,7 @@ impl ColdReads {
         true
     }
 
-    /// Stores the result of a read until its follow takes it.
+    /// Stores the result of a disk read until the stream sends it.
     pub(super) fn keep(&self, directory: usize, sending: Sending, read: ColdRead) {
         if let Some(reading) = self.0.lock().get_mut(&directory) {
             reading.read = Some((sending, read));
@@ -67,7 +67,7 @@ impl ColdReads {
         ended.map(|reading| reading.waiting).unwrap_or_default()
     }
 
-    /// The finished read of a follow, and the follows that waited for the directory.
+    /// Takes a partition's finished disk read, and the partitions that waited to read from the same directory.
     pub(super) fn take(&self, follow: FollowId) -> Option<(Sending, ColdRead, ReadyQueue)> {
         let mut reads = self.0.lock();
         let is_read = |reading: &Reading| reading.follow == follow && reading.read.is_some();

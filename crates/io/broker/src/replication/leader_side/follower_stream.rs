@@ -38,21 +38,22 @@ const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum unacknowledged bytes of a stream (REPL-1). Enough for a fast disk, and a limit for the memory that a stalled follower
 /// holds.
 const IN_FLIGHT_BYTES: usize = 8 << 20;
-/// Maximum replies that wait for a follower to read them, far more than it has partitions.
+/// Maximum queued replies that a follower hasn't read yet. This is far more than its number of partitions.
 const REPLIES_MAX: usize = 100_000;
-/// How long a mark waits for records to be sent with. If the follower becomes leader meanwhile, its high watermark starts lower
-/// and advances with its own followers' acknowledgements.
+/// How long a new high watermark or log start offset waits for records to be sent with. If the follower becomes leader
+/// meanwhile, its high watermark starts lower, and advances with its own followers' acknowledgements.
 const MARK_DELAY: Duration = Duration::from_millis(5);
 /// Bytes of pushes in one message. A single larger batch may exceed it.
 const MESSAGE_BYTES: usize = 1 << 20;
-/// The largest message for a follower that names no limit. A larger one would break the stream for all of its partitions.
+/// The message size limit for a follower that sends none. A larger message would break the stream for all its
+/// partitions.
 const LARGEST_PUSHES_BYTES: usize = 64 << 20;
 
 /// The state of one stream, shared by its reader, its writer and the partitions.
 #[derive(Debug)]
 pub(crate) struct FollowerStream {
     ready: Mutex<ReadyQueue>,
-    /// Follows with a new mark to send.
+    /// The partitions with a new high watermark or log start offset to send.
     moved: Mutex<ReadyQueue>,
     /// Whether the writer will check `moved` within [`MARK_DELAY`].
     awaits_marks: AtomicBool,
@@ -68,7 +69,7 @@ pub(crate) struct FollowerStream {
     cold_reads: ColdReads,
 }
 
-/// Follows that a throttle delays.
+/// The partitions that a replication throttle delays.
 #[derive(Debug, Default)]
 struct DelayedFollows {
     follows: ReadyQueue,
@@ -81,7 +82,8 @@ impl FollowerStream {
         let named = usize::try_from(largest_pushes).ok().filter(|named| *named > 0);
         Self {
             replica,
-            // The message may hold other pushes, and each push has more fields than its records.
+            // The batch limit is below the message limit, because a message also holds other partitions' batches and
+            // metadata.
             largest_batch: named.unwrap_or(LARGEST_PUSHES_BYTES).saturating_sub(2 * MESSAGE_BYTES),
             held: Mutex::default(),
             cold_reads: ColdReads::default(),
@@ -95,7 +97,7 @@ impl FollowerStream {
         }
     }
 
-    /// Makes the follows with a new mark ready for the next message.
+    /// Queues the partitions with a new high watermark or log start offset for the next message.
     fn queue_marks(&self) {
         if self.awaits_marks.swap(false, Ordering::AcqRel) {
             let moved = std::mem::take(&mut *self.moved.lock());
@@ -119,7 +121,7 @@ impl FollowerStream {
         }
     }
 
-    /// Delays a follow, because a throttle asks for it.
+    /// Delays sending a partition's records by `wait`, because of a replication throttle.
     fn hold(&self, follow: FollowId, wait: Duration) {
         let mut held = self.held.lock();
         held.follows.push(follow);
@@ -127,7 +129,7 @@ impl FollowerStream {
         held.until = Some(held.until.map_or(until, |earlier| earlier.min(until)));
     }
 
-    /// Makes the delayed follows ready again, once their wait is over.
+    /// Queues the throttled partitions for sending again, once their wait is over.
     fn release_held(&self) {
         let mut held = self.held.lock();
         if held.until.is_some_and(|until| until <= Instant::now()) {
@@ -137,7 +139,7 @@ impl FollowerStream {
         }
     }
 
-    /// Makes a delayed follow ready after an acknowledgement, which may have ended its delay.
+    /// Queues a throttled partition for sending again after an acknowledgement, which may have ended its delay.
     fn release(&self, follow: FollowId) {
         if self.held.lock().follows.remove(follow) {
             self.mark_ready(follow);
@@ -153,7 +155,8 @@ impl FollowerStream {
         self.in_flight.load(Ordering::Acquire) >= IN_FLIGHT_BYTES
     }
 
-    /// Starts a disk read for a follow, beside the sending (COLD-1). The follow becomes ready again when the read is done.
+    /// Reads a partition's records from the disk while the stream keeps sending others (COLD-1). The partition is
+    /// queued for sending again when the read is done.
     fn read_cold(self: &Arc<Self>, replicas: &Arc<ReplicaManager>, directory: usize, cold: ColdFollow) {
         if !self.cold_reads.begin(directory, cold.follow) {
             return;
@@ -332,7 +335,7 @@ impl ReplicationService for ReplicationServer {
                     }
                     Some(FromFollower::Probe(_)) => stream.reply(ToFollower::Probed(ProbeReply {})),
                     Some(FromFollower::Hello(_)) => break,
-                    // An optional message of a newer version.
+                    // Ignores an optional message that only a newer release knows.
                     None => {}
                 }
             }
@@ -357,7 +360,8 @@ impl ReplicationService for ReplicationServer {
                         {
                             break;
                         }
-                        // The acknowledgements will advance the high watermark.
+                        // The follower's acknowledgements will advance the high watermark, so the writer expects to
+                        // send a new one soon.
                         stream.awaits_marks.store(true, Ordering::Release);
                         continue;
                     }
@@ -368,7 +372,8 @@ impl ReplicationService for ReplicationServer {
             }
         };
         tokio::select! {
-            // The reader first: its messages may need replies, which the writer then sends without another wake-up.
+            // Polls the reader first. Its messages may need replies, which the writer then sends without another
+            // wake-up.
             biased;
             () = read => {}
             () = write => {}
@@ -415,7 +420,8 @@ impl ReplicationServer {
             acknowledgeable_end: Offset(follow.acknowledgeable_end),
             last_epoch: LeaderEpoch(follow.last_epoch),
         };
-        // The follow is registered before the partition accepts it. A push may be due as soon as the partition unlocks.
+        // Registers the partition with the stream first: once it accepts the request and unlocks, it may have records
+        // to send.
         stream
             .follows
             .lock()

@@ -7,7 +7,7 @@ use types::{FollowId, TopicIdPartition};
 
 use crate::partition::Partition;
 
-/// The follows of one stream. Each partition has one, the newest.
+/// The partitions that one stream replicates. Only the follower's newest request (follow) for each partition is kept.
 #[derive(Debug, Default)]
 pub(super) struct Follows {
     pub(super) by_id: HashMap<FollowId, Arc<Partition>>,

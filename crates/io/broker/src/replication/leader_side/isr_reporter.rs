@@ -18,7 +18,7 @@ use types::{ErrorCode, PartitionEpoch, PartitionIndex, TopicId, TopicIdPartition
 use crate::metadata::ControllerClient;
 use crate::replicas::ReplicaManager;
 
-/// Partitions of one request.
+/// Maximum partitions in one request to the controller.
 const REQUEST_PARTITIONS: usize = 1_000;
 /// Timeout of a request.
 const DEADLINE: Duration = Duration::from_secs(3);

@@ -1,4 +1,4 @@
-//! The follows that have something to send on a stream.
+//! The partitions that have something to send on a replication stream. A follow id identifies each one.
 
 use std::collections::{HashSet, VecDeque};
 
