@@ -20,7 +20,7 @@ pub trait CoordinatorShard: Debug + Send + 'static {
     type Response: CoordinatorResponse + Debug + Send;
     /// The information needed to restore the shard's memory after a refused append.
     type Undo: Default + Debug + Send;
-    /// The cluster's metadata, as far as the shard needs it.
+    /// The part of the cluster's metadata that the shard needs.
     type Cluster: ?Sized;
     /// How the shard's records identify a topic.
     type Topic: Clone + Debug + Send;
@@ -49,7 +49,7 @@ pub trait CoordinatorShard: Debug + Send + 'static {
     /// Applies the marker that ends the producer's transaction.
     fn replay_marker(&mut self, _producer: ProducerId, _committed: bool, _offset: Offset) {}
 
-    /// The whole log was replayed. The shard begins to decide.
+    /// Called when the whole log has been replayed. From now on the shard accepts requests.
     fn on_load_finished(&mut self, now: TimestampMs, cluster: &Self::Cluster) -> ShardEffects<Self>;
 
     /// Decides a request. The response may come in the effects of a later call.
@@ -70,7 +70,7 @@ pub trait CoordinatorShard: Debug + Send + 'static {
     /// The offset of the last replayed record, which [`crate::Wait::Committed`] waits for. `None` if the log is empty.
     fn last_offset(&self) -> Option<Offset>;
 
-    /// Everything below `high_watermark` is committed.
+    /// Called when the high watermark advances. All records below it are committed.
     fn on_committed(&mut self, now: TimestampMs, high_watermark: Offset) -> ShardEffects<Self>;
 
     /// The records of `failed` couldn't be appended. The returned effects take the place of `failed` and have no records.
@@ -82,14 +82,15 @@ pub trait CoordinatorShard: Debug + Send + 'static {
         cluster: &Self::Cluster,
     ) -> ShardEffects<Self>;
 
-    /// Topics that the shard has records about although the cluster doesn't have them. They were deleted while the shard
-    /// had no coordinator.
+    /// The deleted topics that the shard still has records about. They were deleted while no broker had the shard
+    /// loaded.
     fn missing_topics(&self, cluster: &Self::Cluster) -> Vec<Self::Topic>;
 
     /// The records that remove what the shard holds about deleted topics.
     fn on_topics_deleted(&self, topics: &[Self::Topic]) -> Vec<CoordinatorRecord>;
 
-    /// The leadership is lost: responds to every parked request. The shard is dropped afterwards.
+    /// Called when the broker loses the partition's leadership. Answers all waiting requests before the shard is
+    /// dropped.
     fn on_unload(&mut self) -> Vec<Reply<Self::Response>>;
 
     /// How many groups (or other entries of this coordinator) the shard holds, for metrics and logs.

@@ -7,7 +7,7 @@ use types::ErrorCode;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReplyToken(pub u64);
 
-/// A record for the partition that the shard is replayed from. A record without a value is a tombstone.
+/// A record to append to the shard's partition of the internal topic. A record without a value is a tombstone.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CoordinatorRecord {
     /// Kafka's key: a version, then the fields that identify the entry.
@@ -21,7 +21,7 @@ pub struct CoordinatorRecord {
 pub enum Wait {
     /// At once: the response depends on memory only.
     Now,
-    /// Once the high watermark is above the shard's last offset, this operation's records included.
+    /// After all of the shard's records are committed, including those of this operation.
     Committed,
 }
 
@@ -39,7 +39,7 @@ pub struct Reply<Response> {
     pub token: ReplyToken,
     /// Its response.
     pub response: Response,
-    /// When it may be sent.
+    /// When the response may be sent.
     pub wait: Wait,
 }
 
@@ -49,7 +49,7 @@ pub struct Reply<Response> {
 pub struct Effects<Response, Undo> {
     /// The records to append and replay, in order, before any other call to the shard.
     pub records: Vec<CoordinatorRecord>,
-    /// The replies to send, each when its [`Wait`] is over.
+    /// The replies to send. The [`Wait`] of each reply says when.
     pub replies: Vec<Reply<Response>>,
     /// What the shard needs to restore its memory if the append is refused.
     pub undo: Undo,
@@ -100,7 +100,7 @@ impl<Response, Undo> Effects<Response, Undo> {
     }
 }
 
-/// The replies of an operation whose records were refused: those that waited for the records carry the error.
+/// The replies to send after a failed append. Replies that waited for the commit become error responses.
 #[must_use]
 pub fn refused_replies<Response: CoordinatorResponse>(
     replies: Vec<Reply<Response>>,

@@ -22,8 +22,8 @@ pub struct AdvertisedAddress {
     pub endpoint: Endpoint,
     /// Whether other brokers use this address. If it refuses connections, the broker is elected last (META-10).
     pub inter_broker: bool,
-    /// Whether a refusal is reported. It isn't for a single broker on `localhost`, because a container may publish its
-    /// port, and no other broker needs the address.
+    /// Whether a refused connection is reported. False for a single broker on `localhost`, because the address may be a
+    /// container's published port, and no other broker needs it.
     pub reported: bool,
 }
 

@@ -21,7 +21,7 @@ pub struct KafkaFeature {
     pub max: u16,
     /// Whether the feature's level can be changed. Otherwise it is always `max`.
     pub settable: bool,
-    /// Below this level of the cluster, some node may lack the feature, and it is disabled.
+    /// The cluster level that the feature needs. Below it the feature is disabled, because older nodes may lack it.
     pub since: Level,
 }
 
@@ -48,7 +48,7 @@ pub const KAFKA_FEATURES: &[KafkaFeature] = &[
         settable: false,
         since: Level::FIRST,
     },
-    // Kafka 4.4-IV2. The records in Klamm's metadata log have their own version, which clients don't see.
+    // This level is Kafka's 4.4-IV2. Klamm's own metadata records are versioned separately, unseen by clients.
     KafkaFeature {
         name: "metadata.version",
         min: 7,
@@ -84,7 +84,7 @@ impl KafkaFeature {
         if image.level() < self.since {
             0
         } else if self.settable {
-            // An older metadata log has no level for this feature.
+            // If the metadata log has no level for this feature, as in older clusters, the highest level applies.
             image.finalized_level(self.name).unwrap_or(self.max).min(self.max)
         } else {
             self.max

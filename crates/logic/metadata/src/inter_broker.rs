@@ -3,8 +3,8 @@
 //! While a rolling restart changes `inter.broker.listener.name`, the brokers use different listeners. So each broker
 //! registers its own name, and serves other brokers on every registered one.
 //!
-//! The name is registered as a feature, which nodes of release 0.1 store unchanged. A new field would be missing from
-//! the registrations before level 2.
+//! A broker registers the listener's name in its list of features, which nodes of release 0.1 store unchanged. A new
+//! field can't be used, because registrations can't have one until the cluster is at level 2.
 
 use crate::image::{BrokerListener, BrokerRegistration, MetadataImage};
 use crate::proto::SupportedFeature;

@@ -16,7 +16,8 @@ use crate::proto::{self, SupportedFeature};
 /// The feature in an UpdateFeatures request that raises the cluster's level.
 pub const LEVEL_FEATURE: &str = "klamm.metadata.version";
 
-/// A broker registers its release as a feature with this prefix, because controllers of 0.1 store features unchanged.
+/// A broker registers its release as a feature with this prefix. Controllers of release 0.1 would drop a new field, but
+/// they store unknown features.
 const RELEASE_PREFIX: &str = "klamm.release/";
 
 /// For each level from 1 on: the release that introduced it, and what it enables.
@@ -28,7 +29,7 @@ const LEVELS: &[(&str, &str)] = &[
     ),
 ];
 
-/// A set of formats.
+/// A version number for the formats that nodes write: metadata records, calls between nodes and files on disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Level(pub u32);
 
@@ -80,7 +81,7 @@ impl fmt::Display for Level {
     }
 }
 
-/// The program that a node runs.
+/// The version of Klamm that a node runs, with the format levels that it supports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Release {
     /// Its version, for example `0.2.0`.
@@ -94,7 +95,7 @@ pub struct Release {
 /// Why a node can't join.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum LevelMismatch {
-    /// The cluster's level is above those of the release.
+    /// The cluster's level is higher than the node's release supports.
     #[error("release {release} is too old for this cluster, which is at level {level}: start this node with {}", level.release())]
     TooOld {
         /// The node's release.
@@ -102,7 +103,7 @@ pub enum LevelMismatch {
         /// The cluster's level.
         level: Level,
     },
-    /// The cluster, or another node, is below the levels of the release.
+    /// The cluster, or another node, is at a lower level than the release supports.
     #[error(
         "release {release} can't work at level {level}: first upgrade all nodes to {} and run `klamm cluster upgrade finish`",
         level.next().release()
@@ -116,7 +117,7 @@ pub enum LevelMismatch {
 }
 
 impl Release {
-    /// This build.
+    /// The release of this binary.
     #[must_use]
     pub fn current() -> Self {
         Self {
@@ -136,7 +137,7 @@ impl Release {
         }
     }
 
-    /// The release that a message names.
+    /// Reads a release from its protobuf message.
     #[must_use]
     pub fn from_message(message: Option<&proto::Release>) -> Self {
         message.map_or_else(Self::first, |message| Self {
@@ -146,7 +147,7 @@ impl Release {
         })
     }
 
-    /// The release for a message.
+    /// Converts the release to its protobuf message.
     #[must_use]
     pub fn to_message(&self) -> proto::Release {
         proto::Release {
@@ -156,7 +157,7 @@ impl Release {
         }
     }
 
-    /// The release among the features of a broker's registration.
+    /// Reads the release from the feature list in a broker's registration.
     #[must_use]
     pub fn from_features(features: &[SupportedFeature]) -> Self {
         let named = features.iter().find_map(|feature| {
@@ -169,7 +170,7 @@ impl Release {
         named.unwrap_or_else(Self::first)
     }
 
-    /// The release for a broker's registration.
+    /// Encodes the release as a feature, for a broker's registration.
     #[must_use]
     pub fn to_feature(&self) -> SupportedFeature {
         SupportedFeature {

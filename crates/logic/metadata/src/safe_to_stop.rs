@@ -10,7 +10,7 @@ use types::BrokerId;
 /// A voter only counts if it has responded, and was caught up, within this time.
 const VOTER_LAG_MAX_MS: i64 = 3_000;
 
-/// The state of a partition for this rule.
+/// The facts about a partition that decide whether a node is safe to stop.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StopPartition<'a> {
     /// The topic.
@@ -35,7 +35,7 @@ pub struct StopVoter {
 }
 
 impl StopVoter {
-    /// A voter as the active controller sees it, by the times since its last response and since it had the whole log.
+    /// Builds a voter's state from the time since its last response, and the time since it last had the whole log.
     #[must_use]
     pub fn seen(node: BrokerId, heard_ms_ago: Option<i64>, caught_up_ms_ago: Option<i64>) -> Self {
         let lately = |ago: Option<i64>| ago.is_some_and(|ago| (0..VOTER_LAG_MAX_MS).contains(&ago));
@@ -47,7 +47,7 @@ impl StopVoter {
     }
 }
 
-/// The reasons not to stop a node. Without any, it is safe.
+/// The reasons not to stop a node. If there are none, the node is safe to stop.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StopRisks {
     /// Partitions that would accept no more writes with `acks=all`.
@@ -77,14 +77,14 @@ pub struct QuorumRisk {
 }
 
 impl StopRisks {
-    /// Whether there is no reason not to stop the node.
+    /// Whether the node is safe to stop.
     #[must_use]
     pub fn is_safe(&self) -> bool {
         self.partitions.is_empty() && self.quorum.is_none()
     }
 }
 
-/// Checks STOP-1 for `node`.
+/// Finds the partitions and the quorum that stopping `node` would put at risk (STOP-1).
 #[must_use]
 pub fn risks_of_stopping<'a>(
     node: BrokerId,

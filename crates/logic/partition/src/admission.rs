@@ -54,7 +54,7 @@ pub struct ProduceAttempt<'a> {
     pub leader_epoch: Option<LeaderEpoch>,
     /// The wall clock.
     pub now: TimestampMs,
-    /// The time of the last refusal with a retriable error.
+    /// When this partition last refused a batch with a retriable error.
     pub refused_at: Option<TimestampMs>,
 }
 
@@ -96,9 +96,9 @@ pub enum AdmissionRefusal {
     Sequence(#[from] SequenceError),
 }
 
-/// The time after an election or a refusal in which retries may overtake each other (ADM-4). A connection may stall
-/// that long between two batches that the client sent together. The limit doesn't cover the 30 s or more that clients
-/// wait for a hanging leader, because later batches would then be delayed as long.
+/// For this long after an election or a refusal, a producer's batches may arrive out of order (ADM-4). A connection may
+/// stall that long between two batches that were sent together. Clients wait 30 s or more for a hanging leader, but
+/// covering that would delay later batches just as long.
 const UNSETTLED_MS: i64 = 5_000;
 
 /// Checks the request's leader epoch (ADM-1) and the size of the ISR (ADM-2).

@@ -163,7 +163,7 @@ mod tests {
 
     const NOW: TimestampMs = TimestampMs(10_000);
 
-    /// Keys are numbers; no value is a tombstone.
+    /// Builds a batch of `(key, value)` records. A value of `None` makes a tombstone.
     fn batch(base: i64, records: &[(u8, Option<u8>)], compression: Compression) -> Batch {
         let mut builder = BatchBuilder::new()
             .base_offset(Offset(base))

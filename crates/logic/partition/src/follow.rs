@@ -22,7 +22,7 @@ pub struct FollowRequest {
     pub replica: BrokerId,
     /// The replica's broker epoch.
     pub broker_epoch: BrokerEpoch,
-    /// The id that every push and acknowledgement of this follow carries.
+    /// The id of this replication session. Every push and acknowledgement of the session carries it.
     pub follow_id: FollowId,
     /// The leader epoch in the replica's metadata.
     pub leader_epoch: LeaderEpoch,
@@ -37,7 +37,7 @@ pub struct FollowRequest {
 /// The leader's answer to a follow request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FollowAnswer {
-    /// The logs agree. The pushes start at this offset.
+    /// The logs agree. The leader starts sending batches at this offset.
     Append(Offset),
     /// The logs diverge. The replica truncates to [`truncation_target`] and sends a new request.
     Truncate(EpochEnd),

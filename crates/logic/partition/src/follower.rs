@@ -9,20 +9,20 @@ use types::{BrokerId, FollowId, LeaderEpoch, Offset};
 /// The state of a replica that isn't the leader.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct FollowerState {
-    /// The leader epoch in the last registration.
+    /// The leader epoch from the partition's latest metadata.
     pub leader_epoch: LeaderEpoch,
     /// The leader; `None` while the partition has none.
     pub leader: Option<BrokerId>,
-    /// The current follow; `None` between two follows.
+    /// The id of the current replication session with the leader. `None` between sessions.
     pub follow: Option<FollowId>,
-    /// The leader's high watermark, as far as this log reaches.
+    /// The leader's high watermark, capped at this replica's log end offset.
     pub high_watermark: Offset,
 }
 
-/// The reason for refusing a push.
+/// Why a follower refuses batches that the leader has pushed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum PushRefusal {
-    /// The push carries the id of another follow.
+    /// The push belongs to another replication session than the current one.
     #[error("the push belongs to another follow")]
     OtherFollow,
     /// A batch doesn't continue the log. The follower has to send a new follow request.
@@ -36,7 +36,7 @@ pub enum PushRefusal {
 }
 
 impl FollowerState {
-    /// A follower before its first follow.
+    /// A follower that hasn't started to replicate yet.
     #[must_use]
     pub fn new(leader_epoch: LeaderEpoch, leader: Option<BrokerId>, high_watermark: Offset) -> Self {
         Self {
@@ -63,7 +63,7 @@ impl FollowerState {
         }
     }
 
-    /// Checks that a message carries the id of the current follow (FOL-3).
+    /// Checks that a message from the leader belongs to the current replication session (FOL-3).
     ///
     /// # Errors
     /// It carries another one.
@@ -75,7 +75,7 @@ impl FollowerState {
         }
     }
 
-    /// Applies the leader's high watermark, as far as this log reaches. Returns whether this replica's high watermark advanced.
+    /// Applies the leader's high watermark, capped at the log end offset. Returns whether the local one advanced.
     pub fn on_high_watermark(&mut self, leader: Offset, log_end: Offset) -> bool {
         let reached = leader.min(log_end);
         let rises = reached > self.high_watermark;

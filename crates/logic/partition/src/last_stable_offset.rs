@@ -24,12 +24,13 @@ pub fn is_snapshot_usable(entries: &[ProducerEntry], offset: Offset, high_waterm
 /// Ended transactions whose markers may not be committed yet. Every replica keeps them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct UnreplicatedTransactions {
-    /// First offset and marker offset, both ascending. A transaction that lies within another one is left out.
+    /// The first offset and the marker offset of each transaction, both ascending. A transaction that lies within
+    /// another one is left out, because it can't affect the LSO.
     spans: VecDeque<(Offset, Offset)>,
 }
 
 impl UnreplicatedTransactions {
-    /// Adds the transaction of the newest marker.
+    /// Adds the transaction that a newly appended marker has ended.
     pub fn on_marker(&mut self, ended: &CompletedTransaction) {
         while self.spans.back().is_some_and(|(first, _)| *first >= ended.first_offset) {
             self.spans.pop_back();
@@ -37,7 +38,7 @@ impl UnreplicatedTransactions {
         self.spans.push_back((ended.first_offset, ended.last_offset));
     }
 
-    /// Frees the transactions whose markers are committed.
+    /// Forgets the transactions whose markers are now committed.
     pub fn on_high_watermark(&mut self, high_watermark: Offset) {
         while self.spans.front().is_some_and(|(_, marker)| *marker < high_watermark) {
             self.spans.pop_front();

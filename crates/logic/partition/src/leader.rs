@@ -51,7 +51,7 @@ pub struct LeadershipStart {
     pub local_epoch: BrokerEpoch,
     /// The new leader epoch.
     pub leader_epoch: LeaderEpoch,
-    /// Partition epoch of the registration that elected it.
+    /// The partition epoch at the election.
     pub partition_epoch: PartitionEpoch,
     /// All replicas.
     pub replicas: Vec<BrokerId>,
@@ -74,7 +74,7 @@ pub struct LeadershipStart {
 pub struct FollowerAck {
     /// The follower.
     pub replica: BrokerId,
-    /// The follow that the acknowledgement belongs to.
+    /// The replication session that the acknowledgement belongs to.
     pub follow_id: FollowId,
     /// The offset after the last acknowledged record.
     pub end: Offset,
@@ -83,15 +83,15 @@ pub struct FollowerAck {
 /// A follower's progress.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct ReplicaProgress {
-    /// Broker epoch of its last follow request; [`BrokerEpoch::NONE`] before the first.
+    /// The broker epoch in the follower's last request to replicate; [`BrokerEpoch::NONE`] before the first.
     pub broker_epoch: BrokerEpoch,
-    /// The current follow. Only its acknowledgements count.
+    /// The follower's current replication session. Acknowledgements of other sessions are ignored.
     pub follow: Option<FollowId>,
-    /// The highest follow id of this broker epoch. A follow request with a lower one arrived late and is refused.
+    /// The highest session id seen in this broker epoch. A request with a lower id arrived late and is refused.
     newest_follow: Option<FollowId>,
     /// Acknowledged end offset; `None` until the replica follows this leader.
     pub end: Option<Offset>,
-    /// The last time at which it had all records of the leader.
+    /// The last time at which the follower had all of the leader's records.
     pub caught_up_at: TimestampMs,
     /// A past log end offset of the leader, with its time. A follower that reaches it was caught up at that time.
     mark: (Offset, TimestampMs),
@@ -168,7 +168,7 @@ impl LeaderState {
     pub fn epoch_start(&self) -> Offset {
         self.epoch_start
     }
-    /// Partition epoch of the last registration.
+    /// The partition epoch from the latest committed metadata.
     #[must_use]
     pub fn partition_epoch(&self) -> PartitionEpoch {
         self.partition_epoch
@@ -205,7 +205,7 @@ impl LeaderState {
         self.isr.committed().len() < self.remotes.len() + 1
     }
 
-    /// Records were appended or synced.
+    /// Updates the leader's own offsets after records were appended or synced.
     ///
     /// # Panics
     /// If the log ends below the high watermark (HW-1). Records that consumers have read would be gone, and the next writes would
@@ -266,7 +266,7 @@ impl LeaderState {
         Ok((answer, effects))
     }
 
-    /// Ends a follow, because its stream ended. Later acknowledgements don't count; earlier ones stay valid.
+    /// Ends a follower's replication session. Its later acknowledgements are ignored, and earlier ones stay valid.
     pub fn on_unfollow(&mut self, replica: BrokerId, follow_id: FollowId) {
         if let Some(remote) = self.remotes.get_mut(&replica)
             && remote.follow == Some(follow_id)
@@ -275,7 +275,7 @@ impl LeaderState {
         }
     }
 
-    /// Takes a follower's acknowledgement. One that belongs to another follow changes nothing (LEAD-1).
+    /// Handles a follower's acknowledgement. It is ignored unless it belongs to the current session (LEAD-1).
     pub fn on_follower_ack(
         &mut self,
         ack: FollowerAck,
@@ -300,9 +300,9 @@ impl LeaderState {
         effects
     }
 
-    /// Applies a committed registration of this leader epoch, unless it is older than the last one.
+    /// Applies a committed change of replicas or ISR within this leader epoch. An outdated change is ignored.
     ///
-    /// Only a committed registration ends a pending proposal (ISR-1). The controller also commits one when it refuses.
+    /// Only a committed change ends a pending proposal (ISR-1). The controller also commits one when it refuses.
     ///
     /// Replicas that caught up during the proposal are proposed here, because an idle partition has no further
     /// acknowledgement to trigger that. A replica that has just left the ISR is not proposed. It either lags, or the
@@ -320,7 +320,7 @@ impl LeaderState {
         }
         self.partition_epoch = partition_epoch;
         for member in isr.iter().filter(|member| !self.isr.counts(**member)) {
-            // The lag time of a member that this leader didn't propose starts here.
+            // A new ISR member that this leader didn't propose counts as caught up now, so that its lag starts at 0.
             if let Some(remote) = self.remotes.get_mut(member) {
                 remote.caught_up_at = now;
             }

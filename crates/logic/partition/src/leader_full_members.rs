@@ -8,7 +8,8 @@ use types::{BrokerEpoch, BrokerId};
 use super::{LeaderEffects, LeaderState};
 
 impl LeaderState {
-    /// Proposes an ISR without the full members that lack a record. A full leader accepts no writes, so it proposes nothing.
+    /// Proposes to remove ISR members that have a full log directory and lack a record. If the leader's own directory
+    /// is full, it accepts no writes and proposes nothing.
     pub fn leave_full_behind(
         &mut self,
         is_full: &dyn Fn(BrokerId) -> bool,
@@ -18,7 +19,7 @@ impl LeaderState {
             let Some(remote) = self.remotes.get(id) else {
                 return false;
             };
-            // A replica that hasn't followed this leader yet has no log record of the current leader epoch.
+            // A replica that hasn't acknowledged anything yet is assumed to end where this leader epoch starts.
             remote.end.unwrap_or(self.epoch_start) < self.log_end && is_full(*id)
         };
         let members = self.isr.committed();

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use types::Offset;
 
-/// From this number of waiters on, those whose requests have timed out are removed from time to time.
+/// With at least this many waiters, the waiters of timed-out requests are removed from time to time.
 const SWEEP_AT: usize = 1_024;
 
 /// The waiters of one leader epoch.

@@ -16,7 +16,7 @@ use types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
 use crate::compaction::{Compacted, CompactionPass};
 use crate::producer_state::ProducerStates;
 
-/// The transactions of one pass.
+/// The state of transactions during one compaction pass.
 #[derive(Debug)]
 pub struct TransactionCompaction {
     /// The first offset of each aborted transaction, by its producer and the offset of its marker.
@@ -49,7 +49,7 @@ impl TransactionCompaction {
         }
     }
 
-    /// Whether the batch's records replace earlier ones of their keys.
+    /// Whether the batch's records replace earlier records with the same keys. Markers and aborted batches don't.
     #[must_use]
     pub fn supersedes(&self, header: &BatchHeader) -> bool {
         #[cfg(feature = "bugs")]

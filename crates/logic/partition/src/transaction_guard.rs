@@ -26,7 +26,7 @@ struct Verification {
     asked_at: TimestampMs,
 }
 
-/// The guards of one partition's leader.
+/// The producers for which this leader awaits the coordinator's verification (KIP-890).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct TransactionGuards {
     waiting: BTreeMap<ProducerIdAndEpoch, Verification>,
@@ -36,7 +36,8 @@ pub struct TransactionGuards {
 }
 
 impl TransactionGuards {
-    /// Takes a guard. `None` if the coordinator needn't be asked: the transaction is open here, or the batch is a retry.
+    /// Starts a verification with the coordinator, and returns its guard. `None` if no verification is needed, because
+    /// the transaction is already open here or the batch is a retry.
     ///
     /// # Errors
     /// The producer epoch is fenced.
@@ -63,8 +64,8 @@ impl TransactionGuards {
             }
         }
         if self.waiting.len() >= MAX_PRODUCERS {
-            // All guards are dropped, so that producers that the coordinator refuses can't fill the memory. Valid
-            // producers retry.
+            // Producers that the coordinator refuses could otherwise fill the memory. So all verifications are dropped,
+            // and valid producers retry.
             self.clear();
         }
         let guard = VerificationGuard(self.next);
@@ -127,7 +128,7 @@ impl TransactionGuards {
         Ok(())
     }
 
-    /// A transactional batch is in the log, so its transaction is open.
+    /// Ends the producer's verification, because its batch is in the log and has opened the transaction.
     pub fn on_append(&mut self, header: &BatchHeader) {
         self.waiting.remove(&producer_of(header));
     }
@@ -150,7 +151,7 @@ impl TransactionGuards {
         self.first_valid = self.next;
     }
 
-    /// Removes the guards that were last taken `expiration_ms` ago.
+    /// Removes the verifications that were last requested at least `expiration_ms` ago.
     pub fn expire(&mut self, now: TimestampMs, expiration_ms: i64) {
         self.waiting
             .retain(|_, waiting| now.since(waiting.asked_at) < expiration_ms);

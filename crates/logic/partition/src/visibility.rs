@@ -24,7 +24,7 @@ use crate::follow::EpochLookup;
 use crate::follower::FollowerState;
 use crate::leader::LeaderState;
 
-/// What the broker's metadata says about this replica. Most reads need neither answer, so they are looked up on demand.
+/// What the broker's metadata says about this replica. Most reads don't need these facts, so they are fetched lazily.
 pub trait ReplicaStanding {
     /// Whether the controller may have fenced this broker and elected another leader by now (LEASE-1).
     fn is_lease_over(&self) -> bool;
@@ -35,9 +35,9 @@ pub trait ReplicaStanding {
 /// A consumer's `isolation.level`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum IsolationLevel {
-    /// It reads up to the high watermark.
+    /// The consumer reads up to the high watermark.
     ReadUncommitted,
-    /// It reads up to the last stable offset, and skips aborted transactions.
+    /// The consumer reads up to the last stable offset, and skips aborted transactions.
     ReadCommitted,
 }
 
@@ -108,7 +108,7 @@ pub enum Readable {
 /// The reason for refusing a read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum ReadRefusal {
-    /// This replica may not answer.
+    /// This replica may not serve the request, so the client must find the leader.
     #[error("this broker does not lead the partition")]
     NotLeader,
     /// The client's leader epoch isn't the current one.
@@ -151,7 +151,7 @@ impl ReadView {
         }
     }
 
-    /// The first offset that is hidden from such a consumer.
+    /// The first offset that a consumer with this isolation level may not read.
     #[must_use]
     pub fn visible_end(&self, isolation: IsolationLevel) -> Offset {
         match isolation {

@@ -1,7 +1,7 @@
 use super::*;
 use crate::follow::tests::Epochs;
 
-/// Answers of the metadata for a leader or follower in good standing.
+/// A stub that says whether the replica's lease is over, and whether the replica is in sync.
 struct Standing {
     lease_over: bool,
     in_sync: bool,

@@ -82,7 +82,7 @@ impl<'a> Reader<'a> {
         Err(RecordError::BadLength)
     }
 
-    /// A compact length: `None` is null.
+    /// Reads a length in the compact encoding (KIP-482). Returns `None` for a null value.
     fn compact_length(&mut self) -> Result<Option<usize>, RecordError> {
         Ok(self.uvarint()?.checked_sub(1).map(|length| length as usize))
     }
@@ -124,12 +124,12 @@ impl<'a> Reader<'a> {
             .transpose()
     }
 
-    /// The length of an array. It is refused if the bytes left can't hold `least_bytes` for each element.
+    /// Reads an array's length. Fails if the remaining bytes can't hold `least_bytes` for each element.
     pub(crate) fn count(&mut self, least_bytes: usize) -> Result<usize, RecordError> {
         self.nullable_count(least_bytes)?.ok_or(RecordError::BadLength)
     }
 
-    /// As [`Self::count`]. `None` is null.
+    /// Like [`Self::count`], but returns `None` for a null array.
     pub(crate) fn nullable_count(&mut self, least_bytes: usize) -> Result<Option<usize>, RecordError> {
         let length = if self.flexible {
             self.compact_length()?

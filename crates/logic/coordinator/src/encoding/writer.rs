@@ -49,7 +49,7 @@ impl Writer {
         self
     }
 
-    /// An array that is null.
+    /// Writes a null array.
     pub(crate) fn null_array(self) -> Self {
         if self.flexible { self.uvarint(0) } else { self.i32(-1) }
     }
@@ -68,7 +68,7 @@ impl Writer {
         self
     }
 
-    /// A compact length. It is one higher than the length, since 0 stands for null.
+    /// Writes a length in the compact encoding. The stored number is the length plus one, because 0 means null.
     fn compact_length(self, length: usize) -> Self {
         self.uvarint(u32::try_from(length).map_or(u32::MAX, |length| length.saturating_add(1)))
     }
@@ -95,7 +95,7 @@ impl Writer {
         self
     }
 
-    /// A string. One that is too long is cut between two characters, so that the record stays readable.
+    /// Writes a string. A string that is too long is cut at a character boundary, so that the record stays readable.
     pub(crate) fn string(mut self, text: &str) -> Self {
         let text = &text[..text.floor_char_boundary(MAX_STRING_BYTES)];
         if self.flexible {

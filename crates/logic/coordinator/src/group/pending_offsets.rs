@@ -1,4 +1,4 @@
-//! Offsets of open transactions. They count once their producer's commit marker is replayed.
+//! Offsets committed in open transactions. They take effect when the producer's commit marker is replayed.
 //!
 //! Of two commits for a partition, the later record in the log wins, whatever the order of the markers (KAFKA-5247).
 //! Compaction keeps the same record, so a compacted log replays to the same offsets.
@@ -17,16 +17,17 @@ pub(super) type ReadPartition = (TopicName, PartitionIndex);
 #[derive(Debug, PartialEq, Eq)]
 struct PendingOffset {
     producer: ProducerId,
-    /// `None` once a later record has replaced this offset. As in Kafka, the partition stays unstable until the marker.
+    /// `None` once a later record has replaced this offset. As in Kafka, OffsetFetch still reports the partition as
+    /// unstable until the transaction ends.
     offset: Option<CommittedOffset>,
 }
 
 /// The pending offsets of one shard.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct PendingOffsets {
-    /// Each list is in the order of the log. No map and no list is empty.
+    /// The pending offsets by group and partition, in log order. Empty maps and lists are removed.
     groups: BTreeMap<GroupId, BTreeMap<ReadPartition, Vec<PendingOffset>>>,
-    /// The keys in `groups` of each open transaction, so that a marker needs no search.
+    /// For each producer with an open transaction, its keys in `groups`. A marker finds the offsets without a search.
     producers: BTreeMap<ProducerId, BTreeSet<(GroupId, ReadPartition)>>,
 }
 

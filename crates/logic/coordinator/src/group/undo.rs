@@ -1,8 +1,8 @@
-//! The memory that a shard restores when the records of an operation couldn't be appended.
+//! How a shard rolls back its in-memory state when the records of an operation couldn't be appended.
 
 use super::classic::{ClassicGroup, GroupId};
 
-/// The memory that an operation changed before its records were appended.
+/// The in-memory change to roll back if an operation's append fails.
 #[derive(Debug, Clone, Default)]
 pub enum Undo {
     /// Nothing needs restoring. If memory has changed, a later record brings the log up to date.

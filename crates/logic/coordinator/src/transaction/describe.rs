@@ -9,20 +9,20 @@ use types::{ErrorCode, ProducerId, TimestampMs};
 use super::{TransactionResponse, TransactionShard, TransactionState};
 use crate::pattern::compile_whole_match;
 
-/// The longest pattern. It needs its own limit, because character classes are expanded before the compiled size is
-/// checked.
+/// The longest regular expression, in bytes. The limit on the compiled size isn't enough, because character classes are
+/// expanded before that limit is checked.
 const PATTERN_TEXT_BYTES: usize = 1_024;
 
 /// The filters of ListTransactions. An empty filter matches every transaction.
 #[derive(Debug, Clone, Default)]
 pub struct ListTransactions {
-    /// Names of states.
+    /// Lists only transactions in one of these states.
     pub states: Arc<BTreeSet<String>>,
-    /// Producer ids.
+    /// Lists only transactions of these producer ids.
     pub producer_ids: Arc<BTreeSet<ProducerId>>,
-    /// The transaction began more than this time ago.
+    /// Lists only transactions that began more than this many milliseconds ago.
     pub longer_than_ms: Option<i64>,
-    /// See [`Self::compile`].
+    /// Lists only transactional ids that match this pattern, from [`Self::compile`].
     pub pattern: Option<Regex>,
 }
 

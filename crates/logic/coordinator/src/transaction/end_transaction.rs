@@ -1,4 +1,5 @@
-//! EndTxn: decides the result of a transaction. The response follows when the result is committed, before the markers.
+//! EndTxn: commits or aborts a transaction. The response is sent once that decision is committed in the coordinator's
+//! log, without waiting for the markers.
 
 use types::{ErrorCode, ProducerId, ProducerIdAndEpoch, TimestampMs, TransactionVersion};
 
@@ -56,13 +57,13 @@ impl EndTransaction {
         Ok(Decision::Write(next))
     }
 
-    /// The transaction has ended already, by an earlier copy of this request or by its timeout.
+    /// Answers an EndTxn for a transaction that an earlier copy of the request, or a timeout, has already ended.
     fn retry(&self, present: &TransactionMetadata, unused_id: Option<ProducerId>) -> Result<Decision, ErrorCode> {
         match (present.state, self.commit) {
             // Transaction version 1 doesn't raise the epoch at EndTxn. So the higher epoch belongs to a newer producer
             // instance.
             _ if present.version == TransactionVersion::V1 => Err(ErrorCode::ProducerFenced),
-            // The abort after a timeout used the last epoch, so the producer needs a new producer id.
+            // The abort after a timeout used up the highest producer epoch, so the producer needs a new producer id.
             (CompleteAbort, false) if present.producer.epoch > LAST_EPOCH => {
                 let Some(id) = unused_id else {
                     return Ok(Decision::NEEDS_PRODUCER_ID);
@@ -73,8 +74,8 @@ impl EndTransaction {
             }
             (CompleteCommit, true) | (CompleteAbort, false) => Ok(done(present)),
             (CompleteCommit, false) => Err(ErrorCode::InvalidTxnState),
-            // This includes a commit after a timeout. INVALID_TXN_STATE would end the threads of Kafka Streams
-            // (KAFKA-20785).
+            // A commit after a timeout gets this error, too. INVALID_TXN_STATE would be fatal to the threads of Kafka
+            // Streams (KAFKA-20785).
             _ => Err(ErrorCode::ProducerFenced),
         }
     }

@@ -18,7 +18,8 @@ pub enum TransactionResult {
 }
 
 impl TransactionShard {
-    /// Searches all ids, because a partition knows only the producer id. Unclean elections are too rare for an index.
+    /// Finds the outcome of a producer's transaction. It scans all transactional ids, because a partition knows only
+    /// the producer id. Only unclean elections lead here, so an index isn't worthwhile.
     pub(super) fn find_result(&self, producer: ProducerIdAndEpoch, partition: &TopicPartition) -> TransactionResponse {
         let mut all = self.entries.values().map(|entry| &entry.metadata);
         let Some(present) = all
@@ -29,7 +30,8 @@ impl TransactionShard {
         // Only transaction version 2 gives each transaction an epoch of its own.
         let is_last = present.version == TransactionVersion::V2 && present.follows(producer);
         TransactionResponse::Found(Some(match present.state {
-            // The leader must ask again. Its predecessor may have acknowledged the marker, and then no new one is sent.
+            // Markers are still being written, so the leader must ask again later. It can't count on getting one,
+            // because the previous leader may have acknowledged the marker already.
             PrepareCommit | PrepareAbort => return TransactionResponse::Refused(ErrorCode::ConcurrentTransactions),
             Ongoing if present.producer == producer && present.partitions.contains(partition) => {
                 TransactionResult::Undecided

@@ -30,8 +30,8 @@ impl InitProducerId {
             && self
                 .expected
                 .is_some_and(|expected| entry.last_raise == Some((expected, present.producer)));
-        // The epoch is checked before the abort. Kafka aborts first, so a fenced instance can end its successor's
-        // transaction.
+        // The epoch is checked before an open transaction is aborted. Kafka aborts first, which lets a fenced producer
+        // abort its successor's transaction.
         if !is_retry && self.expected.is_some_and(|expected| expected != present.producer) {
             return Err(ErrorCode::ProducerFenced);
         }

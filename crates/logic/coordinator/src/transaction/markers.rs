@@ -1,4 +1,4 @@
-//! The markers of transactions that have a result (TXCO-2).
+//! The markers that must be written after a transaction is committed or aborted (TXCO-2).
 
 use std::sync::Arc;
 
@@ -11,11 +11,11 @@ use super::{TransactionShard, TransactionState};
 pub struct MarkerJob {
     /// The transactional id.
     pub transactional_id: Arc<str>,
-    /// The offset of the record with the result.
+    /// The offset of the PrepareCommit or PrepareAbort record.
     pub prepared_at: Offset,
     /// The marker.
     pub marker: TransactionMarker,
-    /// The partitions that need it.
+    /// The partitions that need the marker.
     pub partitions: Vec<TopicPartition>,
 }
 

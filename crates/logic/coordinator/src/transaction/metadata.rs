@@ -6,7 +6,7 @@ use types::{
     ErrorCode, ProducerEpoch, ProducerId, ProducerIdAndEpoch, TimestampMs, TopicPartition, TransactionVersion,
 };
 
-/// The highest epoch that a client gets (TXCO-5).
+/// The highest producer epoch that a client gets. The one above it is reserved for markers (TXCO-5).
 pub(super) const LAST_EPOCH: ProducerEpoch = ProducerEpoch(i16::MAX - 1);
 
 /// The state of a transaction, with Kafka's numbers.
@@ -14,7 +14,7 @@ pub(super) const LAST_EPOCH: ProducerEpoch = ProducerEpoch(i16::MAX - 1);
 pub enum TransactionState {
     /// The producer has begun no transaction.
     Empty = 0,
-    /// The transaction has partitions, and no result.
+    /// The transaction has partitions, and is neither committed nor aborted yet.
     Ongoing = 1,
     /// Commit markers are being written.
     PrepareCommit = 2,
@@ -50,7 +50,7 @@ impl TransactionState {
         }
     }
 
-    /// Whether Kafka has a state with this name. Two of its states are never stored.
+    /// Whether Kafka has a state with this name. That includes `Dead` and `PrepareEpochFence`, which are never stored.
     #[must_use]
     pub fn is_name(name: &str) -> bool {
         matches!(name, "Dead" | "PrepareEpochFence") || Self::ALL.iter().any(|state| state.name() == name)
@@ -64,7 +64,7 @@ impl TransactionState {
 /// The value of a record in `__transaction_state`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TransactionMetadata {
-    /// The instance that owns the transactional id.
+    /// The id and epoch of the producer that owns the transactional id.
     pub producer: ProducerIdAndEpoch,
     /// The producer id that was replaced when its epochs were exhausted.
     pub previous_producer_id: Option<ProducerId>,
@@ -85,7 +85,7 @@ pub struct TransactionMetadata {
 }
 
 impl TransactionMetadata {
-    /// Checks that a request comes from the instance that owns the id.
+    /// Checks that a request has the producer id and epoch that own the transactional id.
     pub(super) fn check_owner(&self, producer: ProducerIdAndEpoch) -> Result<(), ErrorCode> {
         if producer.id != self.producer.id {
             Err(ErrorCode::InvalidProducerIdMapping)
@@ -96,7 +96,7 @@ impl TransactionMetadata {
         }
     }
 
-    /// The instance that may begin the next transaction.
+    /// The producer id and epoch for the next transaction.
     pub(super) fn next_producer(&self) -> ProducerIdAndEpoch {
         self.next_producer_id
             .map_or(self.producer, |id| ProducerIdAndEpoch::new(id.0, 0))
@@ -112,7 +112,7 @@ impl TransactionMetadata {
         self.producer = ProducerIdAndEpoch::new(id.0, 0);
     }
 
-    /// The state after an abort that the producer didn't request (TXCO-3).
+    /// The state when the coordinator aborts the transaction itself. A higher epoch fences the producer (TXCO-3).
     pub(super) fn fenced(&self, version: TransactionVersion) -> Self {
         let mut next = Self {
             state: TransactionState::PrepareAbort,
@@ -130,7 +130,7 @@ impl TransactionMetadata {
         next
     }
 
-    /// The state after the last marker.
+    /// The state after all markers of the transaction are written.
     pub(super) fn completed(&self) -> Self {
         let is_commit = self.state == TransactionState::PrepareCommit;
         let mut next = Self {

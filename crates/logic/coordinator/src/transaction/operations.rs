@@ -13,9 +13,9 @@ use crate::CoordinatorResponse;
 /// A request for a transaction shard.
 #[derive(Debug, Clone)]
 pub enum TransactionRequest {
-    /// A request of a producer, or of a partition's leader for it.
+    /// A request from a producer, or from a partition's leader on the producer's behalf.
     Producer(ProducerRequest),
-    /// The marker of a job is committed in a partition.
+    /// Reports that a transaction's marker is committed in one partition.
     MarkerWritten(Arc<MarkerJob>, TopicPartition),
     /// A leader asks about a transaction that is open in its partition after an unclean election.
     FindResult(ProducerIdAndEpoch, TopicPartition),
@@ -32,9 +32,10 @@ pub struct ProducerRequest {
     pub transactional_id: Arc<str>,
     /// What is requested.
     pub operation: ProducerOperation,
-    /// An unused producer id, after the response [`TransactionResponse::NeedsProducerId`].
+    /// A fresh producer id. The caller sets it when it retries after [`TransactionResponse::NeedsProducerId`].
     pub unused_producer_id: Option<ProducerId>,
-    /// The broker may have lost the leadership without knowing it. A response then needs a new committed record as proof.
+    /// Set if the broker may have lost the leadership without knowing it. The response then waits until a new record is
+    /// committed, which proves the leadership.
     pub confirm_leadership: bool,
 }
 
@@ -81,7 +82,7 @@ impl CoordinatorResponse for TransactionResponse {
 pub(super) enum Decision {
     /// Nothing changes.
     Respond(TransactionResponse),
-    /// The new state is written, and the response names its next producer.
+    /// The new state is written. The response has the producer id and epoch for the next transaction.
     Write(TransactionMetadata),
     /// The open transaction is aborted first. Then the request is decided again.
     AbortFirst,
@@ -92,7 +93,7 @@ impl Decision {
 }
 
 impl ProducerOperation {
-    /// The instance that sent the request. `None` for a new one.
+    /// The producer id and epoch in the request. `None` for a new producer, which has none yet.
     pub(super) fn sender(&self) -> Option<ProducerIdAndEpoch> {
         match self {
             Self::Init(init) => init.expected,

@@ -41,7 +41,7 @@ impl TransactionMetadata {
         let next = self.next_producer_id;
         #[cfg(feature = "bugs")]
         let next = next.filter(|_| !bugs::is_planted(bugs::Bug::NextProducerIdNotStored));
-        // Kafka stores the first producer id of a transactional id as its own predecessor.
+        // Until a transactional id changes its producer id, Kafka stores the current one as the previous one, too.
         let first = (feature_level > 0).then_some(self.producer.id);
         let tags = [
             id(PREVIOUS_PRODUCER_ID, self.previous_producer_id.or(first)),
@@ -94,7 +94,7 @@ impl TransactionMetadata {
         Ok(metadata)
     }
 
-    /// Like [`Self::decode`], but a first producer id stays its own predecessor.
+    /// Like [`Self::decode`], but keeps a previous producer id that equals the current one, as Kafka stores it.
     ///
     /// # Errors
     /// As [`Self::decode`].

@@ -1,4 +1,4 @@
-//! The state of a transaction shard, and the way of a request through it.
+//! The state of a transaction shard, and how the shard handles a request.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::{
     CoordinatorRecord, CoordinatorShard, Effects, RecordError, Reply, ReplyToken, ShardEffects, refused_replies,
 };
 
-/// A request waits this long for markers (TXCO-4). It is far below the request timeout of clients.
+/// The longest time that a request waits for markers to be written (TXCO-4). It is far below clients' request timeout.
 const WAIT_MS: i64 = 2_000;
 /// The most waiting requests for one transactional id. A producer has at most one for each broker.
 const WAITING_MAX: usize = 1_024;
@@ -40,7 +40,7 @@ pub struct TransactionShard {
     pub(super) coordinator_epoch: LeaderEpoch,
     pub(super) entries: BTreeMap<Arc<str>, Entry>,
     pub(super) timers: BTreeSet<(TimestampMs, Arc<str>)>,
-    /// Results whose markers aren't sent yet, by the offset of their record.
+    /// The transactional ids whose markers aren't sent yet, by the offset of their PrepareCommit or PrepareAbort.
     pub(super) unsent: BTreeMap<Offset, Arc<str>>,
     pub(super) high_watermark: Offset,
     last_offset: Option<Offset>,
@@ -101,13 +101,13 @@ impl Step {
         }
     }
 
-    /// The transaction version of aborts that the coordinator begins.
+    /// The transaction version for aborts that the coordinator starts itself, for example after a timeout.
     pub(super) fn version(&self) -> TransactionVersion {
         TransactionVersion::v2_if(self.feature_level >= 2)
     }
 
-    /// Writes a record that a deposed coordinator can't commit, so that it can't respond. The record is a tombstone for
-    /// the empty transactional id, which never exists.
+    /// Writes a dummy record that the response must wait for. A deposed coordinator can't commit it, and so can't
+    /// respond. The record is a tombstone for the empty transactional id, which never exists.
     fn confirm_leadership(&mut self) {
         self.effects.records.push(record("", None));
     }

@@ -10,7 +10,7 @@ use super::record::record;
 use super::shard::{Entry, Step};
 use super::{TransactionResponse, TransactionShard, TransactionState};
 
-/// A deadline that has always passed.
+/// A deadline in the past, for work that is due at once.
 const AT_ONCE: TimestampMs = TimestampMs(0);
 /// The most transactional ids that one tick handles. Their records form one batch.
 const IDS_A_TICK: usize = 128;
@@ -38,8 +38,8 @@ impl TransactionShard {
         }
     }
 
-    /// Does the work that is due for one id. It writes at most one record, because the next decision must see its
-    /// result.
+    /// Does the work that is due for one transactional id. It writes at most one record, because that record must be
+    /// replayed before the next decision.
     fn work(&mut self, id: &str, step: &mut Step) {
         let Some(entry) = self.entries.get_mut(id) else { return };
         let (now, state, had_requests) = (step.now, entry.metadata.state, !entry.waiting.is_empty());

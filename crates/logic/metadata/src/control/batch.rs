@@ -30,8 +30,8 @@ pub struct BatchDecision {
     pub records: Vec<MetadataRecord>,
     /// Whether all records must be in one entry (BATCH-2).
     whole: bool,
-    /// The responses to the first requests, in order. Requests without a response wait for the next batch. The first
-    /// request always has one.
+    /// The responses, in request order. Requests that didn't fit into this batch have none, and wait for the next
+    /// batch. The first request always fits.
     pub responses: Vec<ControlResponse>,
     /// The changes of leaders and ISRs. The writer logs them when the records are committed.
     pub reports: Vec<ChangeReport>,
@@ -64,8 +64,8 @@ fn is_whole_or_nothing(request: &ControlRequest) -> bool {
     )
 }
 
-/// Checks that no entry is too large to be decoded. Entries can be split between records, except for those under
-/// BATCH-2.
+/// Checks that a decision needs no Raft entry that is too large to decode. Most decisions can be split over several
+/// entries, but some must fit into one (BATCH-2).
 fn check_fits(request: &ControlRequest, decision: &Decision<Response>, bytes: usize) -> Result<(), ApiError> {
     let largest = if bytes <= MAX_ENTRY_BYTES || is_whole_or_nothing(request) {
         bytes

@@ -38,7 +38,7 @@ pub fn bootstrap(
             cluster_id: request.cluster_id.clone(),
         }
         .into(),
-        // Release 0.1 stores the cluster's level as this feature.
+        // Release 0.1 stores the cluster's format level as a feature level, so this record is written, too.
         FeatureLevel {
             name: LEVEL_FEATURE.to_owned(),
             level: 1,

@@ -60,7 +60,7 @@ impl ApiError {
     }
 }
 
-/// The static defaults of the deciding node. Dynamic ones are in the image.
+/// The defaults from the active controller's properties file. Dynamic defaults are in the metadata image.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ControlDefaults {
     /// `num.partitions`.
@@ -98,7 +98,7 @@ pub struct ControlContext<'a> {
     pub random: &'a mut dyn FnMut() -> u64,
     /// The rules for configurations.
     pub config_rules: &'a dyn ConfigRules,
-    /// The clients' quotas.
+    /// Charges created and deleted partitions to the clients' quotas (KIP-599).
     pub mutations: &'a mut dyn MutationMeter,
     /// The client and the quota charges of the current request.
     pub account: MutationAccount,

@@ -4,7 +4,7 @@ use crate::image::MetadataImage;
 use crate::levels::{Level, Release};
 use crate::proto::{ClusterLevel, MetadataRecord, NodeRelease};
 
-/// The record for a new level, none if the cluster has it already, or the reason for a refusal.
+/// Decides on raising the cluster's format level. Returns no record if the cluster is already at that level.
 pub(super) fn raise_level(
     image: &MetadataImage,
     level: i32,

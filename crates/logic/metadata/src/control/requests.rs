@@ -23,7 +23,8 @@ pub enum Sender {
     Client,
     /// A broker, over the network.
     Broker,
-    /// The active controller itself, also for a broker's session. Refused from the network.
+    /// The active controller itself, for example when a broker's session ends. Such a request is refused if it arrives
+    /// over the network.
     Controller,
 }
 

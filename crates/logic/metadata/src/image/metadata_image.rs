@@ -22,7 +22,8 @@ pub struct MetadataImage {
     pub(super) brokers: OrdMap<BrokerId, Arc<BrokerRegistration>>,
     pub(super) topics: OrdMap<TopicId, Arc<TopicImage>>,
     pub(super) names: OrdMap<TopicName, TopicId>,
-    /// The names of topics that contain `.` or `_`, with `_` in place of `.`. A new name can collide with them.
+    /// Topics whose names contain `.` or `_`, keyed by the name with each `.` replaced by `_`. This finds new topics
+    /// whose metric names would collide.
     pub(super) collision_names: OrdMap<TopicName, TopicId>,
     pub(super) replicas_of: OrdMap<BrokerId, OrdSet<TopicIdPartition>>,
     pub(super) leaderless: OrdSet<TopicIdPartition>,
@@ -125,8 +126,8 @@ impl MetadataImage {
         self.brokers.values().any(|broker| !broker.full_replicas.is_empty())
     }
 
-    /// Whether the replica is full and can't join the partition's ISR. A full member can stay in the ISR. If all
-    /// members are full, others can join, because the partition gets no new records (META-11).
+    /// Whether a full log directory keeps the replica from joining the ISR. False for a current member. Also false if
+    /// all members are full, because the partition then gets no new records (META-11).
     #[must_use]
     pub fn is_too_full_to_join(&self, id: TopicIdPartition, broker: BrokerId) -> bool {
         let takes_writes = |partition: &Arc<PartitionRegistration>| {
@@ -275,7 +276,7 @@ impl MetadataImage {
     }
 }
 
-/// The form that colliding names have in common; `None` for a name that can't collide.
+/// The name with each `.` replaced by `_`, to detect collisions. `None` if the name has neither character.
 pub(super) fn collision_name(name: &TopicName) -> Option<TopicName> {
     name.as_str()
         .contains(['.', '_'])

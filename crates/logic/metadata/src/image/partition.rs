@@ -23,7 +23,7 @@ pub enum LeaderRecovery {
 pub struct PartitionRegistration {
     /// The replicas in the order of preference; the first is the preferred leader.
     pub replicas: Vec<BrokerId>,
-    /// The in-sync replicas. They are only empty if an unclean shutdown removed the last one.
+    /// The in-sync replicas. The list is only empty if an unclean shutdown removed the last member.
     pub isr: Vec<BrokerId>,
     /// The eligible leader replicas (KIP-966). They have every record that consumers have seen.
     pub elr: Vec<BrokerId>,
@@ -33,7 +33,7 @@ pub struct PartitionRegistration {
     pub leader: Option<BrokerId>,
     /// The number of leadership changes, including the loss of a leader.
     pub leader_epoch: LeaderEpoch,
-    /// The number of changes.
+    /// The number of changes to this partition's state.
     pub partition_epoch: PartitionEpoch,
     /// Replicas that a reassignment adds (KIP-455).
     pub adding: Vec<BrokerId>,

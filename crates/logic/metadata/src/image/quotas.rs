@@ -18,7 +18,7 @@ pub const IP: &str = "ip";
 pub enum EntityName {
     /// All users, clients or addresses without a quota of their own.
     Default,
-    /// The one with this name.
+    /// The user, client id or address with this name.
     Named(String),
 }
 

@@ -264,7 +264,7 @@ impl MetadataImage {
 
     fn apply_feature_level(&mut self, record: &proto::FeatureLevel) -> Result<(), ReplayError> {
         let level = u16::try_from(record.level).map_err(|_| ReplayError::InvalidFeatureLevel(record.level))?;
-        // A disabled feature (level 0) differs from one without any level.
+        // Level 0 is stored, too. It means disabled, while a feature without a stored level has its default.
         self.features.insert(record.name.clone(), level);
         Ok(())
     }

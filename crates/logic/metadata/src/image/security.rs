@@ -18,7 +18,7 @@ use crate::record::ReplayError;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct SecurityImage {
     acls: Acls,
-    /// Each user has at least one credential.
+    /// The SCRAM credentials by user name. A user without credentials has no entry.
     users: OrdMap<String, Arc<BTreeMap<ScramMechanism, ScramCredential>>>,
     tokens: OrdMap<String, Arc<DelegationToken>>,
 }

@@ -4,7 +4,7 @@ use access::{Acl, AclFilter, InvalidAcl, Operation, PatternFilter, PatternType, 
 
 use crate::proto::{self, AccessControlEntry};
 
-/// In a filter, the code for every value.
+/// The code that matches any value in an ACL filter.
 const ANY: i32 = 1;
 /// In a filter, the code of [`PatternFilter::Match`].
 const MATCH: i32 = 2;

@@ -3,7 +3,7 @@
 use thiserror::Error;
 use types::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicId, TopicIdPartition};
 
-/// A record that doesn't fit the image. Committed records always fit, so a shell that sees one must stop.
+/// A record that can't be applied to the metadata image. Committed records always apply, so the node must stop.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ReplayError {
     /// A record without content. It is damaged, or its kind is from a newer version.

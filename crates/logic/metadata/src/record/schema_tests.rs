@@ -17,7 +17,7 @@ const RELEASED: &str = include_str!("../../../../../proto/released.txt");
 /// A field, a value of an enum, or a call.
 struct Item {
     parent: String,
-    /// What the bytes on the wire depend on.
+    /// The parts of the definition that affect the encoded bytes.
     shape: String,
     /// Its comments, and those of its parent.
     comments: String,

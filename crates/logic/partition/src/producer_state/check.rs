@@ -89,7 +89,7 @@ pub enum SequenceError {
     },
 }
 
-/// The last sequence of a producer without batches.
+/// The value of the last sequence while a producer has written no batch.
 const NOTHING_YET: i32 = -1;
 
 impl ProducerStates {
@@ -133,8 +133,8 @@ impl ProducerStates {
             });
         }
         if entry.current_txn_first_offset.is_some() && header.producer_epoch != entry.producer_epoch {
-            // The open transaction of the older epoch has lost its marker. Committing the new transaction would commit
-            // both.
+            // A transaction of an older producer epoch is still open, so its marker was lost. If this batch were
+            // accepted, the next commit marker would commit both transactions.
             return Err(SequenceError::NotInTransaction {
                 producer_id: header.producer_id,
             });
@@ -209,7 +209,7 @@ fn check_sequence(entry: &ProducerEntry, header: &BatchHeader) -> Result<(), Seq
     })
 }
 
-/// Whether `sequence` is the next one. After `i32::MAX` comes 0. The first sequence is 0, after -1 for none.
+/// Whether `sequence` directly follows `last_sequence`. 0 follows both `i32::MAX` and -1, which means no batch yet.
 fn follows(last_sequence: i32, sequence: i32) -> bool {
     sequence
         == if last_sequence == i32::MAX {

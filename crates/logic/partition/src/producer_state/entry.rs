@@ -14,13 +14,13 @@ pub struct BatchMetadata {
     pub last_sequence: i32,
     /// The last record's offset.
     pub last_offset: Offset,
-    /// The last offset minus the first, and the last sequence minus the first.
+    /// The last offset minus the first offset. The sequences differ by the same amount.
     pub offset_delta: i32,
     /// The batch's largest timestamp.
     pub timestamp: TimestampMs,
 }
 
-/// No batch. An `Option` would need more memory.
+/// A placeholder for a missing batch. An `Option` would need more memory.
 const NO_BATCH: BatchMetadata = BatchMetadata {
     last_sequence: NO_SEQUENCE,
     last_offset: Offset(-1),
@@ -48,8 +48,8 @@ pub struct ProducerEntry {
     pub last_timestamp: TimestampMs,
     /// First offset of the open transaction.
     pub current_txn_first_offset: Option<Offset>,
-    /// The last batch of this epoch, [`NO_BATCH`] before the first. Where a partition has very many producers, most have written
-    /// one batch. So the earlier batches take memory only if there are any.
+    /// The last batch of this epoch, or [`NO_BATCH`]. It is stored apart from earlier batches to save memory. In a
+    /// partition with very many producers, most have written only one batch.
     last: BatchMetadata,
     earlier: Option<Box<Earlier>>,
 }
@@ -107,7 +107,7 @@ impl ProducerEntry {
         self.last.last_sequence
     }
 
-    /// The kept batch with the epoch and sequences of `header`.
+    /// The retained batch that `header` is a retry of: it has the same producer epoch and sequences.
     #[must_use]
     pub fn find_duplicate(&self, header: &BatchHeader) -> Option<&BatchMetadata> {
         if header.producer_epoch != self.producer_epoch || header.base_sequence < 0 {
@@ -140,7 +140,7 @@ impl ProducerEntry {
         }
     }
 
-    /// Adds the producer's next row in a snapshot, which has a later batch.
+    /// Adds a later batch of the same producer from a snapshot, which has one row for each batch.
     pub(super) fn push_row(&mut self, row: &Self) {
         if let Some(batch) = row.last_batch() {
             self.push(*batch);

@@ -41,7 +41,7 @@ pub struct ProducerStates {
     idle: BTreeSet<(TimestampMs, ProducerId)>,
     /// Open transactions, by first offset.
     open: BTreeMap<Offset, ProducerId>,
-    /// The state of producers with lower ids may have been removed (PID-5).
+    /// Producers with ids below this one may have written here and been forgotten since (PID-5).
     forgotten_below: ProducerId,
     max_producers: usize,
 }

@@ -35,7 +35,7 @@ pub struct ClassicGroup {
     pub(crate) members: BTreeMap<String, Member>,
     /// Member ids by instance id.
     pub(crate) static_members: BTreeMap<String, String>,
-    /// Ids sent with `MEMBER_ID_REQUIRED`, and when they expire (KIP-394).
+    /// Member ids that were sent with `MEMBER_ID_REQUIRED` and haven't joined yet, with their expiry times (KIP-394).
     pub(crate) pending: BTreeMap<String, TimestampMs>,
     /// Members of this generation that haven't sent SyncGroup.
     pub(crate) pending_sync: BTreeSet<String>,
@@ -77,7 +77,7 @@ impl ClassicGroup {
         }
     }
 
-    /// The group as in its last record: Stable with its members, or Empty. Sessions start at `now`.
+    /// Restores a group from its last record, as Stable or, without members, as Empty. Sessions start at `now`.
     pub(crate) fn from_record(id: GroupId, record: &GroupMetadata, now: TimestampMs) -> Self {
         let mut group = Self::new(id, now);
         group.state = if record.members.is_empty() {
@@ -155,7 +155,8 @@ impl ClassicGroup {
         self.members.insert(member_id, member);
     }
 
-    /// Removes a member or a pending id, without a reply. If it was the leader, another member becomes the leader.
+    /// Removes a member or a pending member id, without answering its requests. If the leader is removed, another
+    /// member takes over.
     pub(crate) fn remove(&mut self, member_id: &str) -> Option<Member> {
         self.pending.remove(member_id);
         self.pending_sync.remove(member_id);
@@ -195,7 +196,8 @@ impl ClassicGroup {
                 .any(|offered| self.supported.get(&offered.name).copied().unwrap_or(0) == self.members.len())
     }
 
-    /// Every member votes for its most preferred protocol that all support. Ties go to the first name.
+    /// Chooses the protocol by vote. Each member votes for its favourite among the protocols that all members support.
+    /// In a tie, the alphabetically first name wins.
     pub(crate) fn select_protocol(&self) -> Option<String> {
         let offered_by_all = |name: &str| self.supported.get(name) == Some(&self.members.len());
         let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
@@ -243,7 +245,7 @@ impl ClassicGroup {
         i64::from(longest.unwrap_or(0).max(0))
     }
 
-    /// The members, for the response to their leader.
+    /// The member list for the JoinGroup response to the group's leader.
     pub(crate) fn members_for_leader(&self) -> Vec<JoinGroupMember> {
         let of_member = |(member_id, member): (&String, &Member)| JoinGroupMember {
             member_id: member_id.clone(),

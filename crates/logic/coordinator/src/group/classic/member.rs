@@ -6,7 +6,7 @@ use types::TimestampMs;
 use crate::group::record::PersistedMember;
 use crate::{JoinProtocol, ReplyToken};
 
-/// A member's state. The group has it by member id.
+/// The state of one member of a classic group. The group stores it under the member id.
 #[derive(Debug, Clone)]
 pub(crate) struct Member {
     pub(crate) group_instance_id: Option<String>,
@@ -14,15 +14,15 @@ pub(crate) struct Member {
     pub(crate) client_host: String,
     pub(crate) rebalance_timeout_ms: i32,
     pub(crate) session_timeout_ms: i32,
-    /// In the member's order of preference, without duplicates.
+    /// The protocols that the member supports, in its order of preference and without duplicates.
     pub(crate) protocols: Vec<JoinProtocol>,
     pub(crate) assignment: Bytes,
     pub(crate) awaiting_join: Option<ReplyToken>,
     pub(crate) awaiting_sync: Option<ReplyToken>,
-    /// Whether the member is waiting for its first response to JoinGroup. This wait doesn't keep the member alive,
-    /// because its client may be gone.
+    /// Whether the member is waiting for its first JoinGroup response. Unlike other waiting members, a new member can
+    /// expire, because its client may be gone.
     pub(crate) is_new: bool,
-    /// The end of the session, unless the member waits for a response.
+    /// When the session expires. The deadline is suspended while the member waits for a response.
     pub(crate) session_deadline: TimestampMs,
 }
 

@@ -1,8 +1,8 @@
 //! The rebalance of a classic group: the join phase, the choice of protocol and leader, the assignment. The decisions
 //! are those of Kafka's `GroupMetadataManager`.
 //!
-//! The operations of the shard and its timers call this. Nothing here writes to the log: records are added to the
-//! turn's effects.
+//! The shard's operations and timers call these functions. They don't write to the log, but add records to the effects
+//! that `Turn` collects.
 
 use bytes::Bytes;
 use types::{ErrorCode, Offset, TimestampMs};
@@ -12,7 +12,7 @@ use super::{ClassicGroup, Due, GroupState, Member};
 use crate::group::record::GroupMetadata;
 use crate::{GroupConfig, GroupEffects, JoinGroupResponse, JoinProtocol, ReplyToken, SyncGroupResponse};
 
-/// How long a new member may wait for its first response. It can't send heartbeats before. The value is Kafka's.
+/// How long a new member may wait for its first JoinGroup response, as in Kafka. It can't send heartbeats until then.
 pub(crate) const NEW_MEMBER_JOIN_TIMEOUT_MS: i64 = 5 * 60 * 1000;
 
 /// The context of one call to a classic group. It collects the call's effects.
@@ -80,8 +80,8 @@ impl ClassicGroup {
         self.count_protocols(protocols, true);
     }
 
-    /// Parks the member's JoinGroup. An earlier one from the same member still gets a reply (SHARD-3), although its
-    /// client has given up.
+    /// Holds the member's JoinGroup until the join phase ends. An earlier JoinGroup of the member is answered, although
+    /// its client has given up, because every request gets a reply (SHARD-3).
     pub(crate) fn park_join(&mut self, turn: &mut Turn, token: ReplyToken, member_id: &str) {
         if let Some(member) = self.members.get_mut(member_id)
             && let Some(replaced) = member.awaiting_join.replace(token)
@@ -93,7 +93,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Parks the member's SyncGroup until the assignment is committed.
+    /// Holds the member's SyncGroup until the assignment is committed.
     pub(crate) fn park_sync(&mut self, turn: &mut Turn, token: ReplyToken, member_id: &str) {
         self.pending_sync.remove(member_id);
         if let Some(member) = self.members.get_mut(member_id)
@@ -185,7 +185,8 @@ impl ClassicGroup {
         }
     }
 
-    /// After a removal, the remaining members need a new generation, or the join phase may end.
+    /// Starts a rebalance after a member was removed. If one is running, ends the join phase once all others have
+    /// joined.
     fn on_member_removed(&mut self, turn: &mut Turn) {
         match self.state {
             GroupState::Stable | GroupState::CompletingRebalance => self.prepare_rebalance(turn),
@@ -219,8 +220,8 @@ impl ClassicGroup {
                 }
             }
             Due::Commit => {
-                // The record may still be committed. Members that repeat SyncGroup wait for it, so that the
-                // generation isn't lost.
+                // The assignment's record may still be committed later. Members that repeat SyncGroup wait for that
+                // commit, so that no new rebalance is needed.
                 self.commit_deadline = None;
                 self.reply_to_syncs(turn, ErrorCode::CoordinatorNotAvailable);
             }
@@ -311,7 +312,7 @@ impl ClassicGroup {
         self.commit_deadline = Some(turn.after(i64::from(turn.config.offset_commit_timeout_ms.max(1))));
     }
 
-    /// The assignment is committed: members receive it (SHARD-4), as it stands in the record.
+    /// Sends the members their assignments from `record`, which is now committed (SHARD-4).
     pub(crate) fn on_assignment_committed(&mut self, turn: &mut Turn, record: &GroupMetadata) {
         for persisted in &record.members {
             if let Some(member) = self.members.get_mut(&persisted.member_id) {

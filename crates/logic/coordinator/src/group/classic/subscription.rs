@@ -30,7 +30,7 @@ impl ClassicGroup {
         Some(all)
     }
 
-    /// Consumers with unreadable subscriptions may be subscribed to any topic.
+    /// Whether any member subscribes to the topic. Also true for consumers whose subscriptions can't be read.
     pub(crate) fn is_subscribed_to(&self, topic: &str) -> bool {
         self.subscribed_topics
             .as_ref()

@@ -7,7 +7,7 @@ use super::ClassicGroup;
 /// The end of the join phase.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum JoinTimer {
-    /// The rebalance timeout of the members.
+    /// The join phase ends when the members' rebalance timeout expires.
     Rebalance { at: TimestampMs },
     /// The initial delay of a new group, which waits for more members (KIP-134). It may be extended by
     /// `remaining_ms`.
@@ -26,18 +26,18 @@ impl JoinTimer {
     }
 }
 
-/// The reason why a timer runs.
+/// The kinds of timers of a classic group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Due {
-    /// A client hasn't joined with its assigned member id.
+    /// The deadline for a client to join with the member id that it was given.
     Pending(String),
     /// The session of a member.
     Session(String),
     /// The end of the join phase.
     Join,
-    /// Members haven't sent SyncGroup.
+    /// The deadline for all members to send SyncGroup.
     Sync,
-    /// The assignment isn't committed.
+    /// The deadline for the assignment's record to be committed.
     Commit,
 }
 

@@ -56,7 +56,7 @@ pub(crate) struct ConsumerGroup {
     pub(crate) patterns: BTreeMap<String, ResolvedPattern>,
     /// Member ids by instance id.
     pub(crate) static_members: BTreeMap<String, String>,
-    /// The member that holds a partition, assigned or still to be revoked.
+    /// The member that holds each partition. A member holds a partition until it has confirmed the revocation.
     holders: BTreeMap<(TopicId, PartitionIndex), Arc<str>>,
 }
 
@@ -206,7 +206,7 @@ impl ConsumerGroup {
             || self.patterns_in_use().any(|pattern| pattern.topics.contains(topic))
     }
 
-    /// The member that sent a request (fencing by KIP-345).
+    /// Looks up the member that sent a request. Fails if the member is unknown or fenced (KIP-345).
     pub(crate) fn member(&self, member_id: &str, instance_id: Option<&str>) -> Result<&ConsumerMember, ErrorCode> {
         if let Some(instance_id) = instance_id {
             match self.static_members.get(instance_id) {
@@ -218,7 +218,7 @@ impl ConsumerGroup {
         self.members.get(member_id).ok_or(ErrorCode::UnknownMemberId)
     }
 
-    /// The assignor that most members prefer. Ties go to the first name, as in Kafka.
+    /// The assignor that most members prefer. In a tie, the alphabetically first name wins, as in Kafka.
     pub(crate) fn preferred_assignor(&self) -> Option<&str> {
         let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
         for assignor in self

@@ -15,12 +15,12 @@ const NEWEST: i16 = 3;
 /// A member's subscription.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct EmbeddedSubscription {
-    /// The version of its format. The assignment uses the same.
+    /// The version of the subscription's format. The member's assignment is encoded in the same version.
     pub(crate) version: i16,
     pub(crate) topics: Vec<TopicName>,
     /// The partitions that the member holds. Cooperative members send them, since v1.
     pub(crate) owned: NamedPartitions,
-    /// Since v3.
+    /// The member's `client.rack`, sent since v3.
     pub(crate) rack_id: Option<String>,
 }
 
@@ -58,7 +58,7 @@ pub(crate) fn decode_topics(bytes: &[u8]) -> Result<Vec<TopicName>, RecordError>
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct EmbeddedAssignment {
     pub(crate) assigned: NamedPartitions,
-    /// Whether the assignor added data of its own, as that of Kafka Streams does. The coordinator can't replace such
+    /// Whether the client's assignor added user data, as Kafka Streams does. A server-side assignor can't replace such
     /// an assignor.
     pub(crate) has_user_data: bool,
 }

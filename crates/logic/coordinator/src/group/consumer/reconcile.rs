@@ -9,7 +9,7 @@ use types::{ErrorCode, PartitionIndex, TopicId};
 
 use crate::group::record::{Assignment, CurrentAssignment, HeldPartitions, MemberState};
 
-/// The input of a member's next step.
+/// The inputs for computing a member's next assignment on the way to its target (KIP-848).
 pub(crate) struct Reconciliation<'a> {
     /// The target's epoch.
     pub(crate) target_epoch: i32,

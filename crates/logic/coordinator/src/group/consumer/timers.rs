@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use types::TimestampMs;
 
-/// The reason why a timer runs.
+/// The kinds of timers of a consumer group.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ConsumerDue {
     /// The session of a member.
     Session(String),
-    /// A member must revoke partitions, or a classic one must join again, before it leaves `epoch`.
+    /// The deadline for a member to advance from `epoch`. It must revoke partitions or, if classic, join again.
     Rebalance {
         /// The member.
         member_id: String,
@@ -58,7 +58,7 @@ impl ConsumerTimers {
         self.queue.insert((until, ConsumerDue::Rebalance { member_id, epoch }));
     }
 
-    /// Whether the member's session runs.
+    /// Whether the member has a session timer.
     pub(crate) fn has_session(&self, member_id: &str) -> bool {
         self.of.get(member_id).is_some_and(|of| of.session.is_some())
     }
@@ -96,7 +96,7 @@ impl ConsumerTimers {
         self.queue.first().map(|(at, due)| (*at, due))
     }
 
-    /// Takes a timer that has run out at `now`.
+    /// Removes and returns one timer that has expired by `now`.
     pub(crate) fn take_due(&mut self, now: TimestampMs) -> Option<ConsumerDue> {
         self.queue.first().filter(|(at, _)| *at <= now)?;
         let (_, due) = self.queue.pop_first()?;

@@ -39,16 +39,16 @@ pub struct GroupEpoch {
 pub struct TargetEpoch {
     /// The group's epoch when the target assignment was computed.
     pub epoch: i32,
-    /// When it was computed.
+    /// When the target assignment was computed.
     pub made_at: TimestampMs,
 }
 
 /// The extra fields of a member that uses the classic protocol, while the group migrates.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClassicMember {
-    /// Milliseconds.
+    /// The member's session timeout, in milliseconds.
     pub session_timeout_ms: i32,
-    /// In the member's order of preference.
+    /// The protocols that the member supports, in its order of preference.
     pub protocols: Vec<JoinProtocol>,
 }
 
@@ -59,9 +59,9 @@ pub struct MemberSubscription {
     pub instance_id: Option<String>,
     /// `client.rack`
     pub rack_id: Option<String>,
-    /// From the request's header.
+    /// The client id from the request's header.
     pub client_id: String,
-    /// As Kafka shows it, `/127.0.0.1`.
+    /// The client's address in Kafka's format, for example `/127.0.0.1`.
     pub client_host: String,
     /// The topics subscribed by name.
     pub topics: BTreeSet<TopicName>,
@@ -85,14 +85,14 @@ pub enum MemberState {
     Unrevoked,
     /// The member waits for partitions that other members still hold.
     Unreleased,
-    /// A state of a later version. The member must join again.
+    /// A state that a later release wrote and this one doesn't know. The member must join again.
     Unknown,
 }
 
 /// `ConsumerGroupCurrentMemberAssignmentValue`: a member's current assignment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CurrentAssignment {
-    /// 0 before the first assignment, -2 while a static member is away.
+    /// The member epoch. It is 0 before the first assignment, and -2 while a static member has left temporarily.
     pub epoch: i32,
     /// The member's previous epoch.
     pub previous_epoch: i32,
@@ -121,9 +121,9 @@ impl Default for CurrentAssignment {
 pub struct ResolvedPattern {
     /// The matching topics.
     pub topics: BTreeSet<TopicName>,
-    /// The metadata offset at which it was resolved.
+    /// The metadata offset at which the expression was matched against the topics.
     pub version: i64,
-    /// When it was resolved.
+    /// When the expression was matched against the topics.
     pub resolved_at: TimestampMs,
 }
 
@@ -282,8 +282,8 @@ impl ClassicMember {
     }
 }
 
-// These codes differ from Kafka's, which are 0 to 2. They must stay, because release 0.1 writes and reads them in the
-// same version of the record.
+// Kafka stores these states as 0 to 2, Klamm as 1 to 3. The codes can't change, because Klamm 0.1 uses them in the same
+// record version.
 impl MemberState {
     fn from_code(code: i8) -> Self {
         match code {

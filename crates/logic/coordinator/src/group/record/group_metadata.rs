@@ -32,17 +32,17 @@ pub struct PersistedMember {
     pub member_id: String,
     /// `group.instance.id` of a static member.
     pub group_instance_id: Option<String>,
-    /// From its JoinGroup.
+    /// The client id from the member's JoinGroup.
     pub client_id: String,
-    /// From its JoinGroup.
+    /// The address that the member's JoinGroup came from.
     pub client_host: String,
-    /// Milliseconds.
+    /// The member's rebalance timeout, in milliseconds.
     pub rebalance_timeout_ms: i32,
-    /// Milliseconds.
+    /// The member's session timeout, in milliseconds.
     pub session_timeout_ms: i32,
-    /// Its metadata for the chosen protocol.
+    /// The member's metadata for the chosen protocol.
     pub subscription: Bytes,
-    /// The leader's assignment for it.
+    /// The assignment that the group's leader computed for this member.
     pub assignment: Bytes,
 }
 

@@ -8,7 +8,7 @@ use crate::encoding::{Reader, RecordError, Writer};
 /// A record's key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RecordKey {
-    /// `OffsetCommitKey`, v0 and v1 (alike); written as v1.
+    /// `OffsetCommitKey`. Its versions 0 and 1 have the same layout, and Klamm writes version 1.
     OffsetCommit {
         /// The group.
         group_id: String,
@@ -60,7 +60,7 @@ pub enum RecordKey {
         /// The pattern.
         pattern: String,
     },
-    /// An unknown kind, to be skipped.
+    /// A key of an unknown kind. Replay skips its record.
     Unknown {
         /// The key's version.
         version: i16,

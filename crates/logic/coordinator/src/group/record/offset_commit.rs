@@ -14,9 +14,9 @@ pub struct CommittedOffset {
     pub leader_epoch: LeaderEpoch,
     /// The client's metadata.
     pub metadata: String,
-    /// When it was committed.
+    /// When the offset was committed.
     pub commit_timestamp: TimestampMs,
-    /// When it expires, if an old client set that (OffsetCommit v2 to v4).
+    /// When the offset expires, if an old client set a retention time (OffsetCommit v2 to v4).
     pub expire_timestamp: Option<TimestampMs>,
     /// The topic's id, if a newer Kafka wrote it (v4, tag 0). We don't write it.
     pub topic_id: Option<TopicId>,

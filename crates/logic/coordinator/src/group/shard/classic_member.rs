@@ -43,7 +43,7 @@ impl GroupShard {
                 }
                 let session = now.plus_ms(i64::from(request.session_timeout_ms.max(0)));
                 timers.restart_session(&response.member_id, session);
-                // The member has its rebalance timeout to send SyncGroup.
+                // The member must send SyncGroup within its rebalance timeout.
                 let until = now.plus_ms(i64::from(request.rebalance_timeout_ms.max(0)));
                 timers.start_rebalance(&response.member_id, response.generation_id, until);
                 self.arm(&request.group_id);
@@ -178,16 +178,16 @@ impl GroupShard {
     ) -> Result<(SyncGroupResponse, i32), ErrorCode> {
         let speaker = (request.member_id.as_str(), request.group_instance_id.as_deref());
         let (group, member, classic) = self.classic_in_generation(&request.group_id, speaker, request.generation_id)?;
-        // The protocol that the response to JoinGroup named.
+        // The JoinGroup response named the member's first protocol, so SyncGroup must name the same.
         let chosen = classic.protocols.first().map(|protocol| &protocol.name);
         if request.protocol_type.as_deref().is_some_and(|kind| kind != CONSUMER)
             || request.protocol_name.as_ref().is_some_and(|name| chosen != Some(name))
         {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
-        // A member that is behind the target must join again, unless it must revoke partitions: it learns that from
-        // this response. During the assignment interval the old targets stay valid. A new join would change nothing
-        // then, and the member would join in a loop.
+        // A member must join again if there is a newer target assignment, or if one is due. A member that must revoke
+        // partitions is exempt, because this response tells it which ones. No new target is due during the assignment
+        // interval. A join would change nothing then, and the member would join in a loop.
         let overrides = cluster.overrides(&request.group_id);
         let behind = member.current.epoch < group.target_epoch.epoch || self.is_to_be_assigned(group, now, overrides);
         if behind && member.current.state != MemberState::Unrevoked {

@@ -1,5 +1,5 @@
-//! A consumer group while an operation changes it. Each change is written as a record too, and the group itself
-//! changes when that record is replayed. The group is copied only on the first change.
+//! A working copy of a consumer group, which an operation changes. Each change also produces a record, and the real
+//! group changes when that record is replayed. The copy is made at the first change.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -166,7 +166,7 @@ impl<'a> Draft<'a> {
         self.group.to_mut().target_epoch = epoch;
     }
 
-    /// Keeps the targets, and marks them as those of the current epoch.
+    /// Stamps the unchanged target assignment with the group's current epoch.
     pub(super) fn keep_targets(&mut self, now: TimestampMs) {
         self.set_targets(BTreeMap::new(), now);
     }

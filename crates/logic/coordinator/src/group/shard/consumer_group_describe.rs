@@ -38,7 +38,7 @@ pub struct ConsumerGroupDescribeResponse {
     pub error: ErrorCode,
     /// The reason for the error.
     pub message: Option<String>,
-    /// `Dead` if there is an error.
+    /// The group's state, or `Dead` if there is an error.
     pub state: ConsumerGroupState,
     /// The group's epoch.
     pub epoch: i32,

@@ -26,17 +26,17 @@ pub struct ConsumerGroupHeartbeatRequest {
     pub api_version: i16,
     /// The group.
     pub group_id: String,
-    /// Empty for a new member before v1.
+    /// The member id. Before v1, a new member sends an empty one.
     pub member_id: String,
     /// The id for a member that joins without one.
     pub fresh_member_id: String,
-    /// 0 joins, -1 leaves, -2 leaves temporarily (static members).
+    /// The member epoch. 0 means join, -1 means leave, and -2 means that a static member leaves temporarily.
     pub member_epoch: i32,
     /// `group.instance.id` of a static member.
     pub instance_id: Option<String>,
     /// `client.rack`
     pub rack_id: Option<String>,
-    /// Milliseconds. -1 if absent.
+    /// The rebalance timeout in milliseconds, or -1 if it is unchanged.
     pub rebalance_timeout_ms: i32,
     /// The subscribed topics.
     pub topics: Option<Vec<TopicName>>,
@@ -46,11 +46,11 @@ pub struct ConsumerGroupHeartbeatRequest {
     pub assignor: Option<String>,
     /// The partitions that the member holds.
     pub owned: Option<Assignment>,
-    /// From the request's header.
+    /// The client id from the request's header.
     pub client_id: String,
-    /// As Kafka shows it, `/127.0.0.1`.
+    /// The client's address in Kafka's format, for example `/127.0.0.1`.
     pub client_host: String,
-    /// `None` if the client may describe all topics.
+    /// The topics that the client is authorized to describe. `None` means all topics.
     pub topic_filter: Option<Arc<dyn TopicFilter>>,
 }
 
@@ -104,7 +104,7 @@ struct Outcome {
     records: Vec<CoordinatorRecord>,
     /// The static member that this member replaces.
     replaced: Option<String>,
-    /// Whether the group was a classic one.
+    /// Whether this heartbeat converted a classic group to a consumer group.
     upgraded: bool,
     /// The request's epoch if the member leaves: -1 or -2.
     leaves: Option<i32>,
@@ -182,7 +182,7 @@ impl GroupShard {
             bump |= self.assignor_of(&draft.group) != assignor;
         }
         if bump || !self.has_seen(&request.group_id, cluster) {
-            // As in Kafka, the permissions of the member whose heartbeat comes first apply to the whole group.
+            // As in Kafka, this member's permissions decide which topics the expressions match for the whole group.
             let changed = draft.resolve_patterns(cluster, request.topic_filter.as_deref(), now);
             let message = "SubscribedTopicRegex is not a valid regular expression.";
             bump |= changed.map_err(|error| (error, message.to_owned()))?;
@@ -211,7 +211,7 @@ impl GroupShard {
         })
     }
 
-    /// Whether a heartbeat of the group has checked its topics since the cluster changed.
+    /// Whether the group's subscribed topics were already checked against the current cluster metadata.
     fn has_seen(&self, group_id: &str, cluster: &dyn ClusterView) -> bool {
         self.consumer_timers
             .get(group_id)
@@ -237,7 +237,8 @@ impl GroupShard {
             if bump {
                 draft.bump_epoch(hash);
             } else if unknown {
-                // The hash was reset by a change that has already raised the epoch. So only the hash is stored.
+                // The change that cleared the hash has already raised the group's epoch. So only the new hash is
+                // stored.
                 let epoch = draft.group.epoch.epoch;
                 draft.set_epoch(GroupEpoch {
                     epoch,
@@ -410,14 +411,14 @@ impl GroupShard {
     }
 }
 
-/// A member's assignment after a heartbeat, and its previous assignment if that differs.
+/// The result of one reconciliation step: the member's assignment, and the previous one if it has changed.
 pub(super) struct Step {
     pub(super) before: Option<CurrentAssignment>,
     pub(super) current: CurrentAssignment,
 }
 
-/// Takes the member one step towards its target. Only the record is written: changing the draft would copy the group
-/// for every heartbeat.
+/// Moves the member one step towards its target assignment. It writes the record but leaves the draft unchanged,
+/// because a change would copy the whole group for every heartbeat.
 fn reconcile(
     draft: &mut Draft<'_>,
     member_id: &str,

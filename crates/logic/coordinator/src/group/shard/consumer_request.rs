@@ -43,7 +43,7 @@ pub(super) fn is_full(request: &ConsumerGroupHeartbeatRequest) -> bool {
     request.member_epoch == 0 || (request.rebalance_timeout_ms != -1 && subscribes && request.owned.is_some())
 }
 
-/// Since this version the member chooses its id.
+/// From this version of ConsumerGroupHeartbeat on, the client generates its member id.
 const FIRST_VERSION_WITH_CLIENTS_IDS: i16 = 1;
 
 /// Refuses malformed requests, in Kafka's order.
@@ -82,7 +82,7 @@ pub(super) fn check(request: &ConsumerGroupHeartbeatRequest) -> Result<(), Refus
             if !request.owned.as_ref().is_some_and(Assignment::is_empty) {
                 return invalid("TopicPartitions must be empty when (re-)joining.");
             }
-            // Either may be empty: a regular expression that the client resolves may match no topic yet.
+            // The topic list or the pattern may be empty. For example, a client-side regex may match no topic yet.
             if request.topics.is_none() && request.pattern.is_none() {
                 return invalid(
                     "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.",

@@ -22,11 +22,11 @@ pub struct DescribedMember {
     pub member_id: String,
     /// `group.instance.id` of a static member.
     pub group_instance_id: Option<String>,
-    /// From its JoinGroup.
+    /// The client id from the member's JoinGroup.
     pub client_id: String,
-    /// As Kafka shows it.
+    /// The client's address in Kafka's format, for example `/127.0.0.1`.
     pub client_host: String,
-    /// Empty unless the group is Stable.
+    /// The member's metadata for the chosen protocol. Empty unless the group is Stable.
     pub metadata: Bytes,
     /// Its assignment.
     pub assignment: Bytes,
@@ -39,9 +39,9 @@ pub struct DescribeGroupResponse {
     pub group_id: String,
     /// See [`crate::DescribeGroupRequest::api_version`].
     pub error: ErrorCode,
-    /// `Dead` if it doesn't exist.
+    /// The group's state, or `Dead` if the group doesn't exist.
     pub state: GroupState,
-    /// Empty for a simple group.
+    /// The protocol type, such as `consumer`. Empty for a group that only stores offsets.
     pub protocol_type: String,
     /// The protocol's name. Empty unless the group is Stable.
     pub protocol_data: String,

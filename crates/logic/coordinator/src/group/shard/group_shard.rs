@@ -35,7 +35,7 @@ pub struct GroupShard {
     pub(super) pending_offsets: PendingOffsets,
     /// Offset of the last record replayed.
     pub(super) last_offset: Option<Offset>,
-    /// True from `on_load_finished` to `on_unload`.
+    /// Whether the shard serves requests. True from `on_load_finished` until `on_unload`.
     pub(super) active: bool,
     pub(super) groups: BTreeMap<GroupId, ClassicGroup>,
     /// Groups of the consumer protocol.
@@ -43,7 +43,7 @@ pub struct GroupShard {
     pub(super) consumer_timers: BTreeMap<GroupId, ConsumerTimers>,
     /// Assignments that aren't committed yet, by the offset of their record.
     pub(super) uncommitted: BTreeSet<(Offset, GroupId)>,
-    /// The deadline of each group. It may be earlier than the group's first timer.
+    /// When each group's timers are checked next. This may be before any of them expires.
     timers: BTreeSet<(TimestampMs, GroupId)>,
     armed: BTreeMap<GroupId, TimestampMs>,
     /// When the shard next checks for expired offsets.
@@ -112,7 +112,7 @@ impl GroupShard {
         Turn::new(self.config, now)
     }
 
-    /// Ends an operation on a group: removes the group if it is unused, and sets its timer.
+    /// Finishes an operation on a group. Removes the group if it is unused, and schedules its next timer check.
     pub(super) fn settle(&mut self, group_id: &str, turn: Turn) -> GroupEffects {
         if turn.effects.records.is_empty() {
             self.remove_if_unused(group_id);
@@ -155,12 +155,12 @@ impl GroupShard {
         }
     }
 
-    /// When the first timer of a group runs out.
+    /// The earliest time at which the timers of any group must be checked.
     pub(super) fn next_group_deadline(&self) -> Option<TimestampMs> {
         self.timers.first().map(|(at, _)| *at)
     }
 
-    /// The group's deadline.
+    /// When the group's timers are checked next.
     pub(super) fn armed_at(&self, group_id: &str) -> Option<TimestampMs> {
         self.armed.get(group_id).copied()
     }

@@ -1,4 +1,4 @@
-//! Heartbeat: the response depends on memory only.
+//! Heartbeat of classic groups. It is answered from memory, without waiting for the log.
 
 use types::{ErrorCode, TimestampMs};
 
@@ -79,8 +79,9 @@ impl GroupShard {
         }
     }
 
-    /// Renews a member's session without moving the group's timer. So a heartbeat costs two look-ups in a group of any
-    /// size. The timer then fires early, once in each session, and is set again.
+    /// Renews a member's session without rescheduling the group's timer. This keeps a heartbeat at two look-ups,
+    /// whatever the group's size. In return, the timer fires too early once per session timeout, and is rescheduled
+    /// then.
     pub(super) fn restart_session(&mut self, now: TimestampMs, group_id: &str, member_id: &str) {
         let armed_at = self.armed_at(group_id);
         let member = self

@@ -17,37 +17,37 @@ use crate::{CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
 /// One protocol that a member supports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JoinProtocol {
-    /// `range`, `cooperative-sticky`, …
+    /// The protocol's name, such as `range` or `cooperative-sticky`.
     pub name: String,
-    /// Opaque, except for the subscriptions of consumers.
+    /// The member's metadata for this protocol. The coordinator only parses it for consumers' subscriptions.
     pub metadata: Bytes,
 }
 
 /// JoinGroup (key 11), v0 to v9.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JoinGroupRequest {
-    /// The request's version. Since v4 a new member must know its id (KIP-394), since v9 the assignment can be
-    /// skipped (KIP-814).
+    /// The request's version. Since v4 a new member must join again with its assigned id (KIP-394). Since v9 the leader
+    /// can be told to skip the assignment (KIP-814).
     pub api_version: i16,
     /// The group.
     pub group_id: String,
-    /// Empty for a new member.
+    /// The member id. Empty for a new member.
     pub member_id: String,
     /// `group.instance.id` of a static member (KIP-345).
     pub group_instance_id: Option<String>,
     /// The id for a new member, from [`new_member_id`].
     pub fresh_member_id: String,
-    /// From the request's header.
+    /// The client id from the request's header.
     pub client_id: String,
-    /// As Kafka shows it, `/127.0.0.1`.
+    /// The client's address in Kafka's format, for example `/127.0.0.1`.
     pub client_host: String,
-    /// Milliseconds.
+    /// The member's session timeout, in milliseconds.
     pub session_timeout_ms: i32,
-    /// Milliseconds. v0 uses the session timeout.
+    /// The rebalance timeout, in milliseconds. v0 has no such field and uses the session timeout.
     pub rebalance_timeout_ms: i32,
-    /// `consumer`, `connect`, …
+    /// The protocol type, such as `consumer` or `connect`.
     pub protocol_type: String,
-    /// In the member's order of preference.
+    /// The protocols that the member supports, in its order of preference.
     pub protocols: Vec<JoinProtocol>,
 }
 
@@ -67,19 +67,19 @@ pub struct JoinGroupMember {
 pub struct JoinGroupResponse {
     /// The error.
     pub error: ErrorCode,
-    /// -1 if there is an error.
+    /// The group's generation, or -1 if there is an error.
     pub generation_id: i32,
     /// The group's protocol type.
     pub protocol_type: Option<String>,
     /// The protocol that most members prefer.
     pub protocol_name: Option<String>,
-    /// Empty if there is an error.
+    /// The member id of the group's leader. Empty if there is an error.
     pub leader: String,
     /// Whether the leader keeps the existing assignment (KIP-814, v9).
     pub skip_assignment: bool,
     /// The member's id. With `MEMBER_ID_REQUIRED`, the id that the client must join with.
     pub member_id: String,
-    /// Sent to the leader only.
+    /// The group's members. Only the leader receives this list.
     pub members: Vec<JoinGroupMember>,
 }
 
@@ -286,7 +286,7 @@ fn join_known(group: &mut ClassicGroup, turn: &mut Turn, token: ReplyToken, requ
             add(group, turn, token, request.member_id.clone(), request);
             return;
         }
-        // Static members are never pending.
+        // Only dynamic members get a pending member id, so a request with an instance id can't have one.
         Err(ErrorCode::UnknownServerError)
     } else {
         group.validate_member(member_id, request.group_instance_id.as_deref())
@@ -300,7 +300,7 @@ fn join_known(group: &mut ClassicGroup, turn: &mut Turn, token: ReplyToken, requ
         .get(member_id)
         .is_some_and(|member| member.protocols == request.protocols);
     let answer_from_memory = match group.state {
-        // The member didn't receive the response of this generation.
+        // An unchanged join means that the member missed this generation's response, so it is sent again.
         GroupState::CompletingRebalance => unchanged,
         // A follower without changes gets the current generation. A join of the leader requests a rebalance.
         GroupState::Stable => unchanged && !group.is_leader(member_id),

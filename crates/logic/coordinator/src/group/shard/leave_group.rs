@@ -10,7 +10,7 @@ use crate::{CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
 /// A member to remove.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeavingMember {
-    /// Empty when an administrator removes by instance id.
+    /// The member id. Empty when an administrator removes the member by its instance id.
     pub member_id: String,
     /// `group.instance.id` of a static member.
     pub group_instance_id: Option<String>,
@@ -28,9 +28,9 @@ pub struct LeaveGroupRequest {
 /// The result for one member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeftMember {
-    /// As in the request.
+    /// The member id from the request.
     pub member_id: String,
-    /// As in the request.
+    /// The instance id from the request.
     pub group_instance_id: Option<String>,
     /// Why the member wasn't removed.
     pub error: ErrorCode,
@@ -41,7 +41,7 @@ pub struct LeftMember {
 pub struct LeaveGroupResponse {
     /// The error of the whole request.
     pub error: ErrorCode,
-    /// In the order of the request.
+    /// The result for each member, in the order of the request.
     pub members: Vec<LeftMember>,
 }
 

@@ -45,7 +45,7 @@ impl CoordinatorShard for GroupShard {
         self.complete_transaction(producer, committed);
     }
 
-    /// Every member gets a full session.
+    /// Starts the timers after loading. Every member gets a full session timeout.
     fn on_load_finished(&mut self, now: TimestampMs, cluster: &dyn ClusterView) -> GroupEffects {
         self.active = true;
         for (id, record) in &self.metadata {
@@ -106,14 +106,14 @@ impl CoordinatorShard for GroupShard {
         self.last_offset
     }
 
-    /// Sends the assignments below `high_watermark` to their members.
+    /// Sends members the assignments whose records are now committed.
     fn on_committed(&mut self, now: TimestampMs, high_watermark: Offset) -> GroupEffects {
         let mut effects = GroupEffects::default();
         while let Some((offset, group_id)) = self.uncommitted.first().filter(|(at, _)| *at < high_watermark).cloned() {
             self.uncommitted.remove(&(offset, group_id.clone()));
             let mut turn = self.turn(now);
             if let (Some(group), Some(record)) = (self.groups.get_mut(&group_id), self.metadata.get(&group_id))
-                // A later rebalance has made the assignment stale.
+                // The offset differs if a later rebalance has made this assignment stale.
                 && group.assignment_at == Some(offset)
                 && group.generation == record.generation
             {
@@ -124,7 +124,8 @@ impl CoordinatorShard for GroupShard {
         effects
     }
 
-    /// Members that wait for an assignment must join again. A static member's new id is dropped.
+    /// Undoes an operation whose append failed. Members that wait for an assignment must join again, and a static
+    /// member gets its old member id back.
     fn on_append_failed(
         &mut self,
         now: TimestampMs,
@@ -133,7 +134,7 @@ impl CoordinatorShard for GroupShard {
         cluster: &dyn ClusterView,
     ) -> GroupEffects {
         let error = append_error_for_clients(error);
-        // The next expiry check is delayed. If the refused records were its tombstones, it would retry them at once.
+        // Delays the next check for expired offsets. If its tombstones were just refused, it would retry in a loop.
         let pause = now.plus_ms(REFUSED_PAUSE_MS);
         self.expiry_at = self.expiry_at.map(|at| at.max(pause));
         let mut effects = GroupEffects {
@@ -197,7 +198,7 @@ impl CoordinatorShard for GroupShard {
         effects.replies
     }
 
-    /// A topic created again under the same name must not begin with the old topic's committed offsets.
+    /// The deleted topics that still have offsets here. A new topic with the same name must not inherit them.
     fn missing_topics(&self, cluster: &dyn ClusterView) -> Vec<TopicName> {
         let pending = self
             .pending_offsets

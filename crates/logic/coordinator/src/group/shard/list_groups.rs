@@ -9,9 +9,9 @@ use crate::{CoordinatorResponse, GroupEffects, ReplyToken};
 /// ListGroups (key 16).
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ListGroupsRequest {
-    /// Names of states in any case. Empty for all (KIP-518).
+    /// The states to list, ignoring case. An empty filter matches all states (KIP-518).
     pub states: Vec<String>,
-    /// Names of group types in any case. Empty for all (KIP-848).
+    /// The group types to list, ignoring case. An empty filter matches all types (KIP-848).
     pub types: Vec<String>,
 }
 
@@ -20,7 +20,7 @@ pub struct ListGroupsRequest {
 pub struct ListedGroup {
     /// The group.
     pub group_id: String,
-    /// Empty for a simple group.
+    /// The protocol type, such as `consumer`. Empty for a group that only stores offsets.
     pub protocol_type: String,
     /// The name of its state.
     pub state: &'static str,
@@ -33,7 +33,7 @@ pub struct ListedGroup {
 pub struct ListGroupsResponse {
     /// The error of the whole request.
     pub error: ErrorCode,
-    /// Ordered by id.
+    /// The groups, ordered by id.
     pub groups: Vec<ListedGroup>,
 }
 

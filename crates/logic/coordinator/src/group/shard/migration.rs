@@ -19,8 +19,8 @@ use crate::group::record::{
 use crate::{CoordinatorRecord, GroupEffects, JoinGroupResponse, SyncGroupResponse};
 
 impl GroupShard {
-    /// The consumer group that a classic one becomes. Its epoch is the generation, and every member keeps its
-    /// partitions.
+    /// Converts a classic group to a consumer group. The generation becomes the group's epoch, and every member keeps
+    /// its partitions.
     ///
     /// # Errors
     /// The members aren't consumers with a readable subscription, or they use an assignor that the coordinator
@@ -87,13 +87,13 @@ impl GroupShard {
             draft.set_target(member_id, held.clone());
             draft.set_current(member_id, holding(held, classic.generation));
         }
-        // With this timestamp the assignment interval is over, so that the joining member gets partitions at once.
+        // Timestamp 0 makes the assignment interval count as elapsed, so the joining member gets partitions at once.
         draft.keep_targets(TimestampMs::default());
         Ok(draft)
     }
 
-    /// Turns the group into a classic one if all its members are classic, in the generation that they know. All of
-    /// them must join again. Until then each keeps its partitions.
+    /// Converts the group to a classic one if only classic members are left, in the generation that they already know.
+    /// All members must join again, and keep their partitions until then.
     pub(super) fn downgrade_if_classic(&self, draft: &mut Draft<'_>, now: TimestampMs, cluster: &dyn ClusterView) {
         let members = &draft.group.members;
         let all_classic = members.values().all(|member| member.subscription.classic.is_some());

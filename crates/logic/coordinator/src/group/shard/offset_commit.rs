@@ -31,15 +31,15 @@ pub struct OffsetCommitRequest {
     /// The request's version. Since v9 an unknown group is `GROUP_ID_NOT_FOUND`, in earlier ones
     /// `ILLEGAL_GENERATION`.
     pub api_version: i16,
-    /// The group. May be empty.
+    /// The group id. The empty string is a valid id here.
     pub group_id: String,
-    /// -1 for standalone consumers and administrators.
+    /// The generation or member epoch. Standalone consumers and administrators send -1.
     pub generation_id: i32,
-    /// Empty for standalone consumers and administrators.
+    /// The member id. Standalone consumers and administrators send an empty one.
     pub member_id: String,
     /// `group.instance.id` of a static member.
     pub group_instance_id: Option<String>,
-    /// Only v2 to v4. -1 selects the broker's retention.
+    /// How long to keep the offsets, sent in v2 to v4 only. -1 selects the broker's retention.
     pub retention_time_ms: i64,
     /// The offsets. The response keeps their order.
     pub offsets: Vec<OffsetToCommit>,
@@ -81,10 +81,10 @@ pub(super) enum Committer {
     Producer,
 }
 
-/// Since this version an unknown group has an error of its own (KIP-848).
+/// From this version on, an unknown group gets `GROUP_ID_NOT_FOUND` instead of `ILLEGAL_GENERATION` (KIP-848).
 const FIRST_VERSION_WITH_GROUP_ID_NOT_FOUND: i16 = 9;
 
-/// Since this version clients know the error for a stale epoch.
+/// From this version of OffsetCommit on, clients understand `STALE_MEMBER_EPOCH`.
 const FIRST_VERSION_WITH_MEMBER_EPOCHS: i16 = 9;
 
 impl GroupShard {
@@ -194,7 +194,7 @@ impl GroupShard {
         }
         let Some(group) = self.groups.get(request.group_id.as_str()) else {
             return if request.generation_id < 0 {
-                // Replaying the commit creates a simple group.
+                // The group needn't exist. Replaying the commit creates a group that only stores offsets.
                 Ok(())
             } else if is_producer || request.api_version >= FIRST_VERSION_WITH_GROUP_ID_NOT_FOUND {
                 Err(ErrorCode::GroupIdNotFound)
@@ -252,7 +252,7 @@ impl GroupShard {
     }
 }
 
-/// Whether the member has held the partition since that epoch or longer.
+/// Whether the member holds the partition, and got it in `epoch` or earlier.
 fn has_had_since(member: &ConsumerMember, offset: &OffsetToCommit, epoch: i32, cluster: &dyn ClusterView) -> bool {
     let Some(topic) = cluster.topic(&offset.topic) else {
         return false;

@@ -20,9 +20,9 @@ pub struct OffsetDeleteRequest {
 /// The response to OffsetDelete.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OffsetDeleteResponse {
-    /// The error of the whole request. Then there are no partitions.
+    /// The error of the whole request. With an error, `partitions` is empty.
     pub error: ErrorCode,
-    /// In the order of the request.
+    /// The result for each partition, in the order of the request.
     pub partitions: Vec<PartitionResult>,
 }
 

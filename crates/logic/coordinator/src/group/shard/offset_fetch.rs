@@ -31,7 +31,7 @@ pub struct OffsetFetchRequest {
 /// Whether OffsetFetch may return an offset that an open transaction is about to replace.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stability {
-    /// The last committed offset will do.
+    /// The last committed offset is returned, even if an open transaction has a newer one.
     NotRequired,
     /// A partition with a pending offset gets `UNSTABLE_OFFSET_COMMIT` (KIP-447).
     Required,
@@ -47,11 +47,11 @@ pub struct FetchedOffset {
     pub topic: TopicName,
     /// The partition.
     pub partition: PartitionIndex,
-    /// -1 without a committed offset.
+    /// The committed offset, or -1 if there is none.
     pub offset: Offset,
-    /// `LeaderEpoch::NONE` if unknown.
+    /// The leader epoch that was committed with the offset. `LeaderEpoch::NONE` if unknown.
     pub leader_epoch: LeaderEpoch,
-    /// Empty without a committed offset.
+    /// The client's metadata for the offset. Empty without a committed offset.
     pub metadata: String,
     /// Its error.
     pub error: ErrorCode,
@@ -134,15 +134,15 @@ impl GroupShard {
             },
         );
         if request.stability == Stability::RequiredWithProof {
-            // No topic has the empty name, so this tombstone changes nothing.
+            // Committing any record proves that this broker still leads. This tombstone changes nothing, because no
+            // topic has the empty name.
             let key = RecordKey::encode_offset_commit("", &TopicName::new(""), PartitionIndex(0));
             effects.records.push(CoordinatorRecord { key, value: None });
         }
         effects
     }
 
-    /// Refuses a member with a stale epoch. It must not start reading at an offset that the partition's next owner
-    /// uses.
+    /// Refuses a member with a stale epoch, because its partitions may already belong to another member.
     fn validate_offset_fetch(&self, request: &OffsetFetchRequest) -> Result<(), ErrorCode> {
         let (Some((member_id, epoch)), Some(group)) =
             (&request.member, self.consumer_groups.get(request.group_id.as_str()))

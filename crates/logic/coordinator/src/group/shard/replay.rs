@@ -67,8 +67,8 @@ impl GroupShard {
         topics.entry(topic).or_default().insert(partition, offset);
     }
 
-    /// Removes a committed offset. Pending offsets of the key are removed too, because compaction removes their
-    /// records.
+    /// Removes a committed offset. Pending transactional offsets of the same key go too, because compaction will remove
+    /// their earlier records.
     fn replay_offset_tombstone(&mut self, group_id: &str, key: &ReadPartition) {
         self.pending_offsets.remove(group_id, key);
         let (topic, partition) = key;
@@ -86,7 +86,7 @@ impl GroupShard {
         self.remove_if_unused(group_id);
     }
 
-    /// The group's id. All maps share one allocation of it.
+    /// Returns the group id as an `Arc` that all of the shard's maps share.
     pub(super) fn group_id(&self, group_id: &str) -> Arc<str> {
         let known = self.groups.get_key_value(group_id).map(|(id, _)| id);
         let known = known.or_else(|| self.consumer_groups.get_key_value(group_id).map(|(id, _)| id));
@@ -95,7 +95,7 @@ impl GroupShard {
         known.cloned().unwrap_or_else(|| Arc::from(group_id))
     }
 
-    /// A commit for an unknown group creates a simple group.
+    /// Creates a simple group (one that only stores offsets) if a commit names an unknown group.
     fn materialize_simple_group(&mut self, group_id: &str, committed: &CommittedOffset) {
         let known = self.groups.contains_key(group_id) || self.consumer_groups.contains_key(group_id);
         if self.active && !known {
@@ -105,7 +105,7 @@ impl GroupShard {
         }
     }
 
-    /// The offsets of a removed consumer group remain as a simple group, until they expire.
+    /// Keeps a removed consumer group's offsets in a group without members, until they expire.
     pub(super) fn materialize_if_offsets(&mut self, group_id: &str) {
         if self.active && self.has_offsets(group_id) && !self.groups.contains_key(group_id) {
             let id = self.group_id(group_id);
@@ -126,7 +126,7 @@ impl GroupShard {
         let id = self.group_id(group_id);
         let vacant = |group: &ClassicGroup| group.state == GroupState::Empty && group.pending.is_empty();
         if self.active && !record.members.is_empty() && self.groups.get(group_id).is_none_or(vacant) {
-            // The last members of this consumer group are classic: they must join again.
+            // A consumer group was just converted to a classic group. Its members must join again.
             let mut turn = self.turn(record.current_state_timestamp.unwrap_or_default());
             let mut group = ClassicGroup::from_record(id.clone(), &record, turn.now);
             group.prepare_rebalance(&mut turn);
@@ -134,7 +134,7 @@ impl GroupShard {
             self.groups.insert(id.clone(), group);
             self.arm(group_id);
         }
-        // In CompletingRebalance, only the leader's assignment is written.
+        // In CompletingRebalance, a record of the current generation can only be the leader's assignment.
         if let Some(group) = self.groups.get_mut(group_id)
             && group.state == GroupState::CompletingRebalance
             && group.generation == record.generation
@@ -145,7 +145,7 @@ impl GroupShard {
         self.metadata.insert(id, record);
     }
 
-    /// Only empty groups are deleted. Clients that were about to join must start anew.
+    /// Applies the deletion of a group, which is always empty. Clients that were about to join must start again.
     fn replay_group_tombstone(&mut self, group_id: &str) {
         self.metadata.remove(group_id);
         if self

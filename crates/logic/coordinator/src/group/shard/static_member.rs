@@ -91,8 +91,8 @@ impl ClassicGroup {
         if request.api_version >= FIRST_VERSION_SKIPPING_ASSIGNMENT {
             response.skip_assignment = self.is_leader(member_id);
         } else {
-            // An older client would compute an assignment if it were named as the leader. So the response names the
-            // old id.
+            // A client before v9 can't be told to skip the assignment. The response names the old member id as the
+            // leader, so that the client acts as a follower.
             response.members.clear();
             response.leader = old_leader.unwrap_or_default();
         }

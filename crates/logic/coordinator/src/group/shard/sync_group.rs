@@ -16,7 +16,7 @@ use crate::{CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
 pub struct MemberAssignment {
     /// The member.
     pub member_id: String,
-    /// Opaque.
+    /// The assignment's bytes, which the coordinator passes on without parsing.
     pub assignment: Bytes,
 }
 
@@ -31,11 +31,11 @@ pub struct SyncGroupRequest {
     pub member_id: String,
     /// `group.instance.id` of a static member.
     pub group_instance_id: Option<String>,
-    /// From v5.
+    /// The protocol type that the member expects, sent since v5.
     pub protocol_type: Option<String>,
-    /// From v5.
+    /// The protocol name that the member expects, sent since v5.
     pub protocol_name: Option<String>,
-    /// Sent by the leader only.
+    /// The assignments of all members. Only the leader sends them.
     pub assignments: Vec<MemberAssignment>,
 }
 
@@ -44,11 +44,11 @@ pub struct SyncGroupRequest {
 pub struct SyncGroupResponse {
     /// The error.
     pub error: ErrorCode,
-    /// From v5.
+    /// The group's protocol type, sent since v5.
     pub protocol_type: Option<String>,
-    /// From v5.
+    /// The group's protocol name, sent since v5.
     pub protocol_name: Option<String>,
-    /// Opaque. Empty if there is an error.
+    /// The member's assignment, as the leader encoded it. Empty if there is an error.
     pub assignment: Bytes,
 }
 

@@ -21,7 +21,7 @@ const PATTERN: &str = "[bc]";
 #[derive(Debug, Default)]
 struct Client {
     alive: bool,
-    /// The number of restarts. Each has a member id of its own.
+    /// How often the client has restarted. It gets a new member id at each restart.
     life: u32,
     epoch: i32,
     owned: Assignment,
@@ -184,8 +184,8 @@ impl World {
         }
     }
 
-    /// The coordinator records the partitions that a member reads as held by it, unless the member was removed and
-    /// doesn't know yet.
+    /// Checks that the coordinator lists every partition that a member reads as held by that member. A removed member
+    /// that doesn't know of its removal yet is exempt.
     fn check(&self) {
         let Some(group) = self.shell.shard.consumer_groups.get("g") else {
             return;

@@ -260,7 +260,7 @@ impl World {
         }
     }
 
-    /// Four members that work, two of them static.
+    /// Brings up four working members, two of them static.
     fn run_in(&mut self) {
         for at in 1..5 {
             self.apply(&Step::Start(at));
@@ -278,7 +278,7 @@ impl World {
         );
     }
 
-    /// No more faults. Crashed members don't return.
+    /// Runs the group without further faults, so that it can become stable. Crashed members don't return.
     fn settle(&mut self) {
         for step in [Step::Refuse(false), Step::InstantCommit(true), Step::CommitLog] {
             self.apply(&step);

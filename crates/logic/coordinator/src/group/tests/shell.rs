@@ -21,7 +21,7 @@ pub(super) struct Shell {
     /// Whether every record is committed at once.
     pub(super) instant_commit: bool,
     pub(super) last_token: u64,
-    /// The cluster, for calls that name none.
+    /// The cluster metadata for calls that don't pass their own.
     pub(super) cluster: TestCluster,
 }
 
@@ -134,7 +134,7 @@ impl Shell {
         shard
     }
 
-    /// Replaying the log gives the same shard, however far compaction has gone.
+    /// Checks that replaying the log gives the same shard, however much of the log is compacted.
     pub(super) fn check_compaction(&self) {
         let whole = self.loaded();
         for (end, tombstones) in [
@@ -152,7 +152,7 @@ impl Shell {
         }
     }
 
-    /// Below `end`, only the last record of each key is kept. Tombstones may already be removed there.
+    /// Loads a shard from the log as if it were compacted below `end`, with or without its tombstones.
     fn loaded_from_compacted(&self, end: usize, tombstones: bool) -> GroupShard {
         let mut last = BTreeMap::new();
         for (at, record) in self.log.iter().enumerate().take(end) {

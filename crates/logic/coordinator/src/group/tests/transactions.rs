@@ -84,7 +84,7 @@ impl Logged {
         }
     }
 
-    /// Whether the entry is a record that counts. `None` while its transaction is open.
+    /// Whether the log entry is a record that takes effect. `None` while its transaction is open.
     fn counts(&self, at: usize) -> Option<bool> {
         match &self.log[at] {
             Entry::Record(None, _) => Some(true),
@@ -100,7 +100,7 @@ impl Logged {
         (0..end).rfind(|at| self.counts(*at) == Some(true))
     }
 
-    /// Below the last stable offset, only the markers and the last record that counts remain.
+    /// The log after compaction. Below the last stable offset, only markers and the last effective record remain.
     fn compacted(&self) -> Vec<Entry> {
         let stable = (0..self.log.len()).take_while(|at| self.counts(*at).is_some()).count();
         let last = self.last_that_counts(stable);

@@ -9,7 +9,7 @@ use crate::control::{BrokerEpochError, ControlContext, Decision};
 use crate::image::MetadataImage;
 use crate::proto::{BrokerChange, BrokerReachabilityRequest, BrokerReachabilityResponse};
 
-/// Sets or removes the mark of an unreachable broker. Such a broker is elected last (META-10).
+/// Marks a broker as unreachable, or removes the mark. An unreachable broker is the last choice in elections (META-10).
 ///
 /// Only a fenced broker gets the mark, because it leads no partitions. An active leader keeps its leaderships, because
 /// clients may reach it over networks that the controller isn't in.

@@ -83,8 +83,8 @@ fn hands_over(image: &MetadataImage, record: &MetadataRecord, leaving: BrokerId)
         .is_some_and(|leader| leader >= 0 && serves_as_well(image, BrokerId(leader), leaving))
 }
 
-/// An unreachable replica only becomes leader when the old leader is gone (META-10). Until then, the old leader
-/// continues to serve clients.
+/// Whether the successor is at least as reachable as the leader that shuts down. If it isn't, the old leader serves
+/// clients until it stops (META-10).
 fn serves_as_well(image: &MetadataImage, successor: BrokerId, leaving: BrokerId) -> bool {
     image.is_reachable(successor) || !image.is_reachable(leaving)
 }

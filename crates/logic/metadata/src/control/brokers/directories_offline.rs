@@ -15,7 +15,7 @@ use crate::image::MetadataImage;
 use crate::proto::{BrokerChange, DirectoriesOfflineRequest, DirectoriesOfflineResponse, DirectoryIds, ReplicaOf};
 use crate::record::uuid_bytes;
 
-/// The most replicas in one decision. The broker reports the remaining ones again.
+/// The most offline replicas that one decision handles. The broker reports the remaining ones again.
 const REPLICAS_MAX: usize = 2_000;
 
 /// Decides on failed directories. A replica that is the last member of its ISR stays in it, but doesn't lead (META-3).

@@ -82,8 +82,8 @@ pub fn register_broker(
         .to_record()
         .into(),
     );
-    // A log from another cluster has ids that this one hasn't allocated. A new producer with such an id would inherit
-    // the old one's sequences, producer epoch and coordinator epoch.
+    // A log copied from another cluster may have producer ids that this cluster hasn't allocated. These ids are
+    // skipped, or a new producer would inherit an old one's sequences, producer epoch and coordinator epoch.
     if let Some(highest) = request.highest_producer_id
         && highest >= image.next_producer_id().0
     {
@@ -103,7 +103,8 @@ pub fn register_broker(
     })
 }
 
-/// A repeated registration, after a lost response or with new listeners. The epoch and the fenced state don't change.
+/// Handles a repeated registration of the same process, after a lost response or with new listeners. The broker epoch
+/// and the fenced state don't change.
 fn register_again(
     present: &BrokerRegistration,
     requested: BrokerRegistration,
@@ -166,8 +167,8 @@ enum Unclean {
 
 fn unclean_partitions(image: &MetadataImage, request: &RegisterBrokerRequest) -> Result<Unclean, RegisterBrokerError> {
     let registered = image.broker(BrokerId(request.broker_id)).map(|broker| broker.epoch.0);
-    // The directories should have the epoch of the last registration. Otherwise they were restored, exchanged or wiped,
-    // or missed that registration. Their records may then differ from the acknowledged ones (KIP-966).
+    // The log directories should remember the broker epoch of the last registration. If they don't, they were restored,
+    // exchanged or wiped, or missed that registration. They may then lack acknowledged records (KIP-966).
     let other_epoch = registered.is_some() && request.previous_broker_epoch != registered;
     if request.unclean_shutdown || other_epoch {
         return Ok(Unclean::All);

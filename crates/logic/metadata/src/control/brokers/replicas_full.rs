@@ -17,7 +17,7 @@ use crate::proto::{BrokerChange, MetadataRecord, PartitionId, ReplicasFullReques
 /// again.
 const REPLICAS_MAX: usize = 2_000;
 
-/// Decides on full replicas, and on those with room again.
+/// Decides on a broker's report of replicas whose log directory is full, or has free space again.
 ///
 /// The broker's record comes last. If only a part of the records is committed, the broker reports the same replicas
 /// again.
@@ -39,7 +39,7 @@ pub fn replicas_full(
     let full = named(&request.full, |partition| {
         holds(partition) && !image.is_replica_full(*partition, id)
     });
-    // This includes replicas that were removed. Nothing else removes them from the registration.
+    // Replicas that the broker no longer has are included, because nothing else clears their "full" mark.
     let not_full = named(&request.not_full, |partition| image.is_replica_full(*partition, id));
     let mut records = changes(image, id, &full, true, context);
     records.extend(changes(image, id, &not_full, false, context));

@@ -8,7 +8,7 @@ use crate::control::{BrokerEpochError, ControlContext, Decision};
 use crate::image::MetadataImage;
 use crate::proto::{BrokerChange, MetadataRecord, UnfenceBrokerRequest, UnfenceBrokerResponse};
 
-/// Elects the broker for its partitions without a leader, or with one that is unreachable (META-10) or full (META-11).
+/// Elects the broker in partitions whose leader is missing, unreachable (META-10) or out of disk space (META-11).
 pub(crate) fn take_over(
     image: &MetadataImage,
     id: BrokerId,
@@ -46,7 +46,7 @@ pub fn unfence_broker(
     if image.broker(id).is_some_and(|broker| !broker.fenced) {
         return Ok(Decision::unchanged(UnfenceBrokerResponse { unfenced: true }));
     }
-    // The offset of the registration's record is the broker epoch. An image with that record has a higher offset.
+    // The broker epoch is the offset of the registration's record. A broker that has applied it reports a higher one.
     if request.metadata_offset <= request.broker_epoch {
         return Ok(Decision::unchanged(UnfenceBrokerResponse { unfenced: false }));
     }

@@ -13,8 +13,8 @@ use crate::proto::{
     MetadataRecord,
 };
 
-/// The quota keys of users and client ids, each with its maximum. A key with a maximum accepts only whole numbers. Many
-/// users set the maximum for "no limit".
+/// The quota keys of users and client ids, each with its maximum. A key with a maximum accepts only whole numbers. The
+/// maximum itself is valid, because operators often use it to mean "no limit".
 const CLIENT_KEYS: [(&str, Option<f64>); 4] = [
     ("producer_byte_rate", Some(LONG_MAX)),
     ("consumer_byte_rate", Some(LONG_MAX)),
@@ -26,7 +26,7 @@ const IP_KEYS: [(&str, Option<f64>); 1] = [("connection_creation_rate", Some(INT
 /// `Long.MAX_VALUE`, the default of rates, as a double. Kafka compares doubles, too.
 const LONG_MAX: f64 = 9_223_372_036_854_775_808.0;
 const INT_MAX: f64 = 2_147_483_647.0;
-/// The tolerance for whole numbers, as in Kafka.
+/// A value this close to a whole number counts as whole, as in Kafka.
 const FRACTION: f64 = 1e-6;
 /// The longest text in Kafka's records.
 const MAX_NAME_BYTES: usize = 32_767;
@@ -34,7 +34,7 @@ const MAX_NAME_BYTES: usize = 32_767;
 /// Why the quotas of an entity can't change. The code is always `INVALID_REQUEST`.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum AlterClientQuotasError {
-    /// No entity type, one twice, an unknown one, or an IP address together with another type.
+    /// The entity has no type, a duplicate or unknown type, or combines an IP address with another type.
     #[error("Invalid client quota entity")]
     InvalidEntity,
     /// An empty name, or one that is too long.

@@ -64,7 +64,7 @@ pub fn alter_configs(
             error_message: error.map(ToString::to_string).unwrap_or_default(),
         });
         if let Ok(decided) = decided {
-            // Records of a decision always apply. If they didn't, the replay of the batch would refuse the whole
+            // The result can be ignored. If a record didn't apply, the later replay of the batch would refuse the whole
             // request.
             let _fits = so_far.replay_all(&decided);
             records.extend(decided);

@@ -21,7 +21,7 @@ pub trait ConfigRules {
     fn default_value(&self, resource: &ConfigResource, key: &str) -> Option<String>;
 }
 
-/// Allows every configuration, for tests and simulations of other subjects.
+/// Accepts every configuration. For tests and simulations that aren't about configuration.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct AnyConfig;
 

@@ -48,7 +48,7 @@ impl KafkaConfigRules {
     }
 }
 
-/// Why a stored value has no effect. An earlier release accepted it, but it is invalid.
+/// Why a stored value is ignored, if it is invalid. An earlier release may have accepted such a value.
 #[must_use]
 pub fn stored_value_error(resource: &ConfigResource, key: &str, value: &str) -> Option<ConfigError> {
     let checked = match resource {
@@ -56,7 +56,8 @@ pub fn stored_value_error(resource: &ConfigResource, key: &str, value: &str) -> 
         ConfigResource::Broker(_) => validate_broker_config(key, value, BrokerScope::Broker),
         ConfigResource::DefaultBroker => validate_broker_config(key, value, BrokerScope::Cluster),
         ConfigResource::Group(_) => validate_group_config(key, value),
-        // A stored subscription is never filtered. If an invalid `match` were dropped, it would apply to every client.
+        // A stored metrics subscription keeps all its values. Without its invalid `match`, it would apply to every
+        // client.
         ConfigResource::ClientMetrics(_) => Ok(()),
     };
     checked.err()

@@ -54,7 +54,7 @@ pub enum AlterPartitionError {
     /// The request isn't from the leader, or the ISR is invalid.
     #[error("{0}")]
     Invalid(&'static str),
-    /// A member is fenced, shutting down, not registered, or restarted, or it would join without room.
+    /// A proposed member is fenced, shutting down, not registered or restarted, or its log directory is full.
     #[error("broker {0} isn't eligible for the ISR")]
     IneligibleReplica(BrokerId),
     /// The change was made, and it also made another replica the leader.
@@ -215,7 +215,8 @@ fn check_isr(
     Ok(())
 }
 
-/// A leader in controlled shutdown can still add members. These can then take over from it.
+/// Whether a proposed member may be in the ISR. A leader in controlled shutdown may stay, so that it can add members
+/// that take over from it.
 fn is_eligible(image: &MetadataImage, leader: BrokerId, member: &IsrMember) -> bool {
     let id = BrokerId(member.broker_id);
     image.broker(id).is_some_and(|broker| {

@@ -124,7 +124,8 @@ fn reassign(
     Ok(builder.replicas(replicas, adding, removing).build())
 }
 
-/// Whether no electable replica would remain. These are the ISR, or if it is empty the ELR, or else the last known ELR.
+/// Whether `replicas` has no replica that could be elected. Candidates come from the first non-empty set of ISR, ELR
+/// and last known ELR.
 fn removes_every_electable(partition: &PartitionRegistration, replicas: &[types::BrokerId]) -> bool {
     let may_lead = [&partition.isr, &partition.elr, &partition.last_known_elr];
     let may_lead = may_lead.into_iter().find(|members| !members.is_empty());

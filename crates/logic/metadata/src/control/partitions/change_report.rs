@@ -14,7 +14,7 @@ use crate::record::uuid_from;
 
 /// The most partitions that a report names.
 const NAMED: usize = 5;
-/// The same for unclean elections. The operator needs the names, because these partitions may have lost records.
+/// The most partitions that a report of unclean elections names. It is high, because they may have lost records.
 const NAMED_UNCLEAN: usize = 1_000;
 
 /// What has happened to a partition. If several kinds apply, the first one counts.
@@ -91,7 +91,8 @@ fn changed_partition(record: &MetadataRecord) -> Option<TopicIdPartition> {
 
 fn kind_of(old: &PartitionRegistration, new: &PartitionRegistration) -> Option<ChangeKind> {
     let has_lost_member = |from: &[BrokerId], to: &[BrokerId]| from.iter().any(|replica| !to.contains(replica));
-    // A partition is still recovering if the leader of an earlier unclean election has died early.
+    // The partition may still be recovering from an earlier unclean election. Then only a leader from outside ISR and
+    // ELR shows that there was another one.
     let was_ineligible = |leader: BrokerId| !old.isr.contains(&leader) && !old.elr.contains(&leader);
     let is_recovering = |partition: &PartitionRegistration| partition.recovery == LeaderRecovery::Recovering;
     if is_recovering(new) && (!is_recovering(old) || new.leader.is_some_and(was_ineligible)) {

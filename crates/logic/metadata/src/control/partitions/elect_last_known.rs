@@ -12,7 +12,7 @@ use crate::control::{ControlContext, Decision};
 use crate::image::{MetadataImage, PartitionRegistration};
 use crate::proto::{ElectLastKnownRequest, ElectLastKnownResponse, LastKnownItem, LogEndReport};
 
-/// Whether the partition needs the reports of its last known ISR, or an unclean election, to get a leader.
+/// Whether the partition can only get a leader by comparing the logs of its last known ISR, or by an unclean election.
 #[must_use]
 pub fn is_waiting_for_reports(partition: &PartitionRegistration) -> bool {
     partition.leader.is_none()

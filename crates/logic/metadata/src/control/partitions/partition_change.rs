@@ -22,7 +22,7 @@ use crate::image::{LeaderRecovery, MetadataImage, PartitionRegistration, numbers
 use crate::proto::{BrokerIds, MetadataRecord, PartitionChange};
 use crate::record::uuid_bytes;
 
-/// The state of the brokers after a decision, before its own records are in the image.
+/// The brokers' states as they will be after a decision: the metadata image, plus the changes that it doesn't have yet.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Liveness<'a> {
     image: &'a MetadataImage,
@@ -94,7 +94,7 @@ impl<'a> Liveness<'a> {
             && !self.is_offline(partition, id)
     }
 
-    /// A leader in controlled shutdown stays leader until another replica can take over.
+    /// Whether the current leader may stay. One in controlled shutdown stays until another replica can take over.
     fn may_stay(&self, partition: TopicIdPartition, id: BrokerId) -> bool {
         Some(id) != self.leaving
             && self.image.broker(id).is_some_and(|broker| !broker.fenced)
@@ -198,7 +198,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         self
     }
 
-    /// Removes a replica that has kept its log from the ISR, unless it is the last member (META-3).
+    /// Removes a replica from the ISR, unless it is the last member (META-3). For replicas that have lost no records.
     pub(crate) fn without_in_sync(mut self, id: BrokerId) -> Self {
         if self.isr != [id] {
             self.isr.retain(|member| *member != id);
@@ -411,7 +411,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         })
     }
 
-    /// The replicas in their order, but full ones last.
+    /// The replicas in assignment order, except that those in full log directories come last.
     fn with_room_first(&self) -> impl Iterator<Item = BrokerId> {
         let is_full = |id: &BrokerId| self.liveness.is_full(self.id, *id);
         let (full, with_room): (Vec<_>, Vec<_>) = self.replicas.iter().copied().partition(is_full);

@@ -10,7 +10,7 @@ use crate::control::{ControlContext, Decision, after};
 use crate::image::MetadataImage;
 use crate::proto::{MetadataRecord, RebalanceLeadersRequest, RebalanceLeadersResponse};
 
-/// Decides on at most `max_moves` changes. A smaller number in the response means that none are left.
+/// Changes at most `max_moves` leaders. If the response counts fewer changes, no work is left.
 pub fn rebalance_leaders(
     image: &MetadataImage,
     request: &RebalanceLeadersRequest,
@@ -46,7 +46,7 @@ fn elect_preferred(
     let misplaced = partition.preferred_leader() == Some(preferred)
         && partition.leader.is_some_and(|leader| leader != preferred)
         && partition.isr.contains(&preferred)
-        // A full preferred replica isn't elected, so another member leads (META-11).
+        // A preferred replica with a full log directory isn't elected, so another ISR member leads (META-11).
         && !image.is_replica_full(id, preferred);
     if !misplaced {
         return None;

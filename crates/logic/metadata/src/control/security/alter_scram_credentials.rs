@@ -14,9 +14,9 @@ use crate::proto::{
     ScramUserResult, UserScramCredential,
 };
 
-/// The limit exists because every node keeps all users in memory.
+/// The most users with SCRAM credentials. Every node keeps all of them in memory.
 const USERS_MAX: usize = 250_000;
-/// Clients generate salts of up to 64 bytes, far below this limit.
+/// The longest salt, in bytes. Clients generate at most 64.
 const SALT_BYTES_MAX: usize = 1_024;
 
 pub(crate) fn alter_scram_credentials(

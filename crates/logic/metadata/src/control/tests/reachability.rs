@@ -56,8 +56,8 @@ fn an_unreachable_broker_leads_until_another_replica_can() {
     cluster.propose(id, &[1, 2]);
     cluster.fence(1);
     assert_eq!(cluster.state(id), (2, vec![2], vec![1], vec![]));
-    // The unreachable leader's ISR can't grow, because followers can't connect. An eligible replica takes over on
-    // return.
+    // The unreachable leader's ISR can't grow, because followers can't connect to it. So an eligible replica takes over
+    // the leadership when its broker returns.
     cluster.start(1, false);
     assert_eq!(cluster.state(id), (1, vec![1], vec![2], vec![]));
 }

@@ -27,7 +27,7 @@ pub enum CreateTopicError {
     /// The topic is named twice.
     #[error("Duplicate topic name.")]
     Duplicate,
-    /// The metadata log's name.
+    /// The topic has the name of the metadata log, `__cluster_metadata`, which is reserved.
     #[error("Creation of internal topic {CLUSTER_METADATA_TOPIC} is prohibited.")]
     ClusterMetadata,
     /// The request contradicts itself.
@@ -197,7 +197,7 @@ fn create(
         }
         .into(),
     ];
-    // The configurations come before the partitions, so that no broker opens a log with wrong ones.
+    // The configuration records come before the partitions, so that no broker opens a log with the wrong settings.
     let resource = ConfigResource::Topic(name);
     records.extend(
         configs

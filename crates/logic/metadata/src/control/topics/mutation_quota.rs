@@ -33,7 +33,7 @@ pub struct QuotaUsedUp {
     pub wait_ms: i64,
 }
 
-/// Charges no client, for tests and simulations of other subjects.
+/// A meter without quotas. For tests and simulations that aren't about quotas.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Unmetered;
 

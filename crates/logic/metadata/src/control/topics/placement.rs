@@ -92,8 +92,8 @@ fn place_one(
     let mut racks: BTreeMap<Option<&str>, u32> = BTreeMap::new();
     while replicas.len() < replication_factor {
         let leads = replicas.is_empty();
-        // The lowest rank wins. It depends on, in this order: active, reachable (for the leader), with room, in an
-        // unused rack, fewest leaderships (for the leader), fewest replicas, a random number.
+        // The best broker is chosen by these criteria, in order: active, reachable (leader only), free disk space,
+        // unused rack, fewest leaderships (leader only), fewest replicas, a random number.
         let best = candidates
             .iter_mut()
             .filter(|candidate| !replicas.contains(&candidate.id))

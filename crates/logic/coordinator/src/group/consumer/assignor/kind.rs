@@ -53,8 +53,8 @@ impl AssignorKind {
 pub(in crate::group::consumer) struct Subscriber<'a> {
     pub(in crate::group::consumer) member_id: &'a str,
     pub(in crate::group::consumer) instance_id: Option<&'a str>,
-    /// Its subscribed topics that exist.
+    /// The member's subscribed topics, without those that don't exist.
     pub(in crate::group::consumer) topics: BTreeSet<TopicId>,
-    /// Its previous target.
+    /// The member's previous target assignment.
     pub(in crate::group::consumer) has: Option<&'a Assignment>,
 }

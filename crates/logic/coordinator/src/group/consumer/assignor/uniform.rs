@@ -90,8 +90,8 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// Each member keeps at most an even share. The remainder of the division goes to members that already have more
-    /// than that.
+    /// Lets each member keep its previous partitions, up to an even share. If the partitions don't divide evenly,
+    /// members that had more than the share may keep one extra.
     fn keep_up_to_share(&mut self) {
         let members = self.subscribers.len().max(1);
         let (share, mut extra) = (self.free.len() / members, self.free.len() % members);
