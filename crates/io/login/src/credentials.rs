@@ -17,10 +17,10 @@ use sasl::scram::{ITERATIONS, ScramCredential, ScramMechanism, token_password};
 
 use crate::failure::Failure;
 
-/// The limit of the cache for the derived keys of delegation tokens.
+/// The most credentials of delegation tokens that are cached. A full cache is emptied.
 const DERIVED_TOKENS_MAX: usize = 4_096;
 
-/// Returns the current metadata of the role that a listener belongs to.
+/// Returns the current metadata image of the broker or controller that owns a listener.
 pub type Images = Arc<dyn Fn() -> Arc<MetadataImage> + Send + Sync>;
 
 #[derive(Debug, Default)]
@@ -30,7 +30,7 @@ pub(crate) struct ScramCredentials {
     pub(crate) first_users: Vec<(FirstUser, OnceLock<ScramCredential>)>,
     /// The user with which this node logs in to the same listener on other nodes.
     pub(crate) own_user: Option<String>,
-    /// `delegation.token.secret.key`.
+    /// `delegation.token.secret.key`, from which the passwords of delegation tokens are derived.
     pub(crate) token_key: Option<Secret>,
     pub(crate) derived_own: tokio::sync::Mutex<Option<ScramCredential>>,
     pub(crate) derived_tokens: Mutex<HashMap<(String, ScramMechanism), ScramCredential>>,
@@ -60,7 +60,8 @@ impl ScramCredentials {
         Err(other.map_or(Failure::UnknownUser, |other| Failure::OtherScram(other.name())))
     }
 
-    /// Whether this user's login is valid only until the node has metadata, because it relies on `first_users`.
+    /// Whether this user's login is valid only until the node has metadata. That is so if the login relies on the
+    /// configured users of a new cluster (`first_users`).
     pub(crate) fn is_provisional(&self, image: &MetadataImage, user: &str) -> bool {
         image.cluster_id().is_none() && self.own_user.as_deref() != Some(user)
     }
@@ -92,7 +93,7 @@ impl ScramCredentials {
         derived.clone()
     }
 
-    /// The credential of a token that exists.
+    /// Derives the SCRAM credential of a delegation token, and caches it. The caller checks that the token exists.
     pub(crate) async fn of_token(&self, id: &str, mechanism: ScramMechanism) -> Result<ScramCredential, Failure> {
         let key = (id.to_owned(), mechanism);
         if let Some(known) = self.derived_tokens.lock().get(&key) {

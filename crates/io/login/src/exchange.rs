@@ -24,13 +24,13 @@ pub type ApiVersions<'a> = &'a (dyn Fn(RequestHeader, Bytes) -> BoxFuture<'stati
 pub(crate) trait Duplex: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Duplex for T {}
 
-/// One login in progress.
+/// The server's side of one SASL login in progress.
 pub(crate) struct Exchange<'a> {
     stream: &'a mut dyn Duplex,
     reader: &'a mut FrameReader,
-    /// The request that waits for its response.
+    /// The header of the client's last request, until the response is sent.
     request: Option<RequestHeader>,
-    /// Whether the handshake had version 0.
+    /// Whether SaslHandshake had version 0. SASL messages are then sent as frames without a Kafka header.
     is_bare: bool,
 }
 
@@ -61,7 +61,7 @@ impl<'a> Exchange<'a> {
         }
     }
 
-    /// The name of the mechanism in a SaslHandshake request.
+    /// Decodes a SaslHandshake request, and returns the name of the requested mechanism.
     pub(crate) fn read_handshake(&mut self, mut frame: Bytes) -> Result<StrBytes, Failure> {
         let header = decode_header(&mut frame)?;
         if header.api_key != ApiKey::SaslHandshake as i16 {
@@ -86,7 +86,7 @@ impl<'a> Exchange<'a> {
         .await
     }
 
-    /// The client's next message.
+    /// Reads the client's next SASL message.
     pub(crate) async fn receive(&mut self) -> Result<Bytes, Failure> {
         let mut frame = self.reader.next_exact(self.stream).await?;
         if self.is_bare {
@@ -99,12 +99,12 @@ impl<'a> Exchange<'a> {
         Ok(decode_body::<SaslAuthenticateRequest>(header.api_version, frame)?.auth_bytes)
     }
 
-    /// Sends the server's message. Only the last one has the session's lifetime.
+    /// Sends a SASL message to the client. Only the last message of a login carries the session's `lifetime`.
     pub(crate) async fn send(&mut self, message: &str, lifetime: Option<Duration>) -> Result<(), Failure> {
         if self.is_bare {
             return Ok(write_bare_frame(self.stream, message.as_bytes()).await?);
         }
-        // 0 would mean that the session never ends.
+        // A lifetime is sent as at least 1 ms, because 0 tells the client that its session never ends.
         let lifetime_ms = lifetime.map_or(0, |lifetime| lifetime.as_millis().max(1).try_into().unwrap_or(i64::MAX));
         let response = SaslAuthenticateResponse::default()
             .with_auth_bytes(Bytes::copy_from_slice(message.as_bytes()))

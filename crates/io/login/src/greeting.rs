@@ -29,11 +29,11 @@ use crate::failure::Failure;
 /// The first bytes of a greeting. No Kafka request begins with them, because as a size they would mean more than 1 GB.
 pub(crate) const MAGIC: &[u8; 4] = b"NODE";
 pub(crate) const MECHANISM: ScramMechanism = ScramMechanism::Sha256;
-/// The time for a node's login and greeting.
+/// A node must finish its login and its greeting (the proof of the cluster secret) within this time.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(6);
 const CLIENT_ID: &str = "klamm-node";
 const MESSAGE_BYTES_MAX: usize = 16 * 1024;
-/// A refused node tries again many times a second. It logs the refusal only once in this time.
+/// A refused node logs the refusal only once in this time, because it retries many times a second.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The calling node's side of the greeting.

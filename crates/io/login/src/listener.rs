@@ -36,7 +36,7 @@ pub struct SecuredListener {
     pub(crate) metrics: LoginMetrics,
 }
 
-/// A connection whose peer is known.
+/// A connection that has finished its login, with the peer's identity.
 #[derive(Debug)]
 pub struct Authenticated {
     /// The connection.
@@ -50,7 +50,7 @@ pub struct Authenticated {
     pub(crate) node_certificate: Option<Result<(), Option<tls::HandshakeError>>>,
 }
 
-/// What is known about a login so far, for the log.
+/// The details of a login attempt so far. They are logged if the login fails.
 #[derive(Debug, Default)]
 pub(crate) struct Attempt {
     pub(crate) mechanism: Option<Mechanism>,
@@ -59,7 +59,7 @@ pub(crate) struct Attempt {
 }
 
 impl Authenticated {
-    /// A connection to a PLAINTEXT listener.
+    /// Wraps a connection to a PLAINTEXT listener, which needs no login.
     #[must_use]
     pub fn anonymous(tcp: TcpStream) -> Self {
         Self {
@@ -77,7 +77,7 @@ impl Authenticated {
         self.node_certificate != Some(Ok(()))
     }
 
-    /// Whether the peer has proved its identity, and not with a delegation token. Only such a client may manage tokens.
+    /// Whether the peer may manage delegation tokens. It must have authenticated itself, and not with such a token.
     #[must_use]
     pub fn may_use_tokens(&self) -> bool {
         match &self.session {
@@ -100,7 +100,7 @@ impl SecuredListener {
         // A connection counts as a pending login only after it has sent its first byte.
         timeout(DEADLINE, tcp.readable()).await.ok()?.ok()?;
         let mut attempt = Attempt::default();
-        // The box keeps the login's state out of the connection's task, which lives much longer.
+        // The login's future is boxed, so that its memory is freed afterwards. The connection's task lives much longer.
         let login = async { Box::pin(self.log_in(tcp, images, api_versions, &mut attempt)).await };
         let outcome = self.pending.run(peer.ip(), login).await;
         self.report(peer, &attempt, outcome)
@@ -218,7 +218,7 @@ impl SecuredListener {
         exchange.answer_handshake(error, names).await
     }
 
-    /// Counts a login, and logs its failure.
+    /// Counts a login in the metrics. If the login has failed, logs the reason.
     pub(crate) fn report<T>(&self, address: SocketAddr, attempt: &Attempt, outcome: Result<T, Failure>) -> Option<T> {
         if outcome.as_ref().is_err_and(Failure::is_quiet) {
             return None;

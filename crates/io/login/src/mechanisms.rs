@@ -18,7 +18,7 @@ use crate::listener::{Attempt, SecuredListener};
 #[derive(Debug)]
 pub(crate) struct Offer {
     check: Check,
-    /// `connections.max.reauth.ms`.
+    /// `connections.max.reauth.ms`: the longest time until a client must authenticate again.
     pub(crate) max_session: Option<Duration>,
 }
 
@@ -36,7 +36,7 @@ pub(crate) struct Proof {
     pub(crate) user: String,
     /// The id of the delegation token, if the client has logged in with one.
     pub(crate) token_id: Option<String>,
-    /// Whether the credential comes from the node's first users, and not from the cluster's metadata.
+    /// Whether the user was checked against the configured users of a new cluster, because the node had no metadata.
     pub(crate) is_provisional: bool,
     /// The time at which the credential expires.
     pub(crate) expires_at_ms: Option<i64>,
@@ -152,7 +152,8 @@ impl SecuredListener {
             }),
             Err(refusal) => {
                 exchange.send(oauthbearer::INVALID_TOKEN, None).await?;
-                // Some clients close the connection instead of acknowledging. The reason for the refusal is logged anyway.
+                // Some clients close the connection instead of acknowledging the error. A failed read is ignored, so
+                // that the log shows why the token was refused.
                 let _ = exchange.receive().await;
                 Err(refusal.into())
             }

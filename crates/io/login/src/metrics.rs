@@ -16,7 +16,7 @@ pub struct LoginMetrics {
 }
 
 impl LoginMetrics {
-    /// Adds the metrics to a scrape.
+    /// Registers the metrics with the node's Prometheus registry.
     pub fn register(&self, registry: &mut Registry) {
         let registry = registry.sub_registry_with_prefix("klamm_security");
         registry.register(

@@ -21,7 +21,7 @@ use crate::nodes::NodeRules;
 use crate::pending::PendingLogins;
 use crate::reload::Stores;
 
-/// The loaded security of a node. The default has no protection.
+/// A node's keystores, keys and logins, loaded at its start. The default has no TLS, SASL or authorization.
 #[derive(Debug, Default)]
 pub struct NodeSecurity {
     /// The metrics of all listeners.
@@ -31,7 +31,7 @@ pub struct NodeSecurity {
     /// Opens connections for Kafka's requests to the inter-broker listener of other brokers.
     pub broker_client: Connector,
     pub(crate) rules: NodeRules,
-    /// The users of keystores and truststores, by the name of the listener that the stores are configured for.
+    /// The TLS servers and clients that use each listener's keystore and truststore, by the listener's name.
     pub(crate) stores: BTreeMap<String, Stores>,
     listeners: BTreeMap<String, Arc<SecuredListener>>,
 }
@@ -42,13 +42,13 @@ pub enum SecurityError {
     /// Settings contradict each other.
     #[error(transparent)]
     Config(#[from] ConfigErrors),
-    /// A keystore or a truststore.
+    /// A keystore or a truststore can't be used.
     #[error(transparent)]
     Tls(#[from] tls::TlsError),
-    /// The identity provider's keys.
+    /// The keys of the OAuth identity provider can't be loaded.
     #[error(transparent)]
     OAuth(#[from] oauth::OAuthError),
-    /// The node's own login.
+    /// The settings with which this node logs in to other nodes can't be used.
     #[error(transparent)]
     Login(#[from] wire::ConnectError),
 }
@@ -100,7 +100,7 @@ impl NodeSecurity {
         Ok(node)
     }
 
-    /// The listener with this name. `None` for PLAINTEXT.
+    /// The TLS and SASL state of the listener with this name. `None` for a PLAINTEXT listener.
     #[must_use]
     pub fn listener(&self, name: &str) -> Option<&Arc<SecuredListener>> {
         self.listeners.get(name)

@@ -22,12 +22,12 @@ use crate::failure::Failure;
 use crate::listener::Authenticated;
 use crate::{NodeSecurity, greeting};
 
-/// The first byte of an HTTP/2 connection. No Kafka request begins with it, because its size would exceed 1 GB.
+/// The first byte of an HTTP/2 connection. A Kafka request that began with it would be larger than 1 GB.
 const HTTP2: u8 = b'P';
 /// The delay before a node is refused. It slows down retries and guesses of the secret.
 const REFUSAL_DELAY: Duration = Duration::from_millis(100);
 
-/// What a node must prove.
+/// The proofs that a peer must give before it may call this node's internal services.
 #[derive(Debug, Default)]
 pub(crate) struct NodeRules {
     pub(crate) authorizer: Option<Arc<StandardAuthorizer>>,
@@ -56,7 +56,8 @@ pub fn begins_like_a_node(first_byte: u8) -> bool {
 }
 
 impl NodeSecurity {
-    /// Admits a peer to the internal services. Returns the connection, and the check that must hold while it is open.
+    /// Admits a peer to the internal services. Returns the connection, and a check that tells later whether the peer is
+    /// still permitted.
     pub async fn admit_node(
         &self,
         mut peer: Authenticated,
@@ -81,8 +82,8 @@ impl NodeSecurity {
             .authorizer
             .clone()
             .filter(|authorizer| !authorizer.is_super_user(&principal));
-        // Without an authorizer, a node's connection outlasts its user, unless the login was provisional. So the
-        // cluster keeps running if that user is deleted by mistake, and the operator can create the user again.
+        // Without an authorizer, a node stays connected after its SASL user is deleted, so such a mistake doesn't stop
+        // the cluster. The exception is a login from before this node had metadata.
         let session = session.filter(|session| authorizer.is_some() || session.is_provisional);
         if authorizer.is_none() && session.is_none() {
             return Some((stream, None));

@@ -14,14 +14,14 @@ use tokio::time::{Instant, sleep};
 
 use crate::failure::Failure;
 
-/// The most logins in progress. With the default limit on a frame's size, they need at most 256 MiB together.
+/// The most logins in progress on a listener. With the default limit of a SASL frame, they need at most 256 MiB.
 const PLACES: usize = 512;
 const PLACES_PER_ADDRESS: usize = PLACES / 2;
-/// The time for a login. Java's clients give up after 10 to 30 s.
+/// A login must finish within this time. Java's clients give up after 10 to 30 s.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(30);
-/// The time for a login while all places are taken.
+/// A login must finish within this time while the listener is at its limit of concurrent logins.
 const DEADLINE_WHEN_FULL: Duration = Duration::from_secs(2);
-/// How often a slow login checks whether its place is needed.
+/// How often a slow login checks whether the listener is at its limit of concurrent logins, and must end it early.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Debug)]

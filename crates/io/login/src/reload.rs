@@ -11,13 +11,13 @@ use tokio::time::sleep;
 
 use crate::{Images, NodeSecurity, SecurityError};
 
-/// How often the files are compared.
+/// How often the keystore and truststore files are checked for changes.
 const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The TLS server and the TLS clients that use one listener's keystore and truststore.
 #[derive(Debug, Default)]
 pub(crate) struct Stores {
-    /// `None` for the controllers' listener on a node that is only a broker.
+    /// The listener's TLS server. `None` for the controller listener on a node that is only a broker.
     pub(crate) server: Option<Arc<tls::Server>>,
     /// The clients that connect to the same listener on other nodes.
     pub(crate) clients: Vec<Arc<tls::Client>>,
@@ -40,8 +40,8 @@ impl NodeSecurity {
         }
     }
 
-    /// Loads changed stores without waiting for their files to settle, because the operator says that they are
-    /// complete. It blocks.
+    /// Loads changed keystores and truststores now, at the operator's request. Unlike the periodic reload, it doesn't
+    /// wait until the files have stopped changing. Blocks on file I/O.
     pub fn reload_stores_at_once(&self, config: &ServerConfig, configs: &BrokerDefaults) {
         self.reload_stores(config, configs);
         self.reload_stores(config, configs);
@@ -65,7 +65,7 @@ impl NodeSecurity {
         }
     }
 
-    /// Checks that the stores of a changed configuration could replace the current ones. It blocks.
+    /// Checks that the keystores and truststores of a changed configuration are usable. Blocks on file I/O.
     ///
     /// # Errors
     /// The first store that can't be used.
@@ -86,7 +86,7 @@ impl NodeSecurity {
 
 impl Stores {
     fn reload(&self, settings: &TlsConfig) -> Result<bool, SecurityError> {
-        // The clients come first, because they refuse stores that other nodes wouldn't trust.
+        // The TLS clients reload before the server, because they refuse stores that other nodes wouldn't trust.
         let mut changed = false;
         for client in &self.clients {
             changed |= client.refresh(settings)?;

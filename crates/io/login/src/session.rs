@@ -17,7 +17,7 @@ use crate::failure::Failure;
 use crate::listener::{Attempt, SecuredListener};
 use crate::pending::DEADLINE;
 
-/// The shortest time between two renewals, as in Kafka.
+/// The shortest time between two re-authentications of a connection, as in Kafka.
 const RENEWAL_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 /// The session of a SASL login.
@@ -35,7 +35,7 @@ pub struct Session {
 }
 
 impl Session {
-    /// Checks that a request may be served.
+    /// Checks that the session is still valid, so that the next request may be served.
     ///
     /// # Errors
     /// Why the connection must be closed.
@@ -77,7 +77,7 @@ impl Session {
         self.listener.report(peer, &attempt, outcome)
     }
 
-    /// Whether the metadata no longer has the credential. A new password doesn't end a session.
+    /// Whether the session's SCRAM user or delegation token was deleted. A new password doesn't end a session.
     pub(crate) fn is_revoked(&self) -> bool {
         let Mechanism::Scram(mechanism) = self.mechanism else {
             return false;

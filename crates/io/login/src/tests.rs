@@ -298,7 +298,7 @@ async fn a_controller_accepts_its_own_password_beside_that_of_the_metadata() {
             .await;
         assert_eq!(login.is_ok(), is_accepted, "{listener} {password}");
     }
-    // Without an authorizer, a node's connection outlasts its user.
+    // Without an authorizer, an admitted node gets no permission check, so deleting its user wouldn't disconnect it.
     assert!(node.call("alice", "").await.unwrap().is_none());
 }
 

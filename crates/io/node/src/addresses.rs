@@ -51,7 +51,7 @@ pub(crate) fn controller_listeners(config: &ServerConfig, host_name: &str) -> Ve
     listeners.collect()
 }
 
-/// The broker's listeners as its registration names them.
+/// The listeners that the broker advertises in its registration with the controller.
 pub(crate) fn advertised_listeners(config: &ServerConfig, host_name: &str) -> Vec<Listener> {
     let advertised = config.listeners.advertised.iter().map(|listener| Listener {
         name: listener.name.clone(),

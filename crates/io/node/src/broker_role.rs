@@ -17,8 +17,8 @@ use crate::environment::NodeEnvironment;
 use crate::error::{NodeError, NodeFault};
 use crate::ports::Ports;
 
-/// The time limit of a controlled shutdown. A leadership that no other replica can take must not keep the process
-/// alive.
+/// The time limit of a controlled shutdown. Without it, the process would never stop if no other replica can take over
+/// one of its partitions.
 const CONTROLLED_SHUTDOWN: Duration = Duration::from_secs(20);
 /// A controlled shutdown gives up after this time without an active controller, because no leadership can move.
 const CONTROLLER_MISSING: Duration = Duration::from_secs(1);
@@ -32,7 +32,8 @@ pub(crate) struct BrokerRole<P: Ports> {
 }
 
 impl<P: Ports> BrokerRole<P> {
-    /// Opens the logs, serves the listeners and begins to register. The session runs on `session_runtime`, else on the current one.
+    /// Opens the logs, serves the listeners and begins to register with the controller. The session with the controller
+    /// runs on `session_runtime`, or on the current runtime if that is `None`.
     pub(crate) async fn start(
         config: &Arc<ServerConfig>,
         environment: &NodeEnvironment,
@@ -84,7 +85,7 @@ impl<P: Ports> BrokerRole<P> {
         let mut session = self.session.clone();
         let epoch = session.wait_for(|state| state.broker_epoch.is_some()).await;
         let Ok(epoch) = epoch.map(|state| state.broker_epoch) else {
-            // The controller rejected the broker: `fault` says why.
+            // The controller has rejected the broker. This future never completes, and `fault` reports the reason.
             return std::future::pending().await;
         };
         if let Some(epoch) = epoch {

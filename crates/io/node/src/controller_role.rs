@@ -16,8 +16,8 @@ use crate::environment::NodeEnvironment;
 use crate::error::NodeError;
 use crate::ports::Ports;
 
-/// Starts this node's member of the quorum, and serves its listeners. `named` is the cluster that the node's
-/// directories belong to.
+/// Starts this node's member of the metadata quorum, and serves the controller's listeners. `named` has the cluster id
+/// that was found in the node's directories.
 pub(crate) async fn start<P: Ports>(
     config: &Arc<ServerConfig>,
     environment: &NodeEnvironment,
@@ -113,7 +113,8 @@ async fn learn_cluster(quorum: MetadataQuorum, identity: PeerIdentity) {
     }
 }
 
-/// Writes the cluster's id beside the metadata log once it is known. The broker does the same in its own directories.
+/// Writes the cluster id to the `meta.properties` of the metadata log's directory, once the id is known. The broker
+/// does the same in its log directories.
 fn write_cluster_id(config: &Arc<ServerConfig>, files: &Arc<dyn FileSystem>, quorum: &MetadataQuorum) {
     let (config, files, directory) = (Arc::clone(config), Arc::clone(files), quorum.directory_id());
     let mut cluster_id = quorum.cluster_id();

@@ -27,7 +27,7 @@ pub(crate) struct NamedCluster {
 }
 
 impl NamedCluster {
-    /// The cluster id, whatever its origin.
+    /// The cluster id from the broker's registration or from formatting, if there is one.
     pub(crate) fn id(&self) -> Option<&ClusterId> {
         self.registered.as_ref().or(self.formatted.as_ref())
     }
@@ -43,7 +43,8 @@ pub(crate) fn named_cluster(config: &ServerConfig, files: &dyn FileSystem) -> Re
             .and_then(|()| cluster_of(config, files, directory))
             .map_err(|refusal| refused(config, directory, refusal))?;
         let Some(cluster) = cluster else { continue };
-        // A directory whose incarnation file can't be read counts as not registered.
+        // The incarnation file records the broker's last registration. If it can't be read, the directory counts as not
+        // registered.
         let is_registered = matches!(Incarnation::read(files, directory), Ok(Some(_)));
         if !is_registered && !MetaProperties::is_foreign(files, directory) {
             continue;
@@ -96,8 +97,8 @@ fn cluster_of(
     directory: &Path,
 ) -> Result<Option<ClusterId>, DirectoryRefusal> {
     let found = match MetaProperties::read(files, directory) {
-        // The broker takes this directory offline and logs the error. Its other directories keep serving (promise
-        // DISK).
+        // The error is ignored here. The broker later logs it, takes this directory offline, and keeps serving from the
+        // others (promise DISK).
         Err(_) if !(config.roles.controller && *directory == config.metadata_log_dir) => return Ok(None),
         Err(error @ DirectoryError::Invalid { .. }) => return Err(DirectoryRefusal::Damaged(error.to_string())),
         found => found?,
@@ -144,7 +145,7 @@ pub(crate) fn check_not_empty(config: &ServerConfig, files: &dyn FileSystem) -> 
     }
 }
 
-/// Why the metadata log can't be used, with the key that names its directory.
+/// Converts an error of the metadata quorum's start. An error about the directory gets its configuration key.
 pub(crate) fn quorum_error(config: &ServerConfig, files: &dyn FileSystem, error: QuorumError) -> NodeError {
     let directory = &config.metadata_log_dir;
     let is_in_meta_properties = |cluster: &ClusterId| {
@@ -152,8 +153,8 @@ pub(crate) fn quorum_error(config: &ServerConfig, files: &dyn FileSystem, error:
         found.and_then(|found| found.cluster_id).as_ref() == Some(cluster)
     };
     let refusal = match error {
-        // The text of `ForeignCluster` advises another cluster.id. That can't help here, because `meta.properties` has
-        // the configured id.
+        // The message of `ForeignCluster` advises changing cluster.id. That advice would be wrong here: the configured
+        // id matches `meta.properties`, and only the metadata log differs.
         QuorumError::ForeignCluster { stored, configured, .. } if is_in_meta_properties(&configured) => {
             DirectoryRefusal::MetadataLogOfOtherCluster {
                 log: directory.join(METADATA_LOG),
@@ -174,7 +175,7 @@ pub(crate) fn quorum_error(config: &ServerConfig, files: &dyn FileSystem, error:
     refused(config, directory, refusal)
 }
 
-/// Why the broker's directories can't be used, with the key that names the directory of the error.
+/// Converts an error about the broker's log directories, and adds the configuration key of the failed directory.
 pub(crate) fn broker_error(config: &ServerConfig, error: LogManagerError) -> NodeError {
     let directory = error.path().and_then(|path| {
         let mut configured = config.log_dirs.iter().chain([&config.metadata_log_dir]);

@@ -18,7 +18,7 @@ pub enum DirectoryRefusal {
     /// `meta.properties` is damaged.
     #[error("{0}: correct the file. node.id is this node's, cluster.id is as on the other nodes")]
     Damaged(String),
-    /// Another node's data.
+    /// The directory holds the data of another node.
     #[error(
         "{directory} belongs to node {found} (file {file}), this is node {ours}: give each node a log.dirs of its own, or set \
          node.id={found}",
@@ -27,12 +27,12 @@ pub enum DirectoryRefusal {
     OtherNode {
         /// The directory.
         directory: PathBuf,
-        /// The node in its `meta.properties`.
+        /// The node id in the directory's `meta.properties`.
         found: BrokerId,
-        /// The configured node.
+        /// This node's configured id.
         ours: BrokerId,
     },
-    /// Another cluster's data.
+    /// The directory holds the data of another cluster.
     #[error(
         "{directory} belongs to cluster {found} (file {file}), but cluster.id is {configured}: set cluster.id={found}, or \
          empty the directory to join {configured}",
@@ -41,7 +41,7 @@ pub enum DirectoryRefusal {
     OtherCluster {
         /// The directory.
         directory: PathBuf,
-        /// The cluster in its `meta.properties`.
+        /// The cluster id in the directory's `meta.properties`.
         found: ClusterId,
         /// The configured cluster.
         configured: ClusterId,
@@ -55,14 +55,14 @@ pub enum DirectoryRefusal {
     TwoClusters {
         /// One directory.
         first: PathBuf,
-        /// Its cluster.
+        /// The cluster id of the first directory.
         first_cluster: ClusterId,
         /// The other directory.
         second: PathBuf,
-        /// Its cluster.
+        /// The cluster id of the second directory.
         second_cluster: ClusterId,
     },
-    /// The metadata log of an Apache Kafka node.
+    /// The directory holds a metadata log of Apache Kafka, which Klamm can't read.
     #[error(
         "{} is the metadata log of an Apache Kafka node, which Klamm can't read. Nothing was changed. Start Klamm with an empty \
          directory, and copy the topics while both clusters run",
@@ -88,7 +88,7 @@ pub enum DirectoryRefusal {
         #[source]
         source: io::Error,
     },
-    /// The metadata log belongs to another cluster than the directory around it.
+    /// The metadata log has another cluster id than the `meta.properties` of the directory that contains it.
     #[error(
         "{log} belongs to cluster {log_cluster}, {file} to cluster {directory_cluster}: a node's directories are of one cluster; \
          move the wrong one away",
@@ -97,11 +97,11 @@ pub enum DirectoryRefusal {
     MetadataLogOfOtherCluster {
         /// The metadata log.
         log: PathBuf,
-        /// Its cluster.
+        /// The cluster id in the metadata log.
         log_cluster: ClusterId,
         /// The directory that the metadata log is in.
         directory: PathBuf,
-        /// The cluster in its `meta.properties`.
+        /// The cluster id in the directory's `meta.properties`.
         directory_cluster: ClusterId,
     },
     /// The metadata log belongs to another cluster, node or process.

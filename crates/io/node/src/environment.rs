@@ -15,12 +15,12 @@ use storage::FileSystem;
 use tokio::sync::watch;
 use types::{BootId, Clock, Uuid, random_uuid};
 
-/// What differs between a process on a machine and a simulated one.
+/// The network, disk, clock and other resources of a node. They are real in the server, and simulated in tests.
 #[derive(Debug)]
 pub struct NodeEnvironment {
     /// The connections to other nodes.
     pub network: Arc<dyn Network>,
-    /// The loaded stores and logins of the configuration.
+    /// The keystores, truststores and logins that were loaded from the configuration.
     pub security: Arc<NodeSecurity>,
     /// The disk.
     pub file_system: Arc<dyn FileSystem>,
@@ -32,7 +32,7 @@ pub struct NodeEnvironment {
     pub boot_id: BootId,
     /// The machine's name. Listeners without a host are advertised under it, as in Kafka.
     pub host_name: String,
-    /// Where the node's work runs.
+    /// The threads on which the node's work runs.
     pub threads: NodeThreads,
     /// The release that the node reports to other nodes.
     pub release: Release,
@@ -41,21 +41,21 @@ pub struct NodeEnvironment {
 /// Where ids and random choices come from.
 #[derive(Debug, Clone, Copy)]
 pub enum Entropy {
-    /// The operating system.
+    /// The operating system's random number generator.
     System,
     /// A seed. The same seed gives the same ids. A node that has lost its disk needs a new seed, or its new directory
     /// would get the old directory's id.
     Seed(u64),
 }
 
-/// Where the node's work runs.
+/// The threads on which the node's work runs.
 #[derive(Debug, Clone)]
 pub enum NodeThreads {
     /// Raft, the writer of its log, and work that blocks on the disk run on dedicated threads.
     Own,
     /// All work runs on the runtime that starts the node. This is for a simulated disk.
     Simulated {
-        /// Work that blocks on the disk waits while this is false.
+        /// Whether the simulated disk responds. While this is false, disk work waits, as on a stalled disk.
         disk_answers: watch::Receiver<bool>,
         /// Number of log entries after which the quorum takes a snapshot.
         snapshot_entries: u64,
@@ -63,12 +63,12 @@ pub enum NodeThreads {
 }
 
 impl Entropy {
-    /// The seed of the controller's topic ids and placements.
+    /// The seed from which the controller draws topic ids and replica placements.
     pub(crate) fn controller_seed(self) -> u64 {
         self.quorum_seed().unwrap_or_else(rand::random)
     }
 
-    /// The seed of the quorum's ids. `None`: the operating system's randomness.
+    /// The seed from which the metadata quorum draws its ids. With `None`, it uses the operating system's randomness.
     pub(crate) fn quorum_seed(self) -> Option<u64> {
         match self {
             Self::System => None,

@@ -19,7 +19,7 @@ pub enum NodeError {
     Directory {
         /// The key that names the directory.
         key: &'static str,
-        /// What is wrong with it.
+        /// Why the directory can't be used.
         #[source]
         refusal: DirectoryRefusal,
     },
@@ -45,12 +45,12 @@ pub enum NodeError {
         .0.as_millis()
     )]
     NotRegistered(Duration),
-    /// A role failed during the start.
+    /// The broker or the controller failed during the start.
     #[error(transparent)]
     Fault(#[from] NodeFault),
 }
 
-/// Why a node can't go on.
+/// Why a running node must stop.
 #[derive(Debug, Error)]
 pub enum NodeFault {
     /// The metadata log can't be trusted any further.
@@ -59,13 +59,13 @@ pub enum NodeFault {
     /// The broker has a fault after which the process can't continue.
     #[error("{0}")]
     Broker(String),
-    /// This node's release doesn't support the cluster's level.
+    /// This node's release doesn't support the cluster's format level (the formats that all nodes write).
     #[error("{0}")]
     Release(String),
     /// The controller belongs to another cluster.
     #[error("the controller rejects this broker: {code}: {reason}", code = ErrorCode::InconsistentClusterId)]
     OtherCluster {
-        /// The controller's text.
+        /// The controller's error message.
         reason: String,
     },
     /// Another process is registered with this node's id.
@@ -76,7 +76,7 @@ pub enum NodeFault {
     Rejected {
         /// The controller's error code.
         code: ErrorCode,
-        /// The controller's text.
+        /// The controller's error message.
         reason: String,
         /// This node.
         node: BrokerId,

@@ -61,7 +61,8 @@ impl<P: Ports> Node<P> {
                 BrokerRole::start(&config, &environment, node.ports.as_ref(), &identity, session_runtime).await?;
             if let Some(quorum) = &node.quorum {
                 let (quorum, session) = (quorum.clone(), broker.session.clone());
-                // If the active controller dies, the broker's session closes before the quorum misses two heartbeats.
+                // A closed session is the first sign that the active controller has died. So tell the quorum at once,
+                // instead of letting it wait for two missed heartbeats.
                 tokio::spawn(whenever_closed(session, move || {
                     let quorum = quorum.clone();
                     async move { quorum.suspect_leader().await }

@@ -21,8 +21,8 @@ pub struct PortError {
     pub source: io::Error,
 }
 
-/// Binds a node's listeners and serves them. A role is served as soon as it has started, so the implementation also learns here
-/// which roles run.
+/// Binds a node's listeners and serves them. The node calls a `serve_*` method as soon as its broker or controller has
+/// started, so these calls also show which roles are running.
 pub trait Ports: Debug + Send + Sync + 'static {
     /// Listeners that are bound, but not served yet: their connections wait.
     type Bound: Send + 'static;
@@ -42,6 +42,6 @@ pub trait Ports: Debug + Send + Sync + 'static {
     /// Serves clients, and other brokers with `services`.
     fn serve_broker(&self, bound: Self::Bound, broker: &Arc<BrokerContext>, services: Services) -> Self::Serving;
 
-    /// Takes no more connections, and sends the responses that are due.
+    /// Stops accepting connections, and sends the outstanding responses.
     fn stop(&self, serving: Self::Serving) -> impl Future<Output = ()> + Send;
 }

@@ -8,7 +8,7 @@ use crate::OAuthError;
 use crate::error::quote;
 use crate::jwt::Jwt;
 
-/// The facts of a token that has passed all checks.
+/// The user and the expiry of a token that has passed all checks.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ValidToken {
     /// The user's name.
@@ -52,7 +52,7 @@ pub(crate) fn check_not_in_future(jwt: &Jwt<'_>, claim: &str, now_ms: i64, skew_
     }
 }
 
-/// The rules for a signed token. As in Kafka, it needn't have a scope.
+/// Checks the claims of a signed token. As in Kafka, the token needn't have a scope.
 pub(crate) fn check_signed(jwt: &Jwt<'_>, config: &JwksConfig, now_ms: i64) -> Result<ValidToken, OAuthError> {
     let skew_ms = i64::try_from(config.clock_skew.as_millis()).unwrap_or(i64::MAX);
     let token = check_common(jwt, &config.subject_claim, now_ms, skew_ms)?;

@@ -19,10 +19,10 @@ use crate::error::quote;
 /// The limit for a JWKS, a token response and a token file.
 pub(crate) const MAX_DOCUMENT_BYTES: usize = 1 << 20;
 
-/// How long the identity provider may take.
+/// The timeouts for requests to the identity provider.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Patience {
-    /// From resolving the host to the end of the response.
+    /// The timeout of one request, from resolving the host to the end of the response.
     pub(crate) per_request: Duration,
     /// How long the first read of the JWKS is retried.
     pub(crate) at_start: Duration,
@@ -90,7 +90,7 @@ impl Endpoint {
             .header(USER_AGENT, "klamm")
             .body(body)
             .map_err(OAuthError::refusal)?;
-        // The box keeps the futures of all logins small.
+        // The exchange's large future is boxed. Otherwise it would enlarge the future of every login.
         let response = tokio::time::timeout(self.timeout, Box::pin(self.exchange(request))).await;
         let (status, body) =
             response.map_err(|_| OAuthError::unavailable(format!("no response within {:?}", self.timeout)))??;
@@ -112,7 +112,7 @@ impl Endpoint {
             let body = body.map_err(|error| OAuthError::unavailable(format!("can't read the response: {error}")))?;
             Ok((head.status, body.to_bytes().into()))
         };
-        // The connection must be polled, but the response reports its errors.
+        // The connection makes progress only while it is polled. Its errors are ignored, because `response` fails too.
         let drive = async {
             let _ = connection.await;
             std::future::pending().await
@@ -155,7 +155,8 @@ fn http_error(error: hyper::Error) -> OAuthError {
     OAuthError::unavailable(format!("{error}{}", cause.unwrap_or_default()))
 }
 
-/// Quotes only the error code of RFC 6749, because a description may repeat the credentials.
+/// Builds the error for a failed HTTP status. It quotes only the error code (RFC 6749) from the body, because the
+/// provider's description may repeat the credentials.
 fn status_error(status: StatusCode, body: &[u8]) -> OAuthError {
     let detail = match &serde_json::from_slice::<Value>(body).unwrap_or_default()["error"] {
         _ if status.is_redirection() => "; set the URL to which it redirects".to_owned(),

@@ -38,7 +38,7 @@ impl<'a> Jwt<'a> {
         parse().ok_or_else(|| OAuthError::refusal("the token is not a JSON Web Token"))
     }
 
-    /// A claim in seconds, as milliseconds.
+    /// Reads a claim that is a time in seconds, and converts it to milliseconds.
     pub(crate) fn time_ms(&self, claim: &str) -> Result<Option<i64>, OAuthError> {
         match self.claims[claim].as_f64() {
             Some(seconds) if seconds >= 0.0 => Ok(Some((seconds * 1000.0).round() as i64)),

@@ -13,7 +13,7 @@ use crate::location::Location;
 
 /// Tokens with an unknown `kid` cause at most one read of the keys in this time, because any client can send them.
 pub(crate) const UNKNOWN_KEY_INTERVAL_MS: u64 = 5000;
-/// The wait after a failed read, unless the regular interval is shorter.
+/// The delay before a failed read of the provider's keys is retried, unless the refresh interval is shorter.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 /// The upper limit of the refresh interval. It prevents an overflow in the timer.
 const MAX_INTERVAL: Duration = Duration::from_hours(24 * 365);
@@ -92,7 +92,8 @@ async fn run(
             }
             Err(error) => {
                 tracing::warn!(%error, "can't refresh the JWKS, keeping its old keys");
-                // Releases all waiting logins. Otherwise each would cause another read, and wait for its timeout.
+                // This read also answers all queued requests. Otherwise each waiting login would cause another read,
+                // which may take a whole timeout.
                 (0..requests.len()).for_each(|_| drop(requests.try_recv()));
                 interval.min(RETRY_INTERVAL)
             }

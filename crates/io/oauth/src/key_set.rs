@@ -9,7 +9,7 @@ use crate::OAuthError;
 use crate::error::quote;
 use crate::jwt::Jwt;
 
-/// A token without `kid` is tried with each key that fits, up to this many.
+/// The most keys that are tried to verify a token without a key id (`kid`).
 const MAX_CANDIDATES: usize = 8;
 
 /// The keys of a JWKS that can verify signatures.
@@ -24,7 +24,7 @@ struct Key {
 }
 
 impl KeySet {
-    /// Skips keys that are symmetric, for encryption, or of an unknown type.
+    /// Parses a JWKS. Skips keys that are symmetric, for encryption, or of an unknown type.
     pub(crate) fn parse(bytes: &[u8]) -> Result<Self, OAuthError> {
         let document: Value = serde_json::from_slice(bytes).unwrap_or_default();
         let keys = document["keys"]
@@ -95,7 +95,7 @@ impl Key {
         if !may_verify || jwk["use"].as_str().is_some_and(|usage| usage != "sig") {
             return None;
         }
-        // Some providers write plain Base64, which Kafka accepts.
+        // Some providers encode key fields in plain Base64 instead of Base64url. Kafka accepts both.
         let field = |name: &str| {
             Some(
                 jwk[name]

@@ -10,7 +10,7 @@ use tokio::io::AsyncReadExt as _;
 use crate::OAuthError;
 use crate::http::{Endpoint, MAX_DOCUMENT_BYTES, Patience};
 
-/// Where a JWKS is.
+/// The file or URL from which the identity provider's keys (JWKS) are read.
 #[derive(Debug)]
 pub(crate) enum Location {
     File(PathBuf),

@@ -22,7 +22,7 @@ const DEFAULT_LIFETIME_MS: i64 = 60_000;
 /// The pause after a failed request. It protects the identity provider, because nodes reconnect quickly.
 const RETRY_MS: i64 = 1000;
 
-/// Provides tokens.
+/// Provides the OAuth tokens with which a client or a node logs in.
 #[derive(Debug)]
 pub struct Retriever {
     key: String,
@@ -124,8 +124,8 @@ impl Grant {
             if now_ms < cached.renew_at_ms {
                 return cached.token.clone();
             }
-            // The next renewal is postponed before the request, because the login may be cancelled while the request
-            // hangs.
+            // Postpone the next renewal before sending the request. If the request hangs and this login is cancelled,
+            // later logins then use the cached token instead of hanging too.
             let pause_ms = RETRY_MS.max((cached.expires_at_ms - now_ms) / 4);
             cached.renew_at_ms = cached.expires_at_ms.min(now_ms + pause_ms);
         }

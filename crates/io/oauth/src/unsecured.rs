@@ -69,7 +69,7 @@ pub(crate) fn create(options: &Options, now_ms: i64) -> Result<Secret, OAuthErro
                 .parse::<Number>()
                 .map_err(|_| OAuthError::refusal(format!("{key} must be a number")))?
                 .into(),
-            // The first character is the delimiter.
+            // The first character of a list option's value is the delimiter between its entries.
             "unsecuredLoginList" => value
                 .chars()
                 .take(1)

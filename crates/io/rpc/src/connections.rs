@@ -40,7 +40,7 @@ struct Open {
     by_address: HashMap<IpAddr, usize>,
 }
 
-/// An open connection, which counts until this is dropped.
+/// The slot of one open connection. It counts against the connection limits until it is dropped.
 #[derive(Debug)]
 pub struct ConnectionSlot {
     limits: Arc<ConnectionLimits>,
@@ -49,7 +49,7 @@ pub struct ConnectionSlot {
 }
 
 impl ConnectionLimits {
-    /// Starts without open connections.
+    /// Creates the counters for these limits, with no connection open.
     pub fn new(limits: Limits) -> Arc<Self> {
         let connections = Arc::new(Self { open: Mutex::default() });
         connections.set(limits);
@@ -66,7 +66,8 @@ impl ConnectionLimits {
         open.limits = limits;
     }
 
-    /// Adds the resolved addresses of hosts, unless the limits have changed meanwhile. Returns false in that case.
+    /// Stores the resolved addresses of the hosts in `by_host`. Returns false and stores nothing if the per-host limits
+    /// have changed during the lookup.
     pub(crate) fn add_addresses(&self, by_host: &[(String, usize)], found: &HashMap<IpAddr, usize>) -> bool {
         let mut open = self.open.lock();
         let is_current = open.limits.by_host == by_host;

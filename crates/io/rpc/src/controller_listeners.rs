@@ -12,7 +12,7 @@ impl NotActive {
 }
 
 impl QuorumReplica {
-    /// The member's address on `listener`. `None` for a broker.
+    /// The address of a quorum member on `listener`. `None` if the member is a broker.
     #[must_use]
     pub fn address(&self, listener: &str) -> Option<PeerAddress> {
         select(&self.listeners, listener, (&self.host, self.port))

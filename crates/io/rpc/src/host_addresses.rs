@@ -14,7 +14,7 @@ use crate::connections::ConnectionLimits;
 /// limit.
 const AGAIN: Duration = Duration::from_secs(30);
 
-/// The entries that are IP addresses.
+/// The per-host limits whose host is an IP address, and so needs no DNS lookup.
 pub(crate) fn literal(by_host: &[(String, usize)]) -> HashMap<IpAddr, usize> {
     let known = by_host
         .iter()

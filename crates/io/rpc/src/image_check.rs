@@ -14,10 +14,10 @@ use types::MetadataOffset;
 
 /// The pause between two comparisons. An image that was found equal isn't compared again.
 const INTERVAL: Duration = Duration::from_secs(10);
-/// The digest yields to other tasks after this many records, so that a large image delays no heartbeat.
+/// Computing a digest yields to other tasks after this many records, so that large metadata delays no heartbeat.
 const RECORDS_A_TURN: usize = 256;
 
-/// The state of the comparison.
+/// Periodically compares this node's metadata image with that of the active controller.
 #[derive(Debug, Default)]
 pub struct ImageCheck {
     last_digest: Mutex<Option<(MetadataOffset, u32)>>,
@@ -48,7 +48,8 @@ impl ImageCheck {
         digest
     }
 
-    /// Compares for as long as the node runs. `ask` returns the active controller's digest, if its image has that offset.
+    /// Repeats the comparison for as long as the node runs. `ask` requests the active controller's digest at a metadata
+    /// offset, and returns none if the controller's image is at another offset.
     pub async fn run<F>(&self, image: impl Fn() -> Arc<MetadataImage>, ask: impl Fn(MetadataOffset) -> F)
     where
         F: Future<Output = Option<u32>>,

@@ -42,7 +42,7 @@ pub struct LinkReceiver<In>(Source<In>);
 
 enum Source<In> {
     Channel(mpsc::Receiver<In>),
-    /// The user of the link reads the stream directly. A task in between would cost another wake-up for each message.
+    /// A stream that the receiver polls directly. Forwarding it through a task would cost a wake-up for each message.
     Stream(BoxStream<'static, In>),
 }
 

@@ -14,7 +14,7 @@ use crate::proto::{
     TransactionCall, TransactionReply,
 };
 
-/// A call without a response. The peer may have carried it out, unless the variant says otherwise.
+/// Why a call to another node got no response. The peer may still have executed it, unless the variant says otherwise.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum NetworkError {
     /// The connection couldn't be opened, or it broke.
@@ -91,7 +91,8 @@ pub trait Network: Debug + Send + Sync + 'static {
         deadline: Duration,
     ) -> Result<Link<BrokerToController, ControllerToBroker>, NetworkError>;
 
-    /// Opens a replication stream on the lane's own connection. `deadline` only applies to the opening.
+    /// Opens a replication stream to a leader. Nearly caught-up replicas and lagging ones use separate connections
+    /// (lanes). `deadline` only applies to the opening.
     async fn replication(
         &self,
         to: &PeerAddress,

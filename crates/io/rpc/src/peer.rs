@@ -12,7 +12,8 @@ use types::{BrokerEpoch, BrokerId, ClusterId};
 
 use crate::proto::PeerHeader;
 
-/// Release 0.1 refuses calls with any other value. Later releases compare their ranges of levels instead.
+/// The protocol version in the header of each call. Release 0.1 refuses any other value. Later releases compare the
+/// ranges of format levels that they support instead.
 const PROTOCOL_VERSION: u32 = 2;
 
 /// The identity of this node for its peers. The cluster id is set once and never changes.
@@ -132,7 +133,7 @@ impl PeerIdentity {
         self.check_cluster(Some(self.check_release(header)?))
     }
 
-    /// Checks only the cluster id, for the calls by which a node of any release learns whether it may join.
+    /// Checks the caller's cluster id, but not its release. This is for calls that ask whether a node may join.
     ///
     /// # Errors
     /// Why the call is refused.

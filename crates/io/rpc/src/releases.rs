@@ -10,10 +10,10 @@ use types::BrokerEpoch;
 use crate::proto::{QuorumStatusCall, QuorumStatusReply};
 use crate::{Network, PeerAddress, PeerIdentity};
 
-/// A controller that doesn't answer within this time has no known release.
+/// The timeout for asking a controller for its release. Without an answer, the release is reported as unknown.
 const DEADLINE: Duration = Duration::from_secs(1);
 
-/// The releases of the quorum's voters and learners, which are asked on `listener`.
+/// Asks each controller of the quorum, voter or not, for its release. The calls go to their `listener`.
 pub async fn controller_releases(
     network: &dyn Network,
     identity: &PeerIdentity,

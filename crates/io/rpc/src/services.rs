@@ -70,12 +70,12 @@ pub trait TransactionService: Debug + Send + Sync + 'static {
 /// The services on one port of a node.
 #[derive(Debug, Clone, Default)]
 pub struct Services {
-    /// Only on controllers.
+    /// The Raft service. Only controllers have it.
     pub raft: Option<Arc<dyn RaftService>>,
-    /// Only on controllers.
+    /// The service for controller requests and broker sessions. Only controllers have it.
     pub controller: Option<Arc<dyn ControllerService>>,
-    /// Only on brokers.
+    /// The service that followers replicate from. Only brokers have it.
     pub replication: Option<Arc<dyn ReplicationService>>,
-    /// Only on brokers.
+    /// The service for calls about transactions. Only brokers have it.
     pub transactions: Option<Arc<dyn TransactionService>>,
 }

@@ -12,7 +12,7 @@ use x509_parser::time::ASN1Time;
 use crate::TlsError;
 
 const DAY: Duration = Duration::from_hours(24);
-/// Apple's systems refuse server certificates that are valid for more than 825 days.
+/// The validity of issued certificates. Apple's systems refuse server certificates with more than 825 days.
 const VALID_DAYS: u32 = 820;
 
 /// A certificate authority whose key exists only in memory. All keys are ECDSA P-256.

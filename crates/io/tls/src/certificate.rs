@@ -56,7 +56,7 @@ impl<'a> Certificate<'a> {
         self.alternative_names().iter().map(text).collect()
     }
 
-    /// Whether the issuer's name is the subject of `other`. The signature isn't checked.
+    /// Whether this certificate names the subject of `other` as its issuer. The signature isn't checked.
     pub(crate) fn names_as_issuer(&self, other: &Certificate<'_>) -> bool {
         distinguished_name::canonical(self.x509.issuer()) == distinguished_name::canonical(other.x509.subject())
     }

@@ -14,7 +14,7 @@ use crate::reload::Reloadable;
 use crate::setup::Setup;
 use crate::{HandshakeError, Stream, TlsError};
 
-/// Opens TLS connections. They are long-lived, so it doesn't resume sessions.
+/// Opens TLS connections. It doesn't resume TLS sessions, because its connections are long-lived.
 #[derive(Debug)]
 pub struct Client {
     setup: Reloadable,
@@ -22,7 +22,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// Loads the stores of an ordinary client. It blocks.
+    /// Loads the keystore and truststore of an ordinary Kafka client. Blocks on file I/O.
     pub fn new(config: &TlsConfig) -> Result<Arc<Self>, TlsError> {
         Ok(Arc::new(Self {
             setup: Reloadable::new(config)?,
@@ -30,7 +30,7 @@ impl Client {
         }))
     }
 
-    /// Loads the stores of a client that announces itself as a node. It blocks.
+    /// Loads the keystore and truststore of a node that calls other nodes. Blocks on file I/O.
     pub fn for_node(config: &TlsConfig) -> Result<Arc<Self>, TlsError> {
         Ok(Arc::new(Self {
             setup: Reloadable::new(config)?.between_nodes(),

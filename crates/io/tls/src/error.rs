@@ -37,8 +37,8 @@ impl HandshakeError {
         self.kind == Kind::Refusal
     }
 
-    /// The peer's alert in an error of a [`crate::Stream`]. With TLS 1.3, a server refuses a client's certificate
-    /// after the client has finished its handshake.
+    /// Extracts the peer's TLS alert from an I/O error of a [`crate::Stream`]. With TLS 1.3, a client learns only after
+    /// its handshake that the server has refused its certificate.
     #[must_use]
     pub fn inside(error: &io::Error) -> Option<&Self> {
         error.get_ref()?.downcast_ref()

@@ -102,7 +102,7 @@ fn split_at_slash(text: &str) -> Option<(&str, &str)> {
     })
 }
 
-/// Rewrites the escapes that mean something else in Java. Its classes match only ASCII.
+/// Converts a Java regular expression for the `regex` crate. In Java, classes such as `\w` match only ASCII.
 fn from_java(pattern: &str) -> String {
     const ESCAPES: [(&str, &str); 16] = [
         ("d", "[[:digit:]]"),

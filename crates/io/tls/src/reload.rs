@@ -12,11 +12,11 @@ use crate::distinguished_name::canonical;
 use crate::setup::Setup;
 use crate::stores::Sources;
 
-/// The setup for new connections.
+/// The current TLS settings and stores for new connections. A reload replaces them.
 #[derive(Debug)]
 pub(crate) struct Reloadable {
     current: Mutex<Arc<Setup>>,
-    /// The files' fingerprint at the last refresh. Its lock also lets only one refresh run.
+    /// A hash of the store files at the last refresh. The lock also keeps two refreshes from running at once.
     last_seen: Mutex<u64>,
     is_between_nodes: bool,
 }
@@ -31,8 +31,8 @@ impl Reloadable {
         })
     }
 
-    /// Marks the stores as used between nodes, which all have the same stores. A keystore from a new authority is then
-    /// refused until the truststore has that authority.
+    /// Marks the stores as used between nodes. A reload then refuses a keystore that the truststore doesn't trust,
+    /// because other nodes with the same truststore would refuse it.
     pub(crate) fn between_nodes(self) -> Self {
         Self {
             is_between_nodes: true,
@@ -60,7 +60,7 @@ impl Reloadable {
         Ok(true)
     }
 
-    /// Loads a setup and checks that it may replace the current one.
+    /// Loads new TLS settings and stores, and checks that they may replace the current ones.
     pub(crate) fn successor(&self, config: &TlsConfig, sources: &Sources<'_>) -> Result<Setup, TlsError> {
         let (current, next) = (self.current(), Setup::load(config, sources)?);
         if current.config.keystore.is_some() && config.keystore.is_none() {

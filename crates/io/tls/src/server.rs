@@ -34,7 +34,7 @@ pub struct Accepted {
 }
 
 impl Server {
-    /// Loads the stores. It blocks.
+    /// Loads the listener's keystore and truststore. Blocks on file I/O.
     pub fn new(config: &TlsConfig) -> Result<Arc<Self>, TlsError> {
         if config.keystore.is_none() {
             return Err(TlsError::new(
@@ -80,7 +80,7 @@ impl Server {
         })
     }
 
-    /// Loads the stores again if they have changed, and returns whether it did. It blocks.
+    /// Reloads the keystore and truststore if they have changed, and returns whether it did. Blocks on file I/O.
     ///
     /// Changed settings apply at once. Changed files apply at the second call that sees the same content, because
     /// another program may still be writing them. After an error the old stores stay, and the next call tries again.
@@ -88,7 +88,7 @@ impl Server {
         self.0.refresh(config)
     }
 
-    /// Checks that [`Self::refresh`] would accept these settings. It blocks.
+    /// Checks that [`Self::refresh`] would accept these settings. Blocks on file I/O.
     pub fn check(&self, config: &TlsConfig) -> Result<(), TlsError> {
         self.0.successor(config, &Sources::read(config)?).map(drop)
     }

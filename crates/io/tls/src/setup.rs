@@ -13,11 +13,11 @@ use crate::stores::{Keystore, Sources};
 use crate::suites::Suites;
 use crate::trust::{Purpose, Truststore};
 
-/// One version of the settings and stores.
+/// The TLS settings with their loaded keystore and truststore. A reload creates a new `Setup`.
 #[derive(Debug)]
 pub(crate) struct Setup {
     pub(crate) config: TlsConfig,
-    /// See [`Sources::fingerprint`].
+    /// A hash of the stores' content, to detect changes. See [`Sources::fingerprint`].
     pub(crate) fingerprint: u64,
     pub(crate) suites: Suites,
     pub(crate) mapping: PrincipalMapping,
@@ -62,7 +62,8 @@ impl Setup {
         })
     }
 
-    /// The keys for session tickets (TLS-1). The first handshake creates them, because the first random number is slow.
+    /// The keys for TLS session tickets (TLS-1). They are created at the first handshake and not at the start, because
+    /// seeding the random number generator is slow.
     pub(crate) fn ticketer(&self) -> Option<Arc<dyn ProducesTickets>> {
         self.ticketer.get_or_init(|| Ticketer::new().ok()).clone()
     }

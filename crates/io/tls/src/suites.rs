@@ -10,7 +10,7 @@ use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
 
 use crate::TlsError;
 
-/// AES-128-GCM comes first because it is the fastest.
+/// The cipher suites in order of preference. AES-128-GCM comes first because it is the fastest.
 static PREFERRED: [SupportedCipherSuite; 9] = [
     cipher_suite::TLS13_AES_128_GCM_SHA256,
     cipher_suite::TLS13_AES_256_GCM_SHA384,
@@ -60,7 +60,7 @@ impl Suites {
     }
 }
 
-/// The supported items in the setting's order.
+/// Selects the supported protocol versions or cipher suites that a setting names, in the setting's order.
 fn select<T: Copy>(
     setting: &Setting<Vec<String>>,
     supported: &[(String, T)],

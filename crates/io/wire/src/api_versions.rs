@@ -29,7 +29,7 @@ pub fn api_versions_fallback(correlation_id: i32) -> ResponseFrame {
     }
 }
 
-/// Size prefix, correlation id, error code, array count, one entry.
+/// The size of the fallback response: size prefix, correlation id, error code, array count and one entry.
 const FRAME_BYTES: usize = 4 + 4 + 2 + 4 + 6;
 
 #[cfg(test)]

@@ -32,7 +32,7 @@ const fn api(key: ApiKey, min: i16, max: i16) -> ServedApi {
     }
 }
 
-/// Ascending by key.
+/// The supported APIs with their versions, ascending by key.
 const SERVED: [ServedApi; 63] = [
     api(ApiKey::Produce, 3, 13),
     api(ApiKey::Fetch, 4, 18),

@@ -19,13 +19,14 @@ use kafka_protocol::messages::write_txn_markers_request::WritableTxnMarker;
 use kafka_protocol::messages::{ApiKey, TopicName};
 use types::{TopicId, Uuid};
 
-/// The bytes before the metrics of a PushTelemetry request: two ids, the terminating flag, the codec.
+/// The size of the fields before the metrics in a PushTelemetry request: two ids, `terminating`, the compression type.
 const BEFORE_METRICS: usize = 16 + 4 + 1 + 1;
 
-/// The first character of a name that stands for a topic id. The names of topics can't contain it.
+/// The codec lacks topic ids in some requests, so an id is passed as a name that begins with this character. Real topic
+/// names can't contain it.
 const ID_MARK: char = '\0';
 
-/// The tag that carries the transaction version of a marker through the codec.
+/// The codec has no field for a WriteTxnMarkers marker's transaction version, so this tagged field carries it.
 const TRANSACTION_VERSION_TAG: u16 = 10_000;
 
 /// A topic, by name or by id.
@@ -37,7 +38,7 @@ pub enum TopicReference<'a> {
     Id(TopicId),
 }
 
-/// The topic that a name in a request stands for.
+/// Decodes a topic name of a request. The name may stand for a topic id, in versions that the codec lacks.
 #[must_use]
 pub fn topic_reference(name: &TopicName) -> TopicReference<'_> {
     let text = name.0.as_str();
@@ -58,7 +59,7 @@ fn name_of(id: Uuid) -> String {
     format!("{ID_MARK}{}", id.as_simple())
 }
 
-/// The version in which the codec decodes and encodes this one.
+/// The version that the codec (`kafka-protocol`) uses for this API version. It is lower if the codec lacks the version.
 pub(crate) fn codec_version(api_key: i16, version: i16) -> i16 {
     match (ApiKey::try_from(api_key), version) {
         (Ok(ApiKey::ListOffsets), 11) => 10,
@@ -95,7 +96,7 @@ pub(crate) fn without_null_metrics(api_key: i16, body: Bytes) -> Bytes {
     empty.freeze()
 }
 
-/// Converts the body of a request for the codec; `None` if it is truncated.
+/// Converts a request body to the newest version that the codec has. `None` if the body is truncated.
 pub(crate) fn request_for_codec(api_key: i16, version: i16, body: Bytes) -> Option<Bytes> {
     match (ApiKey::try_from(api_key), version) {
         (Ok(ApiKey::OffsetCommit), 10) => Rewrite::of(body, |body| {
@@ -133,7 +134,7 @@ pub(crate) fn request_for_codec(api_key: i16, version: i16, body: Bytes) -> Opti
             })?;
             body.rest()
         }),
-        // Removes `ack_when_committed`: the response always follows the commit.
+        // Removes the field `ack_when_committed`, because Klamm always responds after the commit.
         (Ok(ApiKey::AddRaftVoter), 1) => Rewrite::of(body, |body| {
             body.string()?;
             body.copy(4 + 4 + 16)?;
@@ -191,7 +192,7 @@ pub(crate) fn response_from_codec(api_key: i16, version: i16, body: Bytes) -> Op
                     topic.tags()
                 })?;
                 directory.copy(8 + 8)?;
-                // Not cordoned.
+                // Adds the field that says whether the directory is cordoned. It is always false.
                 directory.written.put_u8(0);
                 directory.tags()
             })?;
@@ -214,7 +215,7 @@ pub(crate) fn response_from_codec(api_key: i16, version: i16, body: Bytes) -> Op
             body.array(|group| {
                 group.string()?;
                 group.copy(2)?;
-                // No message.
+                // Adds the group's error message, which is always null.
                 group.written.put_u8(0);
                 group.tags()
             })?;
@@ -224,7 +225,7 @@ pub(crate) fn response_from_codec(api_key: i16, version: i16, body: Bytes) -> Op
     }
 }
 
-/// Copies a flexible structure field by field, with changes.
+/// Converts an encoded message to another version by copying it field by field. For flexible versions (KIP-482).
 struct Rewrite {
     left: Bytes,
     written: BytesMut,
@@ -278,7 +279,7 @@ impl Rewrite {
         self.written.put_u8(value as u8);
     }
 
-    /// A compact string or bytes, null or not.
+    /// Copies a compact string or compact bytes, which may be null.
     fn string(&mut self) -> Option<()> {
         let length = self.uvarint()?;
         self.put_uvarint(length);
@@ -315,7 +316,7 @@ impl Rewrite {
         Some(())
     }
 
-    /// A topic of OffsetCommit or TxnOffsetCommit.
+    /// Copies a topic of OffsetCommit or TxnOffsetCommit, and replaces its id by a name that stands for the id.
     fn topic_with_offsets(&mut self) -> Option<()> {
         self.id_to_name()?;
         self.array(|partition| {
@@ -326,7 +327,7 @@ impl Rewrite {
         self.tags()
     }
 
-    /// A marker of WriteTxnMarkers. Its transaction version becomes its only tagged field.
+    /// Copies a marker of WriteTxnMarkers, and moves its transaction version into its only tagged field.
     fn marker(&mut self) -> Option<()> {
         self.copy(8 + 2 + 1)?;
         self.array(|topic| {
@@ -345,7 +346,7 @@ impl Rewrite {
         Some(())
     }
 
-    /// A compact array, null or not.
+    /// Copies a compact array, which may be null. `element` copies each element.
     fn array(&mut self, mut element: impl FnMut(&mut Self) -> Option<()>) -> Option<()> {
         let count = self.uvarint()?;
         self.put_uvarint(count);

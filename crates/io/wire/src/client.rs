@@ -22,7 +22,7 @@ use crate::{ClientError, ConnectError, Connector, FrameError, FrameReader, NotKa
 /// 10 MB.
 const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
 
-/// The timeout of one day that is used if the requested one would overflow the clock.
+/// The timeout that replaces a requested one which is so long that it would overflow the clock.
 const TIMEOUT_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The client's software name in `ApiVersions`.
@@ -49,7 +49,7 @@ pub struct Client {
     client_id: StrBytes,
     correlation_id: i32,
     ranges: Vec<ApiRange>,
-    /// Set during a call. It stays set if the call fails or is cancelled.
+    /// Whether the connection is unusable. It is set during each call, and stays set if the call fails or is cancelled.
     broken: bool,
 }
 
@@ -110,7 +110,7 @@ impl Client {
         &self.ranges
     }
 
-    /// The newest common version of `R`, up to `version_max`.
+    /// The newest version of request `R` that both this client and the broker support, up to `version_max`.
     #[must_use]
     pub fn version_of<R: Request>(&self, version_max: i16) -> Option<i16> {
         let range = self.ranges.iter().find(|range| range.key == R::KEY)?;
@@ -331,7 +331,7 @@ impl Client {
     }
 }
 
-/// The end of a call, and its whole timeout.
+/// The time by which a call must end, and the timeout from which that time was computed.
 #[derive(Clone, Copy)]
 struct Deadline {
     at: Instant,

@@ -92,7 +92,7 @@ pub enum ClientError {
     Encode {
         /// Kafka's name of the API.
         api: String,
-        /// The common version.
+        /// The API version that the client and the broker both support.
         version: i16,
         /// The codec's error.
         reason: String,
@@ -104,7 +104,7 @@ pub enum ClientError {
         address: String,
         /// Kafka's name of the API.
         api: String,
-        /// The common version.
+        /// The API version of the request.
         version: i16,
         /// The error.
         reason: String,

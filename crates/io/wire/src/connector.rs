@@ -86,7 +86,7 @@ impl From<FrameError> for ConnectError {
 }
 
 impl Connector {
-    /// Loads the stores of a client. It blocks.
+    /// Creates a connector, and loads the client's keystore and truststore. Blocks on file I/O.
     ///
     /// # Errors
     /// A store or a setting can't be used.
@@ -118,7 +118,7 @@ impl Connector {
         self.tls.is_none() && self.sasl.is_none()
     }
 
-    /// The TLS side, to reload its stores.
+    /// The TLS client, if TLS is used. The caller needs it to reload the keystore and truststore.
     #[must_use]
     pub fn tls(&self) -> Option<&Arc<tls::Client>> {
         self.tls.as_ref()

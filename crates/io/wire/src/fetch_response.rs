@@ -320,7 +320,8 @@ impl Chain {
         }
     }
 
-    /// The endpoints as the value of tag 0. They need their own small buffer, because their size comes first.
+    /// Writes the leaders' endpoints as tagged field 0. They are encoded separately first, because their size precedes
+    /// them.
     fn node_endpoints(&mut self, endpoints: &[FetchNodeEndpoint]) -> Result<(), EncodeError> {
         let mut value = Self::new(self.version, endpoints.len() * 64);
         value.array_length(endpoints.len())?;
@@ -350,7 +351,7 @@ impl Chain {
         }
     }
 
-    /// The count of an array or the length of bytes: an int32, or the varint of length + 1.
+    /// Writes the length of an array or of bytes: an int32, or in flexible versions a varint of length + 1.
     fn array_length(&mut self, length: usize) -> Result<(), EncodeError> {
         let length = frame_size(API_KEY, length)?;
         if self.flexible {

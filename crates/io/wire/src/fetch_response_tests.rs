@@ -181,7 +181,7 @@ fn response() -> impl Strategy<Value = FetchResponse> {
 }
 
 proptest! {
-    /// FETCH-1 and FETCH-2.
+    /// The bytes equal the codec's (FETCH-1), and empty records are never null (FETCH-2).
     #[test]
     fn every_version_has_the_bytes_that_the_codec_writes(response in response(), correlation_id: i32) {
         for version in 4..=18 {
@@ -212,7 +212,7 @@ fn addresses(bytes: &Bytes) -> Range<*const u8> {
     bytes.as_ptr_range()
 }
 
-/// WIRE-3.
+/// Records aren't copied into the response (WIRE-3).
 #[test]
 fn records_are_the_same_memory_in_the_frame_as_in_the_log() {
     let log = Bytes::from(vec![7; 100_000]);

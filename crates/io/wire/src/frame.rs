@@ -17,10 +17,10 @@ pub const SOCKET_REQUEST_MAX_BYTES_DEFAULT: usize = 100 * 1024 * 1024;
 
 /// The size of the size prefix.
 const SIZE_BYTES: usize = 4;
-/// The room for a read if the size of the next frame is unknown. Most requests fit into it.
+/// The buffer space for one read while the size of the next frame is unknown. Most requests fit into it.
 const READ_BYTES: usize = 8 * 1024;
-/// The buffer grows by at most this multiple of the bytes of a frame that have arrived. So 4 KiB of received bytes are
-/// enough to reserve 1 MiB, the room for a producer's usual batch.
+/// The buffer grows by at most this factor times the bytes of the frame that have arrived. So a client must send 4 KiB
+/// before 1 MiB, a producer's usual batch, is reserved for it.
 const GROWTH: usize = 256;
 /// The largest step by which the buffer grows for a large frame.
 const GROWTH_BYTES_MAX: usize = 1024 * 1024;
@@ -122,8 +122,8 @@ impl FrameReader {
         }
         self.buffer.advance(SIZE_BYTES);
         if size > READ_BYTES && self.buffer.len() == size {
-            // The frame takes the whole buffer. If the reader kept a share of it, the read of the next frame would
-            // search this buffer for free memory.
+            // A large frame takes the whole buffer with it. If the reader kept a reference, its next read would try to
+            // reuse this buffer's memory.
             return Ok(Some(std::mem::take(&mut self.buffer).freeze()));
         }
         Ok(Some(self.buffer.split_to(size).freeze()))

@@ -24,9 +24,9 @@ use crate::{ConnectError, FrameReader, write_bare_frame};
 const VERSION: i16 = 1;
 /// The largest response. SASL's messages have a few hundred bytes.
 const RESPONSE_BYTES_MAX: usize = 64 * 1024;
-/// The share of a session after which the client logs in again.
+/// The client authenticates again after this fraction of its session's lifetime.
 const SESSION_USED: f64 = 0.75;
-/// Brokers refuse to authenticate a connection twice within a second.
+/// The shortest time between two logins on a connection. Brokers refuse a second login within a second.
 const LOGIN_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
 /// A client's credentials.
@@ -186,7 +186,7 @@ impl Exchange<'_> {
 
 const CUT: SaslError = SaslError::Malformed("the response ends within a field");
 
-/// Encodes a string. One that is too long becomes empty.
+/// Encodes a Kafka string with its int16 length. A text that is too long for that is encoded as empty.
 fn string(text: &str) -> Vec<u8> {
     i16::try_from(text.len()).map_or(vec![0, 0], |size| [&size.to_be_bytes(), text.as_bytes()].concat())
 }

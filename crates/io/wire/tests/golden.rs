@@ -46,7 +46,8 @@ fn api_versions_1_and_2_end_with_the_throttle_time() {
     }
 }
 
-/// The header stays that of version 0. With one byte more, clients would read the error code at the wrong place.
+/// The ApiVersions response header is always version 0. With the extra byte of version 1, clients would read the error
+/// code at the wrong place.
 #[test]
 fn api_versions_3_and_4_are_flexible_but_their_header_is_not() {
     let name = StrBytes::from_static_str("ab");
@@ -159,7 +160,7 @@ fn produce_frame(version: i16, records: &[u8]) -> Bytes {
     frame.freeze()
 }
 
-/// WIRE-3 for requests.
+/// Records aren't copied out of a Produce request (WIRE-3).
 #[test]
 fn records_of_a_produce_request_are_a_slice_of_its_frame() {
     let records = vec![0x5a; 5000];

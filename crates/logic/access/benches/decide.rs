@@ -29,7 +29,7 @@ fn acl(number: usize) -> Acl {
     }
 }
 
-/// A hundred clients take turns.
+/// Measures decisions for a hundred clients in turn.
 #[divan::bench(args = [1_000, 10_000], sample_size = 1_000)]
 fn decide(bencher: Bencher<'_, '_>, count: usize) {
     let acls: Acls = (0..count).map(acl).collect();

@@ -26,9 +26,9 @@ coded_enum! {
 coded_enum! {
     /// Kafka's `AclPermissionType`.
     Permission {
-        /// Refuses, even if another ACL allows.
+        /// Denies the operation, even if another ACL allows it.
         Deny = 2 "DENY",
-        /// Allows.
+        /// Allows the operation.
         Allow = 3 "ALLOW",
     }
 }
@@ -40,7 +40,7 @@ pub struct Acl {
     pub resource_name: String,
     /// The type of the resource.
     pub resource_type: ResourceType,
-    /// The meaning of `resource_name`.
+    /// Whether `resource_name` is a whole name or a prefix.
     pub pattern_type: PatternType,
     /// `User:name` or `User:*`. A principal of another type matches no client.
     pub principal: String,
@@ -48,7 +48,7 @@ pub struct Acl {
     pub host: String,
     /// The operation.
     pub operation: Operation,
-    /// Whether it is allowed or denied.
+    /// Whether the operation is allowed or denied.
     pub permission: Permission,
 }
 
@@ -109,7 +109,7 @@ impl Acl {
         self.principal.strip_prefix("User:")
     }
 
-    /// The beginning of all names that the ACL applies to. `None` if it applies to one name.
+    /// The prefix of the resource names that the ACL applies to, empty for `*`. `None` if it applies to only one name.
     pub(crate) fn prefix(&self) -> Option<&str> {
         match self.pattern_type {
             PatternType::Prefixed => Some(&self.resource_name),

@@ -58,7 +58,7 @@ impl Acls {
         self.all.iter().map(AsRef::as_ref)
     }
 
-    /// The ACLs that the filter could match, in order. They are few if it names one resource pattern.
+    /// A superset of the ACLs that the filter matches, in order. It is small if the filter names one resource pattern.
     pub fn candidates<'a>(&'a self, filter: &AclFilter) -> impl Iterator<Item = &'a Acl> {
         let name = filter.exact_name();
         let lowest = Acl {

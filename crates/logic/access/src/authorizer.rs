@@ -8,9 +8,9 @@ use crate::{Acls, Operation, Permission, Principal, Resource, ResourceType, Verd
 /// The client that an action is decided for.
 #[derive(Debug, Clone, Copy)]
 pub struct Requester<'a> {
-    /// Its identity.
+    /// The client's identity.
     pub principal: &'a Principal,
-    /// Its address.
+    /// The client's IP address.
     pub host: IpAddr,
 }
 
@@ -23,7 +23,7 @@ pub struct Action<'a> {
     pub resource: Resource<'a>,
 }
 
-/// The name with which Kafka's `authorizeByResourceType` asks about a resource without ACLs of its own.
+/// A placeholder for a resource that has no ACLs of its own. Kafka's `authorizeByResourceType` uses the same name.
 const UNUSED_NAME: &str = "hardcode";
 
 /// Decides as Kafka's `StandardAuthorizer` does.

@@ -19,7 +19,7 @@ pub(crate) struct Entries {
 #[derive(Debug, Clone)]
 struct Entry {
     acl: Arc<Acl>,
-    /// The bits of the operations that the ACL decides.
+    /// A bit set of the operations that the ACL allows or denies, including implied ones.
     operations: i32,
     hosts: Option<HostPattern>,
 }
@@ -69,7 +69,7 @@ impl Entries {
         }
     }
 
-    /// A short list that includes the user's ACLs.
+    /// The ACLs that may name this user. A short list is returned whole, and a long one is narrowed by binary search.
     fn candidates(&self, user: Option<&str>) -> &[Entry] {
         let all = &self.of_principals;
         if all.len() <= SCANNED_MAX {

@@ -50,7 +50,7 @@ impl AclFilter {
             && self.permission.is_none_or(|wanted| wanted == acl.permission)
     }
 
-    /// The resource name that all matching ACLs have.
+    /// The resource name that an ACL must have to match. `None` if ACLs with different names can match.
     pub(crate) fn exact_name(&self) -> Option<&str> {
         self.resource_name
             .as_deref()

@@ -17,7 +17,7 @@ pub(crate) enum HostPattern {
 }
 
 impl HostPattern {
-    /// `None` for a text that matches no address.
+    /// Parses the host of an ACL. `None` for a text that matches no address, such as a host name.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         if text == WILDCARD {
             return Some(Self::Any);

@@ -5,7 +5,7 @@ use crate::codes::coded_enum;
 coded_enum! {
     /// Kafka's `AclOperation`.
     Operation {
-        /// Every operation. Only ACLs have it.
+        /// Every operation. An ACL can name it, but no request asks for it.
         All = 2 "ALL",
         /// Read records or offsets, and take part in a group.
         Read = 3 "READ",

@@ -76,9 +76,9 @@ impl fmt::Display for ResourceType {
 /// One resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Resource<'a> {
-    /// Its type.
+    /// The resource's type.
     pub resource_type: ResourceType,
-    /// Its name.
+    /// The resource's name.
     pub name: &'a str,
 }
 

@@ -31,14 +31,14 @@ impl Node {
             };
             node = &node.children.iter().find(|(first, _)| first == next)?.1;
             rest = match node.label.as_slice() {
-                // Most labels have only the byte that was just compared.
+                // Most labels are one byte long, and that byte has already matched when the child was selected.
                 [_] => &rest[1..],
                 label => rest.strip_prefix(label)?,
             };
         }
     }
 
-    /// Changes the list that `acl` belongs to.
+    /// Applies `change` to the ACLs that have the same resource pattern as `acl`.
     pub(crate) fn change(&mut self, acl: &Acl, change: impl FnOnce(&mut Entries)) {
         match acl.prefix() {
             Some(prefix) => self.change_at(prefix.as_bytes(), |node| change(&mut node.prefixed)),

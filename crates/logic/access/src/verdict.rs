@@ -16,7 +16,7 @@ pub enum Verdict<'a> {
     NoMatch,
     /// The resource has no ACL.
     NoAcl {
-        /// `allow.everyone.if.no.acl.found`.
+        /// Whether the action is allowed, which `allow.everyone.if.no.acl.found` decides.
         is_allowed: bool,
     },
 }

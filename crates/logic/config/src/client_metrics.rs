@@ -7,7 +7,8 @@ use crate::value;
 
 /// The default of `interval.ms`.
 pub const DEFAULT_INTERVAL_MS: i32 = 300_000;
-/// Limits of a subscription's size, because every client is matched against it.
+/// The most `match` patterns of a subscription. Their number and size are limited, because every client is matched
+/// against them.
 const PATTERNS_MAX: usize = 32;
 const PATTERN_BYTES_MAX: usize = 1_000;
 const COMPILED_BYTES_MAX: usize = 64 << 10;

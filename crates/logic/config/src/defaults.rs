@@ -29,8 +29,8 @@ impl BrokerDefaults {
         }
     }
 
-    /// The same file with new dynamic values: those for all brokers (the broker resource with the empty name), and
-    /// those for this broker.
+    /// A copy with the same properties file and new dynamic values: those for all brokers (the broker resource with the
+    /// empty name), and those for this broker.
     ///
     /// Invalid stored values are ignored. An earlier release may have accepted them.
     #[must_use]
@@ -54,7 +54,7 @@ impl BrokerDefaults {
         }
     }
 
-    /// Replaces a dynamic layer by unchecked values, so that they can be checked together with the rest.
+    /// A copy with the dynamic values of `scope` replaced by unchecked ones. It serves to check a change as a whole.
     pub(crate) fn replacing<K, V>(&self, scope: BrokerScope, configs: impl IntoIterator<Item = (K, V)>) -> Self
     where
         K: AsRef<str>,
@@ -101,7 +101,7 @@ impl BrokerDefaults {
         &self.broker
     }
 
-    /// The layers that set a broker key, most specific first.
+    /// The sources that set a broker key, in order of precedence: this broker, all brokers, the properties file.
     pub(crate) fn layers<'a>(&'a self, key: &str) -> impl Iterator<Item = (ConfigSource, &'a str)> {
         let broker = self.broker.get(key);
         let cluster = self.cluster.get(key);

@@ -27,14 +27,14 @@ pub enum ConfigSource {
     DynamicDefaultBroker,
     /// The broker's properties file.
     StaticBroker,
-    /// The default in the table.
+    /// The key's built-in default.
     Default,
     /// The group's own configuration.
     Group,
 }
 
 impl ConfigSource {
-    /// The number in DescribeConfigs responses.
+    /// The code of this source in DescribeConfigs responses.
     #[must_use]
     pub fn wire_code(self) -> i8 {
         match self {
@@ -76,7 +76,7 @@ pub struct ConfigEntry {
     pub read_only: bool,
     /// Whether the value is a secret.
     pub sensitive: bool,
-    /// The description in the table.
+    /// The key's description.
     pub documentation: &'static str,
 }
 
@@ -90,8 +90,8 @@ where
     topic_entries(overrides, |name, chain| places_of(name, chain, broker), broker)
 }
 
-/// Like [`describe_topic`], for the response to CreateTopics. As in Kafka, this response also counts a source that only
-/// sets a synonym in another unit, such as `log.retention.hours`.
+/// Like [`describe_topic`], for the response to CreateTopics. As in Kafka, a broker key in another unit, such as
+/// `log.retention.hours`, counts as a value's source here, but not in DescribeConfigs.
 #[must_use]
 pub fn effective_topic<K, V>(overrides: impl IntoIterator<Item = (K, V)>, broker: &BrokerDefaults) -> Vec<ConfigEntry>
 where

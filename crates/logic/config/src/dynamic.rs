@@ -10,7 +10,7 @@ use crate::key::UpdateMode;
 use crate::server::ServerConfig;
 use crate::{security, value};
 
-/// The default of `log.local.retention.ms` and `log.local.retention.bytes`: the same as the whole retention.
+/// The default of `log.local.retention.ms` and `.bytes`. It means that `log.retention.ms` or `.bytes` applies.
 const SAME_AS_RETENTION: i64 = -2;
 
 /// Thread pools. A change can at most double or halve their size.
@@ -27,7 +27,7 @@ const THREAD_POOLS: &[&str] = &[
     "remote.log.reader.threads",
 ];
 
-/// Keys that can only change for a single listener at run time, as `listener.name.NAME.KEY`.
+/// Keys and key prefixes that need a listener's prefix to change at run time: `listener.name.NAME.KEY`.
 const OF_ONE_LISTENER: &[&str] = &[
     "ssl.engine.factory.class",
     "ssl.key.password",

@@ -123,7 +123,7 @@ pub enum Warning {
     NotActedOn {
         /// The keys, separated by commas.
         keys: String,
-        /// The reason, and an alternative.
+        /// Why the keys have no effect, and what to use instead.
         instead: &'static str,
     },
     /// The value is allowed, but probably a mistake.

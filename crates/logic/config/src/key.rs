@@ -31,7 +31,7 @@ pub enum ConfigType {
 }
 
 impl ConfigType {
-    /// The number in DescribeConfigs responses.
+    /// The code of this type in DescribeConfigs responses.
     #[must_use]
     pub fn wire_code(self) -> i8 {
         match self {
@@ -90,7 +90,7 @@ pub enum DefaultValue {
     Required,
 }
 
-/// One row of a table.
+/// The definition of one configuration key.
 #[derive(Debug, Clone, Copy)]
 pub struct ConfigKey {
     /// The key as in `server.properties`.

@@ -95,9 +95,8 @@ impl Endpoint {
         matches!(self.host.as_str(), "0.0.0.0" | "::")
     }
 
-    /// Whether a socket that listens here prevents another one from listening at `other`. On the same port, that is so
-    /// if the hosts are the same, or if `other` means all addresses. It is also so if this host means all addresses of
-    /// the family of `other`.
+    /// Whether a socket bound to this endpoint keeps another from binding `other`. That needs the same port, and one of
+    /// three cases: the hosts are equal, `other` is a wildcard, or this host is the wildcard of `other`'s IP family.
     pub(crate) fn excludes(&self, other: &Self) -> bool {
         let is_v6 = |endpoint: &Self| endpoint.host.contains(':');
         let means_all = |endpoint: &Self| endpoint.host.is_empty() || endpoint.is_unroutable();
@@ -131,7 +130,7 @@ impl fmt::Display for Endpoint {
 /// A listener, or its advertised address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Listener {
-    /// Its name, in upper case.
+    /// The listener's name, in upper case.
     pub name: String,
     /// The address where it listens, or the advertised one.
     pub endpoint: Endpoint,
@@ -298,7 +297,7 @@ impl Listeners {
     }
 }
 
-/// `listener.security.protocol.map`.
+/// The security protocol of each listener name, from `listener.security.protocol.map`.
 struct Protocols {
     entries: Vec<(String, SecurityProtocol)>,
 }

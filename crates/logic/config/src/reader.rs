@@ -15,7 +15,7 @@ use crate::value;
 #[derive(Debug)]
 pub(crate) struct Reader<'a> {
     properties: &'a Properties,
-    /// The keys that [`Self::use_key`] has found.
+    /// The keys that were read with [`Self::use_key`], so that the others can be reported as unused.
     used: BTreeSet<String>,
     pub(crate) errors: Vec<ConfigError>,
     pub(crate) warnings: Vec<Warning>,
@@ -52,7 +52,7 @@ impl<'a> Reader<'a> {
         reader
     }
 
-    /// A reader for properties that aren't a node's whole configuration.
+    /// Creates a reader without checking the values. It is for properties that aren't a node's whole configuration.
     pub(crate) fn unchecked(properties: &'a Properties) -> Self {
         Self {
             properties,
@@ -73,14 +73,14 @@ impl<'a> Reader<'a> {
         (result, distinct(self.warnings))
     }
 
-    /// The configured value without blanks around it, even if it is empty. The key then isn't among [`Self::unused`].
+    /// Returns a key's trimmed value, even if it is empty, and marks the key as used (see [`Self::unused`]).
     pub(crate) fn use_key(&mut self, key: &str) -> Option<&'a str> {
         let value = self.properties.get(key)?;
         self.used.insert(key.to_owned());
         Some(value.trim())
     }
 
-    /// The entries with a value that [`Self::use_key`] hasn't returned.
+    /// The keys with a non-empty value that were never read with [`Self::use_key`], with their values.
     pub(crate) fn unused(&self) -> Vec<(&'a str, &'a str)> {
         let keys = self.keys().filter(|key| !self.used.contains(*key));
         keys.filter_map(|key| Some((key, self.given(key)?))).collect()

@@ -12,8 +12,8 @@ use crate::broker_keys::all_broker_keys;
 use crate::topic_keys::TOPIC_KEYS;
 use crate::{BrokerDefaults, ConfigKey, ConfigType, Properties, ServerConfig, Support, TopicSettings, Validator};
 
-/// The sources that can contain a reader. Commands and tools don't count: they name keys to print them, or to start
-/// nodes.
+/// The source folders that are searched for code that reads a key. Commands and tools don't count, because they name
+/// keys only to print them or to start nodes.
 const PRODUCT: &[&str] = &[
     "crates/io",
     "crates/logic/coordinator",
@@ -31,7 +31,7 @@ const FILE: &str = "process.roles=broker,controller\nnode.id=2\nlog.dirs=/a,/b\n
     listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OTHER:PLAINTEXT,CONTROLLER:PLAINTEXT\n\
     controller.quorum.voters=2@127.0.0.1:2\n";
 
-/// Keys that can't change without others, with the field that they set.
+/// Keys that this test can't change alone, because other keys must match. Each has the field that it sets.
 const WITH_OTHERS: &[(&str, &str)] = &[
     ("log.dir", "log_dirs"),
     ("process.roles", "roles"),
@@ -54,7 +54,7 @@ const SAME_NAME: &[&str] = &[
     "compression.type",
 ];
 
-/// Valid values of keys that don't accept `x`.
+/// Valid test values for keys that don't accept the usual test value `x`.
 const VALUES: &[(&str, &str)] = &[
     ("advertised.listeners", "PLAINTEXT://127.0.0.1:7"),
     ("controller.listener.names", "CONTROLLER,OTHER"),

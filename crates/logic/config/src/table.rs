@@ -32,7 +32,7 @@ macro_rules! default_value {
 
 pub(crate) use {default_value, keys};
 
-/// The row of a key in the given tables.
+/// Finds the definition of a key in the given tables.
 pub(crate) fn find<'a>(tables: impl IntoIterator<Item = &'a [ConfigKey]>, name: &str) -> Option<&'a ConfigKey> {
     tables.into_iter().flatten().find(|key| key.name == name)
 }

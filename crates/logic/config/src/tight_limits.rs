@@ -5,12 +5,12 @@ use crate::host_limits::host_limits;
 use crate::sources::properties::Properties;
 use crate::value;
 
-/// A consumer opens two or three connections to each broker, and many applications have several clients.
+/// A connection limit below this causes a warning. One consumer already opens two or three connections per broker.
 const CONNECTIONS: i64 = 10;
 
 pub(crate) fn warnings(properties: &Properties) -> Vec<Warning> {
     let given = |key| properties.get(key).unwrap_or_default();
-    // A limit of 0 locks out clients on purpose.
+    // A limit of 0 causes no warning, because it locks out clients on purpose.
     let tight = |limit: i64| (1..CONNECTIONS).contains(&limit);
     let mut warnings = Vec::new();
     let mut warn = |key: &str, message| {

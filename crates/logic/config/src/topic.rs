@@ -105,9 +105,9 @@ pub enum TopicCompression {
 /// The clock that sets the timestamps of records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TimestampType {
-    /// The producer's.
+    /// Records keep the timestamp that the producer has set.
     CreateTime,
-    /// The leader's.
+    /// The leader sets the timestamp when it appends the records.
     LogAppendTime,
 }
 
@@ -153,9 +153,9 @@ pub struct TopicSettings {
     pub file_delete_delay_ms: i64,
     /// Compaction keeps tombstones this long.
     pub delete_retention_ms: i64,
-    /// Younger records aren't compacted.
+    /// Records younger than this aren't compacted.
     pub min_compaction_lag_ms: i64,
-    /// Older records must be compacted.
+    /// Records older than this must be compacted.
     pub max_compaction_lag_ms: i64,
     /// The uncompacted share of a log at which compaction starts, 0 to 1.
     pub min_cleanable_dirty_ratio: f64,

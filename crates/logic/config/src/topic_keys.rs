@@ -114,7 +114,7 @@ pub enum SynonymUnit {
 pub struct BrokerSynonym {
     /// The broker key.
     pub name: &'static str,
-    /// Its unit.
+    /// The unit of the broker key's value.
     pub unit: SynonymUnit,
 }
 
@@ -139,7 +139,7 @@ const fn hours(name: &'static str) -> BrokerSynonym {
     }
 }
 
-/// The row of a topic configuration, internal ones included.
+/// The definition of a topic key. Kafka's internal keys are found, too.
 #[must_use]
 pub fn topic_key(name: &str) -> Option<&'static ConfigKey> {
     find([TOPIC_KEYS, INTERNAL_TOPIC_KEYS], name)

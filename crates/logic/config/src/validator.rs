@@ -148,7 +148,7 @@ fn is_duration(text: &str) -> bool {
     !(days.is_empty() && time.is_empty()) && parts(days, "D") && parts(time, "HMS")
 }
 
-/// Numbers each followed by one of `units`, which come in order and at most once.
+/// Whether `text` is a series of numbers with units, as in `1H30M`. Each of `units` occurs at most once, in order.
 fn parts(text: &str, units: &str) -> bool {
     let mut units = units.chars();
     let mut number = String::new();

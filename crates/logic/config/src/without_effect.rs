@@ -25,7 +25,8 @@ const METRICS: &str =
 const POLICY: &str = "Java classes can't be loaded: check changes before they are sent to the cluster";
 const COMPRESSION: &str = "batches are stored as producers send them: set compression.type in the producers";
 
-/// Names and prefixes of keys, each group with an alternative. A prefix ends with a dot. The first match counts.
+/// Keys without effect, in groups, each with advice on what to use instead. A name that ends with a dot is a prefix.
+/// The first match counts.
 const INSTEAD: &[(&[&str], &str)] = &[
     (&["metric.reporters", "kafka.metrics.", "metrics."], METRICS),
     (
@@ -168,8 +169,8 @@ const INSTEAD: &[(&[&str], &str)] = &[
     ),
 ];
 
-/// The alternative to a broker, listener or topic key without effect. `None` if the key has an effect, or if the value
-/// is the default.
+/// Advice on what to use instead of a broker, listener or topic key that has no effect in Klamm. `None` if the key has
+/// an effect, or if the value is the default.
 #[must_use]
 pub fn without_effect(key: &str, value: &str) -> Option<&'static str> {
     let row = broker_key(key).or_else(|| topic_key(key));
@@ -208,7 +209,7 @@ fn instead(name: &str) -> Option<&'static str> {
     row.map(|(_, instead)| *instead)
 }
 
-/// One warning for all configured keys with the same alternative.
+/// Warns about the configured keys that have no effect. Keys with the same advice share one warning.
 pub(crate) fn warnings(properties: &Properties) -> Vec<Warning> {
     let mut keys: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for (key, value) in properties.iter() {

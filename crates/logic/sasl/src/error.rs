@@ -14,7 +14,7 @@ pub enum SaslError {
     /// The client doesn't know the password.
     #[error("wrong password")]
     WrongPassword,
-    /// The server doesn't know the user's credential.
+    /// The server's SCRAM signature is wrong, so it hasn't proved that it has the user's credential.
     #[error("the server's signature is wrong")]
     WrongServer,
 }

@@ -7,7 +7,7 @@ use crate::scram::ScramMechanism;
 pub enum Mechanism {
     /// A user name and a password in clear text.
     Plain,
-    /// A proof of the password.
+    /// SCRAM: the client proves that it knows the password, without sending it.
     Scram(ScramMechanism),
     /// A token of an identity provider.
     OAuthBearer,

@@ -10,7 +10,7 @@ use subtle::ConstantTimeEq as _;
 pub struct Secret(String);
 
 impl Secret {
-    /// Hides a text.
+    /// Wraps a text, so that it can't be printed by mistake.
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }

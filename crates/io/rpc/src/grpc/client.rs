@@ -50,7 +50,7 @@ pub struct GrpcNetwork {
 }
 
 impl GrpcNetwork {
-    /// Starts without connections.
+    /// Creates a network with no open connections.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
@@ -127,7 +127,8 @@ impl GrpcNetwork {
     }
 }
 
-/// The innermost cause has the real error, such as "connection refused". The outer ones are only "transport error".
+/// Describes an error by its innermost cause, such as "connection refused". The outer causes only say "transport
+/// error".
 fn describe(status: &Status) -> String {
     let mut cause: &dyn std::error::Error = status;
     while let Some(inner) = cause.source() {

@@ -12,7 +12,7 @@ use tonic::transport::server::{Connected, TcpConnectInfo};
 
 use crate::connections::ConnectionSlot;
 
-/// Whether a peer may still call the internal services. It is asked before each read.
+/// Returns whether a peer may still call the internal services. It is called before each read from the connection.
 pub type Permission = Box<dyn Fn() -> bool + Send + Sync>;
 
 pub(super) struct Counted {

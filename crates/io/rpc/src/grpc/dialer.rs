@@ -46,8 +46,8 @@ impl Service<Uri> for Dialer {
         Box::pin(async move {
             let tcp = connector.call(uri).await?.into_inner();
             Ok(TokioIo::new(match login {
-                // The login gets its own task, because tonic polls this future only while a call waits. A login may
-                // take longer than a heartbeat's deadline.
+                // The login runs in its own task, so that it continues after a call with a short deadline has given up.
+                // tonic polls this future only while a call is waiting.
                 Some(login) => tokio::spawn(async move { login.log_in(&to, tcp).await }).await??,
                 None => Stream::plain(tcp),
             }))

@@ -47,10 +47,10 @@ const NODE_CONNECTIONS: usize = 4_096;
 const REQUEST_BYTES: usize = 16 << 20;
 /// The largest message, except for those with the records of partitions.
 const MESSAGE_BYTES: usize = 64 << 20;
-/// The largest message with pushes. A client's frame can't exceed an `i32`, whatever `socket.request.max.bytes` and
-/// `max.message.bytes` allow. So every batch that a leader accepts fits, together with the pushes for other partitions.
+/// The largest message in which a leader pushes records to a follower. A Produce request is at most 2 GiB, because its
+/// size is an `i32`. So every accepted batch fits, together with the records of other partitions.
 pub const PUSHES_BYTES: usize = (2 << 30) + (16 << 20);
-/// How often a client probes its connection. If the server is dead, the client has to try another one soon.
+/// How often a gRPC client pings its server. It is short, so that a node soon gives up a dead peer and tries another.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
 /// How often a server probes a connection. This only frees the resources of dead clients. Heartbeats and
 /// acknowledgements show whether a node is alive.

@@ -19,8 +19,8 @@ use tonic::codegen::http::{HeaderMap, HeaderValue};
 use crate::proto::leader_to_follower::Message;
 use crate::proto::{LeaderToFollower, PushBatch};
 
-/// Smaller records are copied between the other fields. Each piece becomes an HTTP/2 frame, and each frame costs a
-/// system call.
+/// Records below this size are copied into the buffer of the other fields, instead of being sent as their own slice.
+/// Each slice becomes an HTTP/2 frame, which costs a system call.
 const PIECE_MIN_BYTES: usize = 16 << 10;
 /// The size of gRPC's prefix: whether the message is compressed, and its length.
 pub(super) const PREFIX_BYTES: usize = 5;
@@ -29,7 +29,7 @@ const PUSHES: u32 = 2;
 const PUSH: u32 = 1;
 const RECORDS: u32 = 3;
 
-/// The body: all messages, and then the trailers.
+/// The body of the gRPC response from a leader to a follower: all messages, and then the trailers.
 #[derive(Debug)]
 pub(super) struct PushBody {
     messages: mpsc::Receiver<LeaderToFollower>,
@@ -73,7 +73,7 @@ impl http_body::Body for PushBody {
     }
 }
 
-/// The pieces of an encoded message, including its prefix.
+/// Encodes a message with its gRPC prefix, as slices to send in order. Large records aren't copied.
 fn pieces(message: LeaderToFollower) -> VecDeque<Bytes> {
     match message.message {
         Some(Message::Pushes(batch)) => pieces_of(batch),
@@ -89,7 +89,7 @@ fn pieces(message: LeaderToFollower) -> VecDeque<Bytes> {
 
 fn put_prefix(buffer: &mut BytesMut, length: usize) {
     buffer.put_u8(0);
-    // A batch of pushes is limited by the largest record batch, far below 4 GiB.
+    // The length fits into a u32, because a message is limited to about the largest record batch, far below 4 GiB.
     buffer.put_u32(u32::try_from(length).unwrap_or(u32::MAX));
 }
 
@@ -136,12 +136,12 @@ fn begin(buffer: &mut BytesMut, field: u32, length: usize) {
     encode_varint(length as u64, buffer);
 }
 
-/// The size of such a field.
+/// The encoded size of a length-delimited protobuf field: key, length and content.
 fn nested(field: u32, length: usize) -> usize {
     key_len(field) + encoded_len_varint(length as u64) + length
 }
 
-/// The size of a bytes field. An empty one is left out.
+/// The encoded size of a protobuf bytes field. It is 0 for an empty field, which isn't encoded.
 fn delimited(field: u32, length: usize) -> usize {
     if length == 0 { 0 } else { nested(field, length) }
 }

@@ -17,7 +17,7 @@ use super::PUSHES_BYTES;
 use super::push_body::PREFIX_BYTES;
 use crate::proto::LeaderToFollower;
 
-/// The messages in the body of a response.
+/// Reads a leader's messages from the body of its gRPC response.
 #[derive(Debug)]
 pub(super) struct PushStream {
     body: Body,

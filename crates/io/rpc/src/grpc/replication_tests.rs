@@ -1,4 +1,4 @@
-//! Tests each end of the stream against tonic's own, which proves that both speak gRPC.
+//! Tests the hand-written ends of the replication stream against tonic's, to prove that they speak valid gRPC.
 
 use std::pin::Pin;
 use std::time::Duration;

@@ -32,7 +32,7 @@ use crate::proto::{
 };
 use crate::services::{CallRefused, ControllerService, RaftService, Services, TransactionService};
 
-/// The most accepted connections that wait for the server.
+/// The most accepted connections that can be queued for the gRPC server.
 const ACCEPTED_DEPTH: usize = 128;
 
 /// A running gRPC server. It has no listener of its own, because it shares a port with Kafka's protocol.
@@ -93,13 +93,13 @@ impl GrpcServer {
         }
     }
 
-    /// Serves a connection after its login. `slot` counts it until it ends. The connection is closed if the HTTP/2
-    /// preface doesn't follow in time.
+    /// Serves gRPC on a connection that has logged in. `slot` keeps it counted against the connection limits. The
+    /// connection is closed if the HTTP/2 preface doesn't arrive in time.
     pub async fn serve(&self, mut stream: Connection, slot: ConnectionSlot, permission: Option<Permission>) {
         // tonic sets TCP_NODELAY only on connections from its own listener. Without the option, a call takes 40 ms
         // longer.
         let _ = stream.tcp().set_nodelay(true);
-        // tonic would wait for the preface without a timeout.
+        // The HTTP/2 preface is read here with a timeout, because tonic would wait for it for ever.
         let mut start = [0; PREFACE.len()];
         let read = timeout(self.handshake, stream.read_exact(&mut start)).await;
         if !matches!(read, Ok(Ok(_))) || start != *PREFACE {

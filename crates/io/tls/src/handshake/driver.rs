@@ -1,4 +1,4 @@
-//! Drives a handshake. The socket's I/O runs in the caller's task, and the computations of rustls run on a `Lane`.
+//! Drives a TLS handshake. Socket I/O runs in the caller's task, and the cryptography on a handshake thread (`Lane`).
 
 use rustls::client::{ClientConnectionData, UnbufferedClientConnection};
 use rustls::pki_types::CertificateDer;
@@ -59,9 +59,9 @@ impl Side for UnbufferedClientConnection {
 pub(crate) struct Handshake<S> {
     side: S,
     received: Vec<u8>,
-    /// rustls has finished with this many received bytes.
+    /// The number of bytes at the start of `received` that rustls has consumed.
     discarded: usize,
-    /// rustls has seen this many received bytes.
+    /// The number of bytes at the start of `received` that were passed to rustls.
     offered: usize,
     to_send: Vec<u8>,
     failure: Option<Error>,
@@ -140,7 +140,7 @@ impl<S: Side> Handshake<S> {
         }
     }
 
-    /// Returns whether rustls has more to do with the offered records.
+    /// Lets rustls take one step on the records that it was given. Returns whether it has more to do.
     fn process_once(&mut self) -> Result<bool, Error> {
         let status = self.side.process(&mut self.received[self.discarded..self.offered]);
         self.discarded += status.discard;

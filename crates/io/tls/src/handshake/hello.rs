@@ -9,9 +9,9 @@ use crate::HandshakeError;
 /// The ALPN name with which a node announces itself. Kafka's clients send none.
 pub(crate) const NODE_ALPN: &[u8] = b"klamm-node";
 
-/// The start of a connection.
+/// The ClientHello at the start of a connection.
 pub(crate) struct Hello {
-    /// The bytes so far. They contain the whole ClientHello.
+    /// All bytes received from the client so far. They contain the whole ClientHello.
     pub(crate) received: Vec<u8>,
     pub(crate) announces_node: bool,
 }

@@ -15,7 +15,7 @@ type Job = Box<dyn FnOnce() + Send>;
 static CLIENTS: OnceCell<mpsc::Sender<Job>> = OnceCell::const_new();
 static NODES: OnceCell<mpsc::Sender<Job>> = OnceCell::const_new();
 
-/// Where a handshake is computed. A thread starts with its first job, and all listeners share it.
+/// Selects the thread that computes a TLS handshake. Each thread starts at its first job and serves all listeners.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Lane {
     Caller,
@@ -24,7 +24,7 @@ pub(crate) enum Lane {
 }
 
 impl Lane {
-    /// Runs `work`, unless the future is dropped before its turn.
+    /// Runs `work` on the handshake thread. The work is skipped if the future is dropped while it is still queued.
     pub(crate) async fn run<T: Send + 'static>(
         self,
         work: impl FnOnce() -> T + Send + 'static,
@@ -53,7 +53,7 @@ fn start(name: &str) -> std::io::Result<mpsc::Sender<Job>> {
     let (sender, mut jobs) = mpsc::channel::<Job>(QUEUED_JOBS);
     thread::Builder::new().name(name.to_owned()).spawn(move || {
         while let Some(job) = jobs.blocking_recv() {
-            // A panic fails one handshake, not all later ones.
+            // A panic is caught, so that it fails only this handshake and the thread keeps serving the others.
             let _ = catch_unwind(AssertUnwindSafe(job));
         }
     })?;

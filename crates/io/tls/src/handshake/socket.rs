@@ -13,7 +13,7 @@ const READ_BYTES: usize = 4 << 10;
 /// How long a refused peer has to read the alert and close.
 const LINGER: Duration = Duration::from_secs(1);
 
-/// Appends the peer's next bytes to all that it has sent so far.
+/// Reads more bytes from the peer, and appends them to `received`.
 pub(super) async fn receive(tcp: &mut TcpStream, received: &mut Vec<u8>) -> Result<(), HandshakeError> {
     if received.len() >= MAX_HANDSHAKE_BYTES {
         return Err(HandshakeError::refusal(format!(

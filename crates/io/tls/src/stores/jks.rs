@@ -54,7 +54,7 @@ pub(super) fn trusted_certificates(
         .collect())
 }
 
-/// Without a password, the digest isn't checked.
+/// Parses the entries of a JKS file. The file's integrity digest is checked only if there is a password.
 fn entries<'a>(bytes: &'a [u8], password: Option<&str>) -> Result<Vec<Entry<'a>>, String> {
     let mut reader = Reader(bytes);
     let entries = reader.entries();
@@ -68,7 +68,8 @@ fn entries<'a>(bytes: &'a [u8], password: Option<&str>) -> Result<Vec<Entry<'a>>
     Ok(entries)
 }
 
-/// The encrypted data has a salt, the key XORed with a chain of digests, and a digest of the key.
+/// Decrypts a private key of a JKS file. The data is a salt, the key XORed with a chain of digests, and a digest of the
+/// key.
 fn decrypt(encrypted_key_info: &[u8], password: &[u8]) -> Option<Vec<u8>> {
     let (_, fields) = Any::from_der(encrypted_key_info).ok()?;
     let (rest, _algorithm) = Any::from_der(fields.data).ok()?;
@@ -119,7 +120,7 @@ impl<'a> Reader<'a> {
         Some(self.sized(4)?.to_vec().into())
     }
 
-    /// Bytes after a length of `width` bytes.
+    /// Reads a length of `width` bytes, and then that many bytes.
     fn sized(&mut self, width: usize) -> Option<&'a [u8]> {
         let length = self.number(width)?;
         self.take(length)

@@ -17,7 +17,7 @@ use crate::certificate::{Certificate, date};
 /// A certificate that expires within two weeks gets a warning.
 const WARNING_SECONDS: u64 = 14 * 24 * 60 * 60;
 
-/// This side's private keys. The default has none.
+/// The private keys and certificate chains that this server or client presents. The default has none.
 #[derive(Debug, Default)]
 pub(crate) struct Keystore {
     /// The configuration key and the file, for error messages.
@@ -79,12 +79,12 @@ impl Keystore {
     }
 }
 
-/// [`certified`] has checked that all certificates can be parsed.
+/// Parses the certificates of a chain. None is skipped, because [`certified`] has checked that all can be parsed.
 fn parsed<'a>(chain: &'a [CertificateDer<'static>]) -> impl Iterator<Item = Certificate<'a>> {
     chain.iter().flat_map(|der| Certificate::parse(der))
 }
 
-/// Moves the key's certificate to the front of the chain.
+/// Pairs a private key with its chain for rustls, and moves the key's own certificate to the front.
 fn certified(KeyEntry { key, mut chain }: KeyEntry) -> Result<Arc<CertifiedKey>, String> {
     let certificates = chain
         .iter()

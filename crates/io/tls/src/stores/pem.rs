@@ -17,7 +17,7 @@ struct Block {
 }
 
 impl Block {
-    /// The error doesn't quote the text, which may be a key.
+    /// Decodes the Base64 of a PEM block. The error doesn't quote the text, which may be a private key.
     fn decode(&self) -> Result<Vec<u8>, String> {
         let base64: String = self.body.chars().filter(|&c| !c.is_whitespace() && c != '\\').collect();
         STANDARD
@@ -70,8 +70,8 @@ fn key(block: Block, password: Option<&str>) -> Result<PrivateKeyDer<'static>, S
 }
 
 fn blocks(bytes: &[u8]) -> Result<Vec<Block>, String> {
-    // Removing the NULs makes UTF-16 readable, which PowerShell writes. Environment variables often have `\n` as two
-    // characters.
+    // PowerShell writes UTF-16, which becomes ASCII when its NUL bytes are removed. Environment variables often have a
+    // backslash and an `n` in place of a line break.
     let text = String::from_utf8_lossy(bytes)
         .replace('\0', "")
         .replace("\\n", "\n")

@@ -9,9 +9,9 @@ use super::source::KeyEntry;
 use crate::der::{EXPLICIT, OCTET_STRING, SEQUENCE, der};
 
 const VERSION_3: &[u8] = b"\x02\x01\x03";
-/// 1.2.840.113549.1.7.1
+/// The OID 1.2.840.113549.1.7.1 (PKCS#7 data), in DER.
 const DATA_OID: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01";
-/// 1.2.840.113549.1.12.10.1.2
+/// The OID 1.2.840.113549.1.12.10.1.2 (an encrypted PKCS#8 key in a PKCS12 file), in DER.
 const SHROUDED_KEY_BAG_OID: &[u8] = b"\x06\x0b\x2a\x86\x48\x86\xf7\x0d\x01\x0c\x0a\x01\x02";
 
 pub(super) fn keys(bytes: &[u8], password: Option<&str>) -> Result<Vec<KeyEntry>, String> {

@@ -20,7 +20,7 @@ pub(super) struct KeyEntry {
     pub(super) chain: Vec<CertificateDer<'static>>,
 }
 
-/// The stores of one configuration.
+/// The unparsed keystore and truststore of one TLS configuration.
 pub(crate) struct Sources<'a> {
     pub(crate) keystore: Option<Source<'a>>,
     pub(crate) truststore: Option<Source<'a>>,
@@ -34,7 +34,7 @@ impl<'a> Sources<'a> {
         })
     }
 
-    /// A hash of the content. Modification times would miss a file that was copied with its time.
+    /// A hash of the stores' content, to detect changes. Modification times won't do, because a copy can preserve them.
     pub(crate) fn fingerprint(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
         for source in [&self.keystore, &self.truststore].into_iter().flatten() {
@@ -44,7 +44,7 @@ impl<'a> Sources<'a> {
     }
 }
 
-/// One store, not yet parsed.
+/// The bytes of one keystore or truststore, not yet parsed.
 pub(crate) struct Source<'a> {
     /// The configuration key and the file, for error messages.
     pub(crate) name: String,

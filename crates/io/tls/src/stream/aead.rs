@@ -17,7 +17,7 @@ pub(super) enum Algorithm {
     ChaCha20Poly1305,
 }
 
-/// A key. The caller must never repeat a nonce.
+/// A key that encrypts or decrypts TLS records. The caller must never use a nonce twice with it.
 pub(super) enum Key {
     Aws(aws::LessSafeKey),
     Ring(Box<ring::LessSafeKey>),

@@ -35,7 +35,7 @@ impl Buffer {
         self.start += count;
     }
 
-    /// The queued bytes in a vector with [`CAPACITY`], for appending.
+    /// Returns the queued bytes as a vector to append to. A small vector is first replaced by one of [`CAPACITY`].
     pub(super) fn grow(&mut self) -> &mut Vec<u8> {
         if self.bytes.capacity() < CAPACITY {
             let mut large = SPARES
@@ -50,7 +50,7 @@ impl Buffer {
         &mut self.bytes
     }
 
-    /// Gives the large vector back to the thread's spares, unless more than one record is queued.
+    /// Returns the large vector to this thread's pool of spare buffers, unless more than one TLS record is queued.
     pub(super) fn shrink(&mut self) {
         let queued = self.bytes().len();
         if self.bytes.capacity() >= CAPACITY && queued <= MAX_RECORD {

@@ -37,7 +37,7 @@ impl Stream {
         Self { tcp, tls: None }
     }
 
-    /// `received` are the bytes that were read beyond the handshake.
+    /// Wraps a connection after its TLS handshake. `received` has the bytes that were read beyond the handshake.
     pub(crate) fn encrypted(
         tcp: TcpStream,
         secrets: ExtractedSecrets,

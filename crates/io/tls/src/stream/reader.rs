@@ -14,12 +14,13 @@ use super::buffer::Buffer;
 use super::record::{Cipher, whole_record};
 use crate::HandshakeError;
 
-/// The limit for records without data. A peer could keep a thread busy with them, and no quota would count them.
+/// The limit for TLS records without application data. A peer could otherwise keep a thread busy with such records,
+/// because no quota counts them.
 const MAX_RECORDS_WITHOUT_DATA: usize = 64;
-/// The limit of rustls for handshake messages. Only session tickets are large.
+/// The largest handshake message, as in rustls. After the handshake, only session tickets are large.
 const MAX_MESSAGE_BYTES: usize = 64 << 10;
 
-/// Why no more data follows. No record is read after that.
+/// Why the connection delivers no more data. No TLS record is read after that.
 enum End {
     Closed,
     Alert(AlertDescription),
@@ -55,7 +56,7 @@ impl Reader {
         }
     }
 
-    /// Fills `out` from all records that one read of the socket yields.
+    /// Reads from the socket once, and decrypts the received TLS records into `out`.
     pub(super) fn poll_read(
         &mut self,
         cx: &mut Context<'_>,
@@ -117,7 +118,7 @@ impl Reader {
         self.check().err().unwrap_or(error)
     }
 
-    /// Waits for plaintext or the end.
+    /// Waits until decrypted data is available, or the connection has ended.
     fn poll_plaintext(
         &mut self,
         cx: &mut Context<'_>,
@@ -136,7 +137,7 @@ impl Reader {
         Poll::Ready(Ok(()))
     }
 
-    /// Returns whether there is plaintext.
+    /// Decrypts buffered TLS records until one has application data. Returns whether there is such data.
     fn decrypt_buffered(&mut self, keys: &mut KeySchedule) -> bool {
         while self.plaintext == 0 && self.end.is_none() {
             self.end = match whole_record(self.buffer.bytes()) {
@@ -172,7 +173,7 @@ impl Reader {
             }
             (ContentType::Alert, &[_level, alert]) => match alert.into() {
                 AlertDescription::CloseNotify => return Err(End::Closed),
-                // Java sends this alert before each close_notify.
+                // This alert isn't an error: Java sends it before each close_notify.
                 AlertDescription::UserCanceled => {}
                 alert => return Err(End::Alert(alert)),
             },
@@ -186,8 +187,8 @@ impl Reader {
         Ok(())
     }
 
-    /// Resets the count of records without data after a write. A peer that only receives may send key updates in
-    /// proportion to the data that it gets.
+    /// Resets the count of received TLS records without data, after this side has written. A peer that only receives
+    /// may need more key updates the more data it gets.
     pub(super) fn note_write(&mut self) {
         self.records_without_data = 0;
     }

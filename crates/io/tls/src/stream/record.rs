@@ -9,7 +9,7 @@ use super::aead::{Algorithm, Key, NONCE, TAG};
 
 pub(super) const MAX_PLAINTEXT: usize = 1 << 14;
 pub(super) const MAX_RECORD: usize = HEADER + MAX_PLAINTEXT + 256;
-/// The type, the version and the length.
+/// The size of a TLS record's header: type, version and length.
 const HEADER: usize = 5;
 
 /// The length of the first record with its header, or `None` if it is incomplete.
@@ -27,7 +27,7 @@ pub(crate) fn whole_record(bytes: &[u8]) -> Result<Option<usize>, InvalidMessage
     }
 }
 
-/// The key of one direction. Each record takes the next sequence number, so no nonce repeats.
+/// The cipher for one direction of a connection. Each record takes the next sequence number, so no nonce repeats.
 pub(super) struct Cipher {
     key: Key,
     iv: [u8; NONCE],
@@ -115,7 +115,7 @@ impl Cipher {
     }
 }
 
-/// Records of TLS 1.3 have the version of TLS 1.2, too.
+/// Builds a record's header. Its version is always TLS 1.2, as TLS 1.3 also requires.
 fn header(kind: ContentType, length: usize) -> [u8; HEADER] {
     let [.., high, low] = length.to_be_bytes();
     [kind.into(), 3, 3, high, low]

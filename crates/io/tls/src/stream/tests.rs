@@ -36,7 +36,7 @@ async fn pair(suite: &str, fragment: Option<usize>) -> (Stream, TlsStream<TcpStr
     (accepted.stream, theirs)
 }
 
-/// Sends these records after `damage`, closes, and returns what our stream reads.
+/// Encrypts these records, lets `damage` change the bytes, sends them and closes. Returns what the stream reads.
 async fn receive(
     suite: &str,
     records: &[(ContentType, &[u8])],
@@ -138,7 +138,7 @@ async fn a_changed_repeated_or_missing_record_yields_no_data() {
             "x"
         );
         for at in 0..length {
-            // A greater length makes the record incomplete, which reads as the end.
+            // With a larger length in its header the record is incomplete, and the reader sees the end of the stream.
             assert_eq!(
                 receive(suite, &[record], |bytes| bytes[at] ^= 1)
                     .await
@@ -173,7 +173,7 @@ async fn a_changed_repeated_or_missing_record_yields_no_data() {
 #[tokio::test]
 async fn records_without_data_follow_the_rules() {
     let receive13 = async |records: &[(ContentType, &[u8])]| receive(TLS13, records, |_| {}).await;
-    // The type 0 after the real type is padding.
+    // The record's type is 0, which TLS 1.3 reads as padding. So the byte 0x17 before it counts as the real type.
     let padded = (ContentType::Unknown(0), &b"a\x17\0"[..]);
     let javas_close = [padded, (Alert, &[1, 90]), (Alert, &[1, 0]), (ApplicationData, b"b")];
     assert_eq!(receive13(&javas_close).await.unwrap(), "a");

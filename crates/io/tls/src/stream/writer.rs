@@ -15,12 +15,12 @@ use super::record::{Cipher, MAX_PLAINTEXT, MAX_RECORD};
 
 /// One key encrypts at most 2^24 full records, the limit of rustls for AES-GCM (RFC 8446, section 5.5).
 const MAX_BYTES_PER_KEY: u64 = (MAX_PLAINTEXT as u64) << 24;
-/// The bytes that each record adds to the count for its key, besides its data: the tag and a partial block.
+/// The bytes that each TLS record counts against its key's usage limit, besides its data: the tag and a partial block.
 const KEY_BYTES_PER_RECORD: u64 = 32;
 const WARNING_LEVEL: u8 = 1;
 
 thread_local! {
-    /// A scratch buffer that joins the slices which share a record.
+    /// A scratch buffer that joins several input slices for one TLS record.
     static JOINED: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
@@ -85,7 +85,8 @@ impl Writer {
         self.poll_flush(cx, tcp)
     }
 
-    /// Sends close_notify if that needs no wait. Without it, clients with OpenSSL report an error instead of a close.
+    /// Sends close_notify if the socket takes it at once. Without this alert, OpenSSL clients report the close as an
+    /// error.
     pub(super) fn try_close(&mut self, tcp: &TcpStream) {
         if !self.is_closed && self.buffer.bytes().is_empty() && self.queue_close().is_ok() {
             let _ = tcp.try_write(self.buffer.bytes());
@@ -143,7 +144,7 @@ impl Writer {
     }
 }
 
-/// Cuts slices into full records. Only a record that spans slices is copied.
+/// Cuts the slices of a write into full TLS records. Data is copied only for a record that spans several slices.
 struct Input<'a> {
     current: &'a [u8],
     later: &'a [IoSlice<'a>],

@@ -91,7 +91,7 @@ pub(crate) fn trusting(names: &str) -> TlsConfig {
     }
 }
 
-/// A peer with this chain that trusts the root and requires certificates.
+/// The TLS settings of a peer that presents this chain, trusts the test root, and requires client certificates.
 pub(crate) fn peer(chain: &str) -> TlsConfig {
     TlsConfig {
         keystore: inline(text("shared.key") + &pem(chain)),

@@ -5,7 +5,7 @@ use rustls::CertificateError;
 /// Why a certificate isn't trusted.
 #[derive(Debug, Clone)]
 pub(crate) struct Distrust {
-    /// Selects the alert for the peer.
+    /// The rustls error that decides which TLS alert the peer gets.
     pub(crate) alert: CertificateError,
     pub(crate) reason: String,
 }

@@ -44,7 +44,7 @@ fn name_matches(pattern: &str, host: &str) -> bool {
             .all(|(pattern, label)| !label.is_empty() && label_matches(pattern, label))
 }
 
-/// One `*` stands for any part of the label.
+/// Whether one label of a host name matches its pattern. A `*` stands for any part of the label.
 pub(super) fn label_matches(pattern: &str, label: &str) -> bool {
     match pattern.split_once('*') {
         Some((start, end)) => label.strip_prefix(start).is_some_and(|rest| rest.ends_with(end)),

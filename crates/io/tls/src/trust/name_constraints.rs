@@ -9,7 +9,7 @@ use super::host;
 use crate::certificate::Certificate;
 use crate::distinguished_name::canonical;
 
-/// Checks the certificates below `issuer`. The first of them is the leaf.
+/// Checks the certificates in `below` against the name constraints of `issuer`. `below` begins with the leaf.
 pub(super) fn check(issuer: &Certificate<'_>, below: &[&Certificate<'_>]) -> Result<(), String> {
     let constraints = issuer
         .x509

@@ -9,7 +9,7 @@ use crate::certificate::Certificate;
 /// The most signatures that one search checks. It bounds the work for certificates that have signed each other.
 const MAX_SIGNATURES: usize = 32;
 
-/// The input of a search.
+/// The input of a search for a chain from a peer's certificate to a trusted one.
 pub(super) struct Search<'a> {
     pub(super) anchors: &'a [Certificate<'a>],
     pub(super) intermediates: &'a [Certificate<'a>],

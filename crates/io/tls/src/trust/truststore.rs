@@ -26,7 +26,7 @@ pub(crate) struct Truststore {
     /// Each certificate with its canonical subject.
     certificates: Vec<(Vec<String>, CertificateDer<'static>)>,
     hints: Vec<DistinguishedName>,
-    /// Java allows SHA-1 signatures only below private authorities.
+    /// Whether SHA-1 signatures are accepted. Java allows them only in chains of private authorities.
     allows_sha1: bool,
 }
 

@@ -77,7 +77,7 @@ pub(super) fn check_anchor(anchor: &Certificate<'_>) -> Result<(), String> {
     check_issuer(anchor)
 }
 
-/// Refuses extensions that could restrict the certificate in a way that isn't checked.
+/// Refuses a certificate with an extension that may restrict its use, and that Klamm doesn't check.
 pub(super) fn check_extensions(certificate: &Certificate<'_>) -> Result<(), String> {
     let x509 = &certificate.x509;
     let is_well_formed = x509.extensions_map().is_ok()

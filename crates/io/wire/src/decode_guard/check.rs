@@ -10,7 +10,8 @@ use super::{schemas, walk};
 /// has several megabytes itself. The largest ordinary requests name each partition of a broker once.
 pub const DECODED_ELEMENTS_MAX: usize = 1 << 20;
 
-/// The limit for the length of each string, times the elements in the arrays of the string's structure (DECODE-3).
+/// Limits the bytes that a handler may spend on repeating a name, such as a topic's for each partition (DECODE-3). Each
+/// string counts with its length times the number of array elements below it.
 ///
 /// It allows [`DECODED_ELEMENTS_MAX`] partitions of topics with the longest valid name. Without it, a request of 4 MB
 /// could repeat a name of 32 KB a million times.
@@ -34,7 +35,7 @@ pub struct GuardError {
 }
 
 impl GuardError {
-    /// The frame lacks the eight bytes that every header has.
+    /// The error for a frame that is shorter than the eight bytes that every request header has.
     pub(crate) fn header_cut() -> Self {
         Self {
             field: "header",
@@ -77,7 +78,7 @@ pub enum Violation {
         /// The declared length.
         length: i32,
     },
-    /// Null in a version that doesn't allow it.
+    /// A field is null in a version that doesn't allow that.
     #[error("null is not allowed")]
     Null,
     /// A string beyond 32767 bytes.

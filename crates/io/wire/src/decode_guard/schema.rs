@@ -64,12 +64,12 @@ impl Field {
         }
     }
 
-    /// The first version that has the field.
+    /// Sets the first version that has the field.
     pub(super) const fn since(self, version: i16) -> Self {
         Self { since: version, ..self }
     }
 
-    /// The last version that has the field.
+    /// Sets the last version that has the field.
     pub(super) const fn until(self, version: i16) -> Self {
         Self { until: version, ..self }
     }

@@ -21,7 +21,7 @@ pub(super) fn walk(schema: &Schema, version: i16, body: &[u8]) -> Result<usize, 
     Ok(cursor.offset())
 }
 
-/// Reads the bytes in order, and counts what the whole request may still declare.
+/// Reads a request's bytes in order, and tracks how much of the limits for one request is left.
 pub(super) struct Cursor<'a> {
     rest: &'a [u8],
     length: usize,
@@ -47,7 +47,7 @@ impl<'a> Cursor<'a> {
         self.length - self.rest.len()
     }
 
-    /// Sets the field that the next errors name.
+    /// Sets the name of the field that is being read, for error messages.
     pub(super) fn at(&mut self, field: &'static str) {
         self.field = field;
     }
@@ -86,7 +86,7 @@ impl<'a> Cursor<'a> {
         self.array::<1>().map(|[byte]| byte)
     }
 
-    /// Up to five bytes. The last one has only four bits.
+    /// Reads an unsigned varint of up to five bytes. The fifth byte may use only four bits, so the value fits a u32.
     fn unsigned_varint(&mut self) -> Result<u32, GuardError> {
         let mut value = 0u32;
         for shift in [0, 7, 14, 21, 28] {
@@ -182,7 +182,8 @@ impl<'a> Cursor<'a> {
             let tag = self.unsigned_varint()?;
             let declared_bytes = self.unsigned_varint()? as usize;
             let start = self.offset();
-            // The codec reads a known tag by its type and ignores the size, so both must match.
+            // The codec reads a known tagged field by its type, and ignores the declared size. So the declared size
+            // must equal the bytes that were read.
             if known(self, tag)? {
                 let taken_bytes = self.offset() - start;
                 if taken_bytes != declared_bytes {
@@ -271,7 +272,8 @@ impl Walk {
             Kind::FixedArray(element_bytes) => match cursor.int32_length(self.flexible)? {
                 Some(count) => {
                     let length = cursor.fits(count, element_bytes)?;
-                    // A handler makes a structure of each number, for example the result of a partition.
+                    // Numbers count as elements too, because a handler builds a structure for each, such as a
+                    // partition's result.
                     cursor.charge_elements(count)?;
                     cursor.take(length)?;
                 }
@@ -301,8 +303,8 @@ impl Walk {
                 None => null_allowed(cursor)?,
             },
             Kind::Struct(fields) => {
-                // The byte is signed. Negative means null. For a structure Kafka writes 1, and the codec accepts no
-                // other value.
+                // A signed byte precedes a nullable structure, and is negative for null. Otherwise Kafka writes 1, and
+                // the codec accepts no other value.
                 if nullable {
                     match cursor.byte()? {
                         1 => {}

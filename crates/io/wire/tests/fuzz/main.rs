@@ -18,10 +18,10 @@ use wire::served_apis;
 /// Each seed runs on its own thread.
 const SEEDS: [u64; 4] = [1, 2, 3, 4];
 const INPUTS_PER_SEED: usize = 2_000_000;
-/// Decoded inputs that are kept at a time.
+/// The most successfully decoded inputs that are kept for further mutation.
 const KEPT_MAX: usize = 4096;
 const INPUT_BYTES_MAX: usize = 512;
-/// Values that often stand at a limit: counts, lengths and varints.
+/// Boundary values of counts, lengths and varints, which the fuzzer writes into its inputs.
 const LIMITS: [&[u8]; 7] = [
     &[0, 0, 0, 0],
     &[0, 0, 0, 1],

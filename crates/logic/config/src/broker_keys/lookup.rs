@@ -26,7 +26,7 @@ const INTERNAL_TABLES: &[&[ConfigKey]] = &[
     tiered::INTERNAL_KEYS,
 ];
 
-/// Keys of Kafka 3.x that 4.0 removed. Their warning says so, and doesn't suggest a similar key.
+/// Keys of Kafka 3.x that 4.0 removed. The warning about such a key says that, instead of suggesting a similar key.
 const REMOVED_KEYS: &[&str] = &[
     "control.plane.listener.name",
     "inter.broker.protocol.version",
@@ -48,9 +48,9 @@ const REMOVED_KEYS: &[&str] = &[
     "zookeeper.ssl.client.enable",
 ];
 
-/// The row of a broker key, internal ones included.
+/// The definition of a broker key. Kafka's internal keys are found, too.
 ///
-/// `listener.name.NAME.KEY` sets `KEY` for a single listener, so it has the row of `KEY` (KIP-226).
+/// `listener.name.NAME.KEY` sets `KEY` for a single listener, so it has the definition of `KEY` (KIP-226).
 #[must_use]
 pub fn broker_key(name: &str) -> Option<&'static ConfigKey> {
     let listeners_own = name

@@ -13,7 +13,7 @@ use crate::server::ProcessRoles;
 use crate::sources::properties::Properties;
 use crate::sources::providers::NoSources;
 
-/// The beginnings of the broker keys about security.
+/// The prefixes of the broker keys about security.
 const SECURITY_KEYS: &[&str] = &[
     "allow.everyone.",
     "authorizer.",
@@ -68,7 +68,8 @@ impl TlsConfig {
     }
 }
 
-/// Refuses a change that would seem to protect the broker, but has no effect. A stored value can always be deleted.
+/// Refuses a dynamic change of a security setting that would have no effect, so that the operator doesn't rely on it.
+/// Deleting a stored value is always allowed.
 pub(crate) fn check_change(now: &BrokerDefaults, next: &BrokerDefaults) -> Result<(), ConfigError> {
     let running = secured_listeners(now.file());
     let is_new = |(key, value): &(&str, &str)| now.get(key) != Some(value) && now.file().get(key) != Some(value);

@@ -28,7 +28,7 @@ impl FirstUser {
     /// Parses entries that are separated by commas or line breaks. Of two for the same user and mechanism, the later one counts.
     ///
     /// # Errors
-    /// The number of the wrong entry and its mistake, without quoting the text, which has passwords.
+    /// The position of the wrong entry, and its mistake. The error doesn't quote the entry, which has a password.
     pub fn parse_list(text: &str) -> Result<Vec<Self>, String> {
         let is_separator = |letter: char| letter == ',' || letter.is_whitespace();
         let (mut users, mut rest) = (Vec::<Self>::new(), text.trim_matches(is_separator));
@@ -49,7 +49,8 @@ impl FirstUser {
         Ok(users)
     }
 
-    /// The user as an entry with derived keys and without the password. `random_salt` is used unless a salt was given.
+    /// Formats the user as an `--add-scram` entry with derived keys instead of the password. `random_salt` is used
+    /// unless a salt was given.
     #[must_use]
     pub fn derived_entry(&self, random_salt: &[u8]) -> String {
         let keys = self.credential(random_salt);
@@ -146,8 +147,8 @@ impl SecurityConfig {
         }
     }
 
-    /// Reads the configured first users, and adds the users with which the node itself logs in. The node's own
-    /// passwords win, because the cluster can't form without them.
+    /// Reads the initial SCRAM users of a new cluster, and adds the users with which this node logs in. For a user in
+    /// both, the node's own password wins, because the nodes couldn't connect to each other otherwise.
     pub(super) fn read_first_users(&mut self, view: &mut View<'_, '_>) {
         match FirstUser::parse_list(view.given(KEY).unwrap_or_default().value) {
             Ok(users) => self.first_users = users,

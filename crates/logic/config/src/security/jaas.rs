@@ -16,9 +16,9 @@ use crate::sources::providers::ProviderSources;
 pub(super) const JAAS_KEY: &str = "sasl.jaas.config";
 const FILE_PROPERTY: &str = "java.security.auth.login.config";
 
-/// The login modules of a key or a section. There are none if neither exists.
+/// The JAAS login modules from `sasl.jaas.config` or from a section of Java's login file. Empty if neither exists.
 pub(super) struct Jaas {
-    /// The key, or the section with its file.
+    /// Where the modules were configured, for messages: the key, or the section and its file.
     pub(super) origin: String,
     pub(super) modules: Vec<Module>,
 }

@@ -29,7 +29,8 @@ pub(super) fn system_property(sources: &dyn ProviderSources, name: &str) -> Opti
 }
 
 impl<'a> View<'_, 'a> {
-    /// The configured class without [`PACKAGE`]. A class that isn't built in is an error, because it may restrict access.
+    /// Returns the Java class that `key` names, without [`PACKAGE`]. A class outside `built_in` is reported as an
+    /// error: Klamm can't load it, and ignoring it could drop an access restriction.
     pub(super) fn class(&mut self, key: &str, built_in: &[&str]) -> Option<&'a str> {
         let given = self.given(key)?;
         let class = given

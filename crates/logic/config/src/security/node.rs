@@ -19,9 +19,9 @@ pub struct SecurityConfig {
     pub to_controllers: ClientSecurity,
     /// The authorizer's settings. With `None`, every client may do everything.
     pub authorizer: Option<AuthorizerConfig>,
-    /// `None`: delegation tokens are disabled.
+    /// The settings of delegation tokens. `None` if they are disabled.
     pub tokens: Option<TokenConfig>,
-    /// `klamm.cluster.secret`.
+    /// `klamm.cluster.secret`, with which nodes prove to each other that they belong to the cluster.
     pub cluster_secret: Option<ClusterSecret>,
     /// The SCRAM users of a new cluster, including those with which this node logs in. Each name and mechanism occurs once.
     pub first_users: Vec<FirstUser>,
@@ -34,9 +34,9 @@ pub struct ListenerSecurity {
     pub tls: Option<TlsConfig>,
     /// The enabled mechanisms. SASL_PLAINTEXT and SASL_SSL have at least one, other protocols none.
     pub mechanisms: Vec<EnabledMechanism>,
-    /// `sasl.server.max.receive.size`.
+    /// `sasl.server.max.receive.size`: the largest frame that is accepted during a login.
     pub login_max_bytes: usize,
-    /// `connection.failed.authentication.delay.ms`.
+    /// `connection.failed.authentication.delay.ms`: the delay before a failed login is answered.
     pub failure_delay: Duration,
 }
 
@@ -45,7 +45,7 @@ pub struct ListenerSecurity {
 pub struct EnabledMechanism {
     /// What the client's credentials are checked against.
     pub verifier: Verifier,
-    /// `connections.max.reauth.ms`, unless it is 0.
+    /// `connections.max.reauth.ms`: the longest time until a client must authenticate again. `None` if the key is 0.
     pub max_session: Option<Duration>,
 }
 
@@ -56,7 +56,7 @@ pub enum Verifier {
     Plain(BTreeMap<String, Secret>),
     /// The credentials in the cluster's metadata.
     Scram(ScramMechanism),
-    /// The rules for tokens.
+    /// The rules for validating OAuth tokens.
     OAuthBearer(OAuthValidation),
 }
 
@@ -84,7 +84,7 @@ pub struct AuthorizerConfig {
 /// The `delegation.token.*` settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TokenConfig {
-    /// Signs the tokens.
+    /// The key from which the HMAC of each delegation token is computed.
     pub secret_key: Secret,
     /// How long a token can be renewed.
     pub max_lifetime: Duration,
@@ -99,7 +99,7 @@ pub struct TokenConfig {
 pub struct ClusterSecret {
     /// The password.
     pub secret: Secret,
-    /// Whether nodes without it are refused.
+    /// Whether a node that can't prove the secret is refused.
     pub is_required: bool,
 }
 
@@ -124,7 +124,7 @@ pub enum FirstPassword {
         /// The number of iterations.
         iterations: u32,
     },
-    /// The keys, if a salt was given.
+    /// The derived SCRAM keys, if the configuration gave a salt.
     Derived(ScramCredential),
 }
 

@@ -26,9 +26,9 @@ pub struct JwksConfig {
     pub tls: TlsConfig,
     /// How often the keys are read again.
     pub refresh: Duration,
-    /// A token must have one of these audiences. Empty: not checked.
+    /// A token must have one of these audiences. If the list is empty, the audience isn't checked.
     pub audiences: Vec<String>,
-    /// A token must have this issuer. `None`: not checked.
+    /// A token must have this issuer. With `None`, the issuer isn't checked.
     pub issuer: Option<String>,
     /// The claim with the user's name.
     pub subject_claim: String,
@@ -63,7 +63,7 @@ pub enum TokenSource {
         /// The requested scope.
         scope: Option<String>,
     },
-    /// A file that another program keeps current.
+    /// A file with the token. Another program renews it.
     File(PathBuf),
     /// An unsigned token, for development. The map has the `unsecuredLogin…` options of JAAS.
     Unsecured(BTreeMap<String, String>),

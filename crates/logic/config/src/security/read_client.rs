@@ -38,7 +38,7 @@ const FIXED: [(&str, &str); 3] = [
 ];
 
 impl ClientSecurity {
-    /// Whether a key is about security. Such a key is honored, refused or named in a warning here.
+    /// Whether a client's key is about security. This module applies such a key, refuses it, or warns about it.
     #[must_use]
     pub fn reads(key: &str) -> bool {
         let starts = ["security.", "ssl.", "sasl.", "enable.ssl.", "enable.sasl.", "https.ca."];
@@ -91,7 +91,8 @@ impl ClientSecurity {
         Ok((security?, warnings))
     }
 
-    /// The security of connections with a protocol. `mechanism_key` names the mechanism.
+    /// Reads the TLS and SASL settings that `protocol` needs. `mechanism_key` is the key that selects the SASL
+    /// mechanism.
     pub(super) fn read(view: &mut View<'_, '_>, protocol: SecurityProtocol, mechanism_key: &str) -> Self {
         Self {
             tls: protocol.has_tls().then(|| TlsConfig::read(view)),

@@ -27,13 +27,15 @@ const RETRIEVERS: &[&str] = &[
 ];
 
 impl OAuthValidation {
-    /// `handler` is the class of the server's callbacks. `None` after an error.
+    /// Reads how a listener validates OAuth tokens. `handler` is the configured class of the server's callback handler.
+    /// Returns `None` after reporting an error.
     pub(super) fn read(view: &mut View<'_, '_>, jaas: &Jaas, handler: Option<&str>) -> Option<Self> {
         let validator = view.class("sasl.oauthbearer.jwt.validator.class", VALIDATORS);
         if let Some(url) = url(view, JWKS_URL) {
             return Some(Self::Jwks(Box::new(jwks(view, jaas, url))));
         }
-        // Set-ups with signed tokens often have an unsecured claim, too, because Kafka needs a login on each listener.
+        // An unsecured claim in JAAS doesn't prove that unsigned tokens are wanted. Set-ups with signed tokens often
+        // have one, because Kafka needs a login on each listener.
         let wants_signatures = handler.is_some_and(|class| !class.contains("Unsecured"))
             || validator.is_some()
             || view.given(AUDIENCE).or(view.given(ISSUER)).is_some();
@@ -78,7 +80,7 @@ fn jwks(view: &mut View<'_, '_>, jaas: &Jaas, url: Setting<&str>) -> JwksConfig 
 }
 
 impl OAuthLogin {
-    /// `None` after an error.
+    /// Reads how a client or a node gets its OAuth token. Returns `None` after reporting an error.
     pub(super) fn read(view: &mut View<'_, '_>, jaas: &Jaas) -> Option<Self> {
         view.class("sasl.oauthbearer.jwt.retriever.class", RETRIEVERS);
         if let Some(key) = view.key_starting_with("sasl.oauthbearer.assertion.") {
@@ -164,7 +166,7 @@ fn endpoint(view: &mut View<'_, '_>, jaas: &Jaas, url: &str) -> Option<TokenSour
     })
 }
 
-/// As Java's `URLEncoder` writes a text.
+/// URL-encodes a text as Java's `URLEncoder` does.
 fn form_encoded(text: &str) -> String {
     let encode = |byte: u8| match byte {
         b' ' => "+".to_owned(),
@@ -174,7 +176,8 @@ fn form_encoded(text: &str) -> String {
     text.bytes().map(encode).collect()
 }
 
-/// A node needs the URL in Java's list of allowed ones, as in Kafka. A client needs that only if there is such a list.
+/// Reads a URL, and checks it against the allowed URLs in `KAFKA_OPTS`. Without that list, a node refuses every URL, as
+/// in Kafka, and a client accepts every URL.
 fn url<'a>(view: &mut View<'_, 'a>, key: &str) -> Option<Setting<&'a str>> {
     let url = view.given(key)?;
     let allowed = system_property(view.sources, ALLOWED_URLS);
@@ -183,7 +186,7 @@ fn url<'a>(view: &mut View<'_, 'a>, key: &str) -> Option<Setting<&'a str>> {
         .iter()
         .any(|scheme| url.value.starts_with(scheme))
     {
-        // A URL's user and query may hold secrets.
+        // The error doesn't show the URL, because its user and query may hold secrets.
         view.invalid_secret(&url.key, "expected a URL that begins with https://, http:// or file:");
     } else if !is_allowed {
         view.invalid_secret(

@@ -22,7 +22,7 @@ const SERVER_HANDLERS: &[&str] = &[
     "oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler",
 ];
 
-/// The keys with the classes of a login, and Kafka's own classes in them.
+/// The keys that name Java classes for a login, each with Kafka's built-in classes that Klamm accepts.
 const LOGIN_CLASSES: [(&str, &[&str]); 3] = [
     (
         "sasl.login.class",
@@ -112,7 +112,7 @@ fn plain_users(view: &mut View<'_, '_>, jaas: &Jaas) -> BTreeMap<String, Secret>
 }
 
 impl SaslLogin {
-    /// The login with the mechanism that `key` names. `None` after an error.
+    /// Reads the login for the SASL mechanism that `key` selects. Returns `None` after reporting an error.
     pub(super) fn read(view: &mut View<'_, '_>, key: &str) -> Option<Self> {
         let Some(given) = view.given(key).or_else(|| view.of_client("sasl.mechanisms")) else {
             report_default(view, key);

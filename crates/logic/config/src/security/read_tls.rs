@@ -10,7 +10,7 @@ use super::{ClientAuth, Setting, Store, TlsConfig};
 use crate::listeners::{Listener, SecurityProtocol};
 use crate::reader::Reader;
 
-/// Keys that select an implementation in Java, with the values that mean what Klamm does.
+/// Keys that select a Java implementation, each with the values that match Klamm's behavior.
 const IMPLEMENTATIONS: [(&str, &[&str]); 5] = [
     ("ssl.keystore.type", &["JKS", "PKCS12", "PEM"]),
     ("ssl.truststore.type", &["JKS", "PKCS12", "PEM"]),
@@ -65,7 +65,7 @@ impl TlsConfig {
     }
 }
 
-/// As in Kafka, SASL_SSL asks for certificates only if the key has the listener's prefix (KIP-684).
+/// Reads `ssl.client.auth`. As in Kafka, a SASL_SSL listener honors it only with the listener's prefix (KIP-684).
 fn client_auth(view: &mut View<'_, '_>, protocol: SecurityProtocol) -> ClientAuth {
     let key = "ssl.client.auth";
     let given = if protocol.has_sasl() {
@@ -88,7 +88,7 @@ fn skips_host_check(view: &mut View<'_, '_>) -> bool {
     let Some(written) = view.written("ssl.endpoint.identification.algorithm") else {
         return false;
     };
-    // librdkafka writes none for Java's empty value.
+    // An empty value turns the host name check off. Clients may also use librdkafka's value for that, `none`.
     let skips = written.value.is_empty() || view.listener.is_none() && written.value.eq_ignore_ascii_case("none");
     if !skips && !written.value.eq_ignore_ascii_case("https") {
         view.invalid(&written, "must be https, or empty to skip the check of host names");
@@ -121,14 +121,15 @@ fn keystore(view: &mut View<'_, '_>) -> Option<Setting<Store>> {
 fn truststore(view: &mut View<'_, '_>) -> Option<Setting<Store>> {
     let inline = pem(view, "ssl.truststore.certificates", "ssl.ca.pem");
     let location = view.given("ssl.truststore.location");
-    // With probe, librdkafka looks for the system's authorities.
+    // The value `probe` isn't a path. It tells librdkafka to use the system's authorities.
     let location = location.or_else(|| view.of_client("ssl.ca.location").filter(|given| given.value != "probe"));
     store(view, inline, location, "ssl.truststore.password")
 }
 
-/// Names the options in `KAFKA_OPTS` that restrict Java's TLS, and that Klamm can't follow.
+/// Reports the options in `KAFKA_OPTS` that restrict Java's TLS, and that Klamm can't apply.
 fn check_java_options(view: &mut View<'_, '_>, config: &TlsConfig) {
-    // Without a truststore in its settings, Kafka trusts only this file. Klamm would trust the system's authorities.
+    // Without `ssl.truststore.*`, Kafka trusts only the file in this Java property. Klamm would trust the system's
+    // authorities instead, so the property is refused.
     let key = "javax.net.ssl.trustStore";
     if let Some(path) = system_property(view.sources, key).filter(|_| config.truststore.is_none()) {
         let expected = "Klamm doesn't read Java's default truststore: name the file in ssl.truststore.location";
@@ -178,7 +179,7 @@ fn pem(view: &mut View<'_, '_>, key: &str, librdkafka_key: &str) -> Option<Setti
     Some(given.map(str::to_owned))
 }
 
-/// librdkafka has the key and the certificate in two files.
+/// Reads the PEM file that a librdkafka key names. librdkafka has the private key and the certificate in two files.
 fn pem_file(view: &mut View<'_, '_>, key: &str) -> Option<Setting<String>> {
     let given = view.of_client(key)?;
     let text = view.sources.text(Path::new(given.value));

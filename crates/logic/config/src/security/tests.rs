@@ -22,7 +22,7 @@ out.KafkaServer { <plain> user_alice="geheim"; };
 KafkaClient { <plain> username="alice" password="geheim"; };
 "#;
 
-/// A machine with this `KAFKA_OPTS`.
+/// A fake environment with this value of `KAFKA_OPTS`.
 struct Options(&'static str);
 
 const URLS: Options = Options("-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=https://a/keys,file:///token");
@@ -53,7 +53,8 @@ fn expanded(text: &str) -> String {
         .replace("<oauth>", &module(Mechanism::OAuthBearer))
 }
 
-/// A node with the errors and warnings about it. Listeners that `protocols` doesn't name are PLAINTEXT.
+/// Parses a node's configuration, and returns it with its errors and warnings. Listeners that `protocols` doesn't name
+/// are PLAINTEXT.
 ///
 /// Every secret in these tests is `geheim`, which must be in no output.
 fn node_on(options: &Options, protocols: &str, lines: &str) -> (Option<ServerConfig>, String) {

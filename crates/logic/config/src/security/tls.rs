@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use sasl::Secret;
 
-/// A value with the key that set it, for errors that show only when the value is used.
+/// A value with the key that set it. Later errors, such as an unreadable file, can then name the key.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Setting<T> {
     /// The key as the user wrote it, with a listener's prefix if it has one.
@@ -61,14 +61,14 @@ pub struct TlsConfig {
     pub protocols: Setting<Vec<String>>,
     /// `ssl.cipher.suites`, with Java's names. Empty: all supported ones.
     pub cipher_suites: Setting<Vec<String>>,
-    /// `ssl.endpoint.identification.algorithm` is empty: a server's certificate needn't name its host.
+    /// Whether a server's certificate needn't name its host, because `ssl.endpoint.identification.algorithm` is empty.
     pub skips_host_check: bool,
     /// Whether a listener asks clients for certificates.
     pub client_auth: ClientAuth,
-    /// `ssl.principal.mapping.rules`. Empty: `DEFAULT`.
+    /// `ssl.principal.mapping.rules`. An empty value means the rule `DEFAULT`.
     pub principal_mapping_rules: Setting<String>,
-    /// `ssl.allow.dn.changes`.
+    /// `ssl.allow.dn.changes`: whether a reloaded certificate may have another subject.
     pub allows_dn_changes: bool,
-    /// `ssl.allow.san.changes`.
+    /// `ssl.allow.san.changes`: whether a reloaded certificate may drop alternative names.
     pub allows_san_changes: bool,
 }

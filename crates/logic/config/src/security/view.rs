@@ -54,12 +54,12 @@ impl<'r, 'a> View<'r, 'a> {
         self.with_prefix(prefix)
     }
 
-    /// The key with the most specific prefix.
+    /// Prepends this view's most specific prefix to `key`, such as `listener.name.NAME.`.
     pub(super) fn own_key(&self, key: &str) -> String {
         format!("{}{key}", self.prefixes.last().map_or("", String::as_str))
     }
 
-    /// The value with the most specific prefix, without a fallback.
+    /// The value of `key` under this view's most specific prefix. Shorter prefixes and the plain key aren't tried.
     pub(super) fn own(&mut self, key: &str) -> Option<Setting<&'a str>> {
         let key = self.own_key(key);
         let value = self.reader.use_key(&key).filter(|value| !value.is_empty())?;
@@ -85,7 +85,7 @@ impl<'r, 'a> View<'r, 'a> {
         self.listener.is_none().then(|| self.given(key))?
     }
 
-    /// A key that begins with `start` after one of the prefixes.
+    /// Finds a configured key that begins with `start`, after any of this view's listener or mechanism prefixes.
     pub(super) fn key_starting_with(&self, start: &str) -> Option<&'a str> {
         let starts: Vec<String> = self.prefixes.iter().map(|prefix| format!("{prefix}{start}")).collect();
         let mut keys = self.reader.keys().filter(|key| self.reader.given(key).is_some());
@@ -96,7 +96,7 @@ impl<'r, 'a> View<'r, 'a> {
         self.given(key).map(|setting| Secret::new(setting.value))
     }
 
-    /// The configured entries, without the default.
+    /// The entries of a list key. The list is empty if the key isn't set, because its default doesn't apply here.
     pub(super) fn list(&mut self, key: &str) -> Setting<Vec<String>> {
         let given = self.given(key).unwrap_or_default();
         given.map(|text| value::list(text).into_iter().map(str::to_owned).collect())

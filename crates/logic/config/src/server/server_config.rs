@@ -36,8 +36,8 @@ pub struct ProcessRoles {
 /// The session between a broker and the active controller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SessionConfig {
-    /// The interval that is used: the configured one, limited to 250 ms and to an eighth of the session timeout. At
-    /// least 1 ms.
+    /// The interval of the broker's heartbeats. It is the configured one, but at most 250 ms, at most an eighth of the
+    /// session timeout, and at least 1 ms.
     pub heartbeat_interval: Duration,
     /// A broker without a heartbeat for this long is fenced.
     pub session_timeout: Duration,
@@ -81,13 +81,13 @@ pub struct LogConfig {
     pub recovery_threads_per_data_dir: u32,
     /// The state of an idempotent producer is removed after this time without a write.
     pub producer_id_expiration: Duration,
-    /// How often the state of such producers is removed.
+    /// How often the state of expired idempotent producers is removed.
     pub producer_id_expiration_check_interval: Duration,
     /// Whether logs are compacted.
     pub cleaner_enable: bool,
 }
 
-/// The windows over which clients' use is measured.
+/// The time windows over which a client's usage is measured for quotas.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct QuotaConfig {
     /// The number of windows.
@@ -351,9 +351,9 @@ fn read_node_id(reader: &mut Reader<'_>) -> BrokerId {
 
 /// The upper limit of the heartbeat interval.
 ///
-/// Each heartbeat response extends the broker's lease, to at most a second after the controller last heard from its
-/// majority. With Kafka's default of 2 s, the lease would expire between two heartbeats. A healthy leader couldn't
-/// answer OFFSET_OUT_OF_RANGE to a consumer then.
+/// A broker may assume that it isn't fenced for at most a second after a heartbeat response (its lease). With Kafka's
+/// default interval of 2 s, the lease would expire between two heartbeats. Without a lease, even a healthy leader can't
+/// answer OFFSET_OUT_OF_RANGE to a consumer.
 const LONGEST_HEARTBEAT: Duration = Duration::from_millis(250);
 
 fn read_sessions(reader: &mut Reader<'_>) -> SessionConfig {

@@ -14,7 +14,7 @@ const SYNONYMS: &[&[&str]] = &[
     &["log.roll.jitter.ms", "log.roll.jitter.hours"],
 ];
 
-/// The minimum for each cleaner thread's share of `log.cleaner.dedupe.buffer.size`, exclusive, as in Kafka.
+/// Each cleaner thread's share of `log.cleaner.dedupe.buffer.size` must be larger than this, as in Kafka.
 const DEDUPE_BYTES_PER_THREAD: i64 = 1 << 20;
 
 impl ServerConfig {
@@ -122,7 +122,7 @@ impl ServerConfig {
         }
     }
 
-    /// Warns if the logs are in the default directory. It is one for temporary files, which many systems empty.
+    /// Warns if the logs are in the default directory. That is a temporary directory, which many systems empty.
     fn warn_of_default_directory(&self, reader: &mut Reader<'_>) {
         let is_used = self.roles.broker || reader.given("metadata.log.dir").is_none();
         let is_given = ["log.dirs", "log.dir"].iter().any(|key| reader.given(key).is_some());

@@ -12,7 +12,7 @@ const UTF16_BIG_MARK: &[u8] = &[0xfe, 0xff];
 /// Why a file can't be decoded, and how to correct it.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum EncodingError {
-    /// A byte from an older code page.
+    /// The file has a byte that isn't UTF-8, probably from an older code page.
     #[error("line {line} has the byte 0x{byte:02x}, which isn't UTF-8: save the file as UTF-8")]
     NotUtf8 {
         /// The line, counted from 1.
@@ -121,7 +121,7 @@ fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<Marked<'static>, Enco
     let (pairs, rest) = bytes.as_chunks::<2>();
     let text: Result<String, _> = char::decode_utf16(pairs.iter().copied().map(unit)).collect();
     match text {
-        // Zeros mean UTF-32.
+        // NUL characters mean that the file is UTF-32, whose byte-order mark can begin like that of UTF-16.
         Ok(text) if rest.is_empty() && !text.contains('\0') => Ok(Marked::Decoded(text)),
         Ok(_) | Err(_) => Err(EncodingError::BrokenUtf16),
     }
@@ -187,7 +187,7 @@ mod tests {
         assert!(!is_first_line_of_utf16(b"ab", Some(0)));
         assert!(is_first_line_of_utf16(b"a\0\x27\x59\r\0", Some(0)));
         assert!(is_first_line_of_utf16(b"\0a\x59\x27\0\r\0", Some(0)));
-        // 32-bit numbers.
+        // Binary 32-bit numbers aren't mistaken for UTF-16.
         assert!(!is_first_line_of_utf16(b"a\0\0\0", Some(0)));
         assert!(!is_first_line_of_utf16(b"\0\0\0a\0", Some(0)));
     }

@@ -78,7 +78,7 @@ pub(crate) fn key_of(variable: &str) -> Option<String> {
     Some(key)
 }
 
-/// Converts a run of underscores, three at a time first, as the images' scripts do.
+/// Appends the characters for a run of underscores, as Kafka's images do: `-` for each three, then `_` or `.`.
 fn push_separators(key: &mut String, underscores: usize) {
     for _ in 0..underscores / 3 {
         key.push('-');

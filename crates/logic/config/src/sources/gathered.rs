@@ -19,7 +19,7 @@ pub struct GatheredProperties {
 }
 
 impl GatheredProperties {
-    /// Without any properties yet.
+    /// Creates an empty set of properties.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
@@ -64,7 +64,7 @@ impl GatheredProperties {
         Ok(())
     }
 
-    /// Adds a value from another source, which `place` names.
+    /// Sets a value from another source. `place` describes that source in messages.
     pub fn set(&mut self, key: String, value: String, place: String) {
         self.places.insert(key.clone(), place);
         self.properties.set(key, value);
@@ -88,7 +88,7 @@ impl GatheredProperties {
         self.places.get(key).map(String::as_str)
     }
 
-    /// Adds the place that sets a key to a message about it.
+    /// Extends a message about a key with the place that sets the key, such as `server.properties:12`.
     #[must_use]
     pub fn locate(&self, key: &str, message: impl Display) -> String {
         match self.place_of(key) {

@@ -109,16 +109,16 @@ impl<'a> Variable<'a> {
     }
 }
 
-/// Whether a value has a variable.
+/// Whether a value contains a `${provider:path:key}` variable.
 pub(crate) fn has_variable(value: &str) -> bool {
     replace(value, |_| Err(Unresolved::Fails(String::new()))).is_err()
 }
 
 /// Why a variable isn't replaced.
 enum Unresolved {
-    /// Kafka logs a warning and starts.
+    /// The variable stays in the value, and the node starts with a warning, as in Kafka.
     Warns(String),
-    /// Kafka doesn't start.
+    /// The node doesn't start, as in Kafka.
     Fails(String),
 }
 
@@ -261,7 +261,7 @@ impl<'a> Providers<'a> {
     }
 }
 
-/// Java's `matches` compares the whole name, so the pattern is anchored.
+/// Compiles `allowlist.pattern`. The pattern is anchored, because Java's `matches` compares the whole name.
 fn read_pattern(parameter: Option<(String, &str)>) -> Result<Option<Regex>, ConfigError> {
     let Some((key, pattern)) = parameter else {
         return Ok(None);
@@ -292,7 +292,7 @@ impl AllowedPaths {
         Ok(Self(Some(allowed)))
     }
 
-    /// The path to read. A symbolic link can't lead out of the allowed paths.
+    /// Checks a path against `allowed.paths`, and returns the path to read. A symbolic link can't lead out of them.
     fn check(&self, path: &str, sources: &dyn ProviderSources) -> Result<PathBuf, Unresolved> {
         if path.is_empty() {
             return Err(Unresolved::Warns(

@@ -9,7 +9,7 @@ use crate::SaslError;
 pub(super) struct Attributes<'a>(pub(super) Split<'a, char>);
 
 impl<'a> Attributes<'a> {
-    /// Skips the reserved attribute `m`, as Kafka does.
+    /// Starts to read a SCRAM message. A leading attribute `m` (reserved for extensions) is skipped, as in Kafka.
     pub(super) fn of(message: &'a str) -> Self {
         let mut attributes = message.split(',');
         if message.starts_with("m=") {

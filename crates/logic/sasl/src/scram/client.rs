@@ -17,7 +17,7 @@ pub struct ScramClient {
     bare: String,
 }
 
-/// The signature of a server that knows the user's credential.
+/// The signature that the client expects from the server. Only a server with the user's credential can compute it.
 #[derive(Debug)]
 pub struct ExpectedSignature(Secret);
 
@@ -73,7 +73,7 @@ impl ScramClient {
         format!("{}{}", gs2::HEADER, self.bare)
     }
 
-    /// Answers the server's first message with the proof. With a new salt, it takes some milliseconds.
+    /// Answers the server's first message with the client's proof. A new salt makes this take some milliseconds.
     ///
     /// # Errors
     /// The message is malformed, or its number of iterations isn't allowed.

@@ -27,9 +27,9 @@ pub enum ScramMechanism {
 pub struct ScramCredential {
     /// The salt.
     pub salt: Vec<u8>,
-    /// Checks the client's proof.
+    /// The key with which the server checks the client's proof.
     pub stored_key: Vec<u8>,
-    /// Signs the server's last message.
+    /// The key with which the server signs its last message.
     pub server_key: Vec<u8>,
     /// The number of iterations.
     pub iterations: u32,
@@ -90,7 +90,7 @@ impl ScramMechanism {
         self.hmac(salted_password, b"Client Key")
     }
 
-    /// Turns the client's key into its proof for the `signed` messages, or the proof into the key.
+    /// XORs `bytes` with the HMAC of the `signed` messages. This turns the client's key into its proof, and back.
     pub(super) fn mask(self, stored_key: &[u8], signed: &str, bytes: &[u8]) -> Vec<u8> {
         let signature = self.hmac(stored_key, signed.as_bytes());
         bytes
@@ -133,7 +133,7 @@ impl fmt::Debug for ScramCredential {
     }
 }
 
-/// The HMAC of a delegation token, by `delegation.token.secret.key`.
+/// The HMAC of a delegation token's id, with `delegation.token.secret.key` as the key.
 #[must_use]
 pub fn token_hmac(secret_key: &Secret, token_id: &str) -> Vec<u8> {
     ScramMechanism::Sha512.hmac(secret_key.expose().as_bytes(), token_id.as_bytes())

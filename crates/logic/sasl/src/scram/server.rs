@@ -16,7 +16,7 @@ pub struct ClientFirst<'a> {
     /// Whether the client logs in with a delegation token (KIP-48).
     pub is_token: bool,
     nonce: &'a str,
-    /// The message without its header. The proof covers it.
+    /// The message without its GS2 header. It is part of the text that the client's proof signs.
     bare: &'a str,
 }
 
@@ -87,7 +87,7 @@ impl Challenge<'_> {
         let proof = Attributes::of(proof).bytes("p=")?;
         let mut attributes = Attributes::of(without_proof);
         attributes.text("c=")?;
-        // librdkafka before 2.6.1 repeats its own nonce in front.
+        // Only the end of the nonce is compared, because librdkafka before 2.6.1 puts its own nonce in front once more.
         if !attributes.text("r=")?.ends_with(&self.nonce) {
             return Err(SaslError::Malformed("the nonce is not the server's"));
         }

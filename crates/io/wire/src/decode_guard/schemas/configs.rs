@@ -60,7 +60,7 @@ pub(super) static DESCRIBE_CLIENT_QUOTAS: Schema =
 
 const QUOTA_ENTITY: &[Field] = &[string("entity_type"), string("entity_name").nullable()];
 
-// The value is a floating point number, which has eight bytes, too.
+// `value` is a float64. It is declared as int64, because only its size of eight bytes matters here.
 const QUOTA_OPERATION: &[Field] = &[string("key"), int64("value"), boolean("remove")];
 
 const QUOTA_CHANGE: &[Field] = &[structs("entity", QUOTA_ENTITY), structs("ops", QUOTA_OPERATION)];
