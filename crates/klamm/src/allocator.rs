@@ -10,9 +10,9 @@ use std::env::var_os;
 #[cfg(target_env = "gnu")]
 use std::thread::available_parallelism;
 
-/// The free memory that each heap keeps. It is enough for a few requests.
+/// The free memory that each heap keeps instead of returning it to the kernel. It is enough for a few requests.
 const KEPT_BYTES: i32 = 16 << 20;
-/// Only larger blocks are mapped separately by the kernel. Normal buffers are smaller.
+/// glibc calls `mmap` separately only for blocks above this size. A node's normal buffers are smaller.
 const OWN_MAPPING_BYTES: i32 = 32 << 20;
 /// The node uses one heap for this many cores. That is enough, because threads have their own caches for small blocks.
 const CORES_PER_HEAP: usize = 2;

@@ -27,7 +27,7 @@ const INTERVAL: Duration = Duration::from_millis(20);
 const INTERVAL_IDLE: Duration = Duration::from_millis(320);
 /// Below this number of used cores, the process is idle.
 const IDLE_CORES: f64 = 0.02;
-/// This number of measurements in a row must show too few active workers, so that short peaks have no effect.
+/// Workers are resumed only after this many overloaded measurements in a row, so that short peaks have no effect.
 const OVERLOADED_SAMPLES: u32 = 3;
 /// Above this load per active worker, more are needed.
 const HIGH_LOAD: f64 = 0.75;
@@ -35,7 +35,7 @@ const HIGH_LOAD: f64 = 0.75;
 const LOW_LOAD: f64 = 0.4;
 /// The load must be low for this time before a worker is suspended.
 const LOW_LOAD_TIME: Duration = Duration::from_secs(1);
-/// How often the task tries to suspend a worker each time the observing thread asks for it.
+/// The most attempts to suspend a worker, for each request of the thread that measures the load.
 const ATTEMPTS: u32 = 32;
 
 /// A measurement of the runtime's workers.
@@ -130,18 +130,20 @@ struct Suspended {
 }
 
 impl Workers {
-    /// A task that suspends the worker on which it runs, each time the observing thread asks for it.
+    /// Suspends the worker that runs this task, each time the thread that measures the load asks for it.
     async fn suspend_on_request(self: Arc<Self>) {
         loop {
             self.suspend.notified().await;
             for _ in 0..ATTEMPTS {
-                // CREW-3: tokio may keep a task for this worker alone. This call moves it to the shared queue.
+                // CREW-3: tokio may hold a task that only this worker can run. This call lets other workers take that
+                // task.
                 tokio::task::block_in_place(|| {});
                 if self.is_worker() {
                     self.suspend_current();
                     break;
                 }
-                // `block_in_place` may have replaced this thread as a worker. Blocking it would have no effect then.
+                // After `block_in_place`, this thread may no longer be a worker. Blocking it would suspend no worker,
+                // so try again.
                 tokio::task::yield_now().await;
             }
         }
@@ -154,13 +156,14 @@ impl Workers {
         (0..self.count).any(|worker| self.metrics.worker_thread_id(worker) == current)
     }
 
-    /// Without tokio's unstable API this is unknown, so sometimes one worker more than intended stays active.
+    /// Assumes that the thread is a worker, because only tokio's unstable API can tell. So sometimes one worker more
+    /// than intended stays active.
     #[cfg(not(tokio_unstable))]
     fn is_worker(&self) -> bool {
         true
     }
 
-    /// How often each worker has started and ended to wait for tasks. The number is odd while it waits.
+    /// For each worker, how often it has parked or unparked. The count is odd while the worker is parked.
     fn park_counts(&self) -> Vec<u64> {
         (0..self.count)
             .map(|worker| self.metrics.worker_park_unpark_count(worker))
@@ -174,7 +177,7 @@ impl Workers {
 
     fn suspend_current(&self) {
         let mut suspended = self.suspended.lock();
-        // CREW-1. The request may also have been withdrawn in the meantime.
+        // Never suspend the last active worker (CREW-1), or after the request to suspend was withdrawn.
         if suspended.count + 1 >= self.count || !std::mem::take(&mut suspended.is_requested) {
             return;
         }
@@ -228,7 +231,7 @@ fn start(runtime: &Handle) -> io::Result<Arc<Workers>> {
     let thread = thread::Builder::new()
         .name("data-threads".to_owned())
         .spawn(move || observe(&runtime, &observed))?;
-    // It is set only here, so this can't fail.
+    // The observer is set only here, so `set` can't fail.
     let _ = workers.observer.set(thread.thread().clone());
     Ok(workers)
 }
@@ -240,7 +243,7 @@ fn observe(runtime: &Handle, workers: &Workers) {
     loop {
         thread::park_timeout(pause);
         if std::mem::take(&mut workers.suspended.lock().is_new) {
-            // CREW-3: the worker that runs this task then also takes tasks from the suspended worker's queue.
+            // CREW-3: an empty task wakes a worker, which then also takes the tasks in the suspended worker's queue.
             runtime.spawn(async {});
             continue;
         }
@@ -251,7 +254,7 @@ fn observe(runtime: &Handle, workers: &Workers) {
             elapsed: now - measured_at,
             cpu: used.saturating_sub(cpu),
             active,
-            // A suspended worker never waits for tasks, so it looks occupied. It must not count.
+            // A suspended worker never waits for tasks, so it looks occupied. Subtract the suspended workers.
             occupied: occupied.saturating_sub(workers.count - active),
         };
         (measured_at, cpu, before) = (now, used, counts);

@@ -7,7 +7,7 @@ use super::*;
 
 const LONG: Duration = Duration::from_secs(60);
 
-/// The first change within 200 measurements, with the number of the measurement.
+/// The first decision to suspend or resume workers within 200 measurements, and the measurement that caused it.
 fn first_change(
     policy: &mut Policy,
     active: usize,

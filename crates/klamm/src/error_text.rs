@@ -42,7 +42,8 @@ pub(crate) fn port_error(key: &'static str, error: &anyhow::Error) -> anyhow::Er
 /// The error for an unusable directory. `key` is the configuration key of the directory.
 pub(crate) fn directory_error(key: &'static str, error: &anyhow::Error) -> anyhow::Error {
     let mut what = explain(error);
-    // The error of an offline directory contains no `io::Error`, only its text. So `explain` hasn't added the user.
+    // An offline directory's error has only the text of its `io::Error`. So `explain` couldn't recognise the missing
+    // permission, and hasn't added the user of this process.
     if io_kind(error) != Some(io::ErrorKind::PermissionDenied) && what.contains(DENIED) {
         add_user(&mut what);
     }

@@ -33,7 +33,7 @@ fn replace(path: &Path, users: &[FirstUser]) -> io::Result<()> {
     file.sync_all()
 }
 
-/// The users in the file, if there is one. The node reports a directory that can't be read when it opens it.
+/// The users in the file, if it exists. An unreadable directory is reported later, when the node opens it.
 pub(crate) fn read(directory: &Path) -> Result<Vec<FirstUser>> {
     let path = directory.join(NAME);
     if !path.is_file() {

@@ -25,9 +25,9 @@ use types::BrokerId;
 
 use crate::metrics::{MetricsFormat, NodeMetrics, ScrapeOptions};
 
-/// Maximum wait until new metadata is applied. A broker that is behind only for a moment is ready.
+/// How long `/readyz` waits for the broker to apply new metadata, so that a brief lag doesn't make it unready.
 const CATCH_UP: Duration = Duration::from_millis(500);
-/// Maximum wait for the active controller. The client should soon learn that there is none.
+/// How long a request waits for the active controller. It is short, so that a missing controller is reported soon.
 const STATUS_WAIT: Duration = Duration::from_secs(2);
 /// Maximum number of partitions that a response names.
 const NAMED: usize = 20;
@@ -38,7 +38,7 @@ pub(crate) struct NodeHealth {
     config: Arc<ServerConfig>,
     broker: OnceLock<Arc<BrokerContext>>,
     controller: OnceLock<Arc<Controller>>,
-    /// Held during a scrape, so that many scrapes occupy only one core.
+    /// The state of the metrics. A scrape holds the lock, so that concurrent scrapes occupy only one core.
     metrics: Arc<Mutex<NodeMetrics>>,
 }
 
@@ -123,7 +123,8 @@ impl NodeHealth {
         }
     }
 
-    /// Checks whether this node may stop (STOP-1), with the metadata and quorum status that it can get.
+    /// Checks whether stopping this node would put a partition below its min ISR, or cost the quorum's majority
+    /// (STOP-1).
     async fn risks(&self) -> Result<StopRisks, String> {
         let (image, status) = match (self.broker.get(), self.controller.get()) {
             (Some(broker), _) => {
@@ -237,7 +238,7 @@ async fn metrics(State(health): State<Arc<NodeHealth>>, uri: Uri, headers: Heade
         Err(error) => return (StatusCode::BAD_REQUEST, error).into_response(),
     };
     let mut metrics = Arc::clone(&health.metrics).lock_owned().await;
-    // The text may have megabytes, so no data thread builds it.
+    // The metrics can be megabytes of text, so they are encoded on a blocking thread, where they delay no requests.
     let encoded = tokio::task::spawn_blocking(move || {
         let text = metrics.scrape(&health.config, health.broker.get(), health.controller.get(), options);
         text.map(|text| format.convert(text))

@@ -150,7 +150,7 @@ fn groups(page: &mut String) {
     }
 }
 
-/// Lists the keys without effect, grouped by advice.
+/// Lists the configuration keys that Klamm accepts but ignores, grouped by the advice for them.
 fn accepted(page: &mut String) {
     page.push_str(
         "\n## Accepted without effect\n\nKlamm checks, keeps and shows these keys of Kafka. A start names at WARN those that are set to \

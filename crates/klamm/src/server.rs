@@ -31,7 +31,8 @@ const DEFAULT_LOG: &str = "info,openraft=off,h2=error,hyper_util=error,tonic=err
 /// goes offline. With too few threads, the runtime's workers would have to wait, too.
 const THREADS_MAX: usize = 4_096;
 
-/// `timeout` signals its child twice, once directly and once through the process group. Signals within this time count as one.
+/// Stop signals within this time count as one. The `timeout` command signals its child twice: directly, and through the
+/// process group.
 const ONE_SIGNAL: Duration = Duration::from_secs(1);
 
 /// The arguments of `klamm server`.
@@ -75,7 +76,7 @@ impl ServerArguments {
 
 pub(crate) fn run(arguments: &ServerArguments) -> ExitCode {
     logging::start(arguments.log_format, &arguments.log);
-    // After a panic in a task, for example in the Raft library, the process must not continue without it.
+    // A panic in any task ends the process. The node must not run on without that task, for example without Raft.
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         tracing::error!(%panic, "a task panicked: the process ends");
@@ -104,7 +105,7 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
         config.listeners.broker.push(listener);
     }
     raise_file_limit();
-    // Additional threads for writes to a disk that hangs (promise DISK).
+    // One worker per core, plus spare ones, because a write to a hanging disk blocks its worker (promise DISK).
     let threads = std::thread::available_parallelism().map_or(1, usize::from) + REACTOR_WRITES;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()

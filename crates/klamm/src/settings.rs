@@ -77,7 +77,8 @@ impl Settings {
         for assignment in source.overrides {
             self.gathered.add_override(assignment)?;
         }
-        // An error in the secrets is returned only now, because `kafka-server-stop` needs the overrides even then.
+        // An error from reading the secret files is returned only after the overrides are applied. `kafka-server-stop`
+        // needs the overrides even if the secrets are unreadable.
         secrets?;
         if self.gathered.properties().is_empty() {
             let place = source.file.map(|path| format!("{} is empty", path.display()));

@@ -15,7 +15,8 @@ const START_WAIT: Duration = Duration::from_secs(5);
 const SERVING: &str = "READY=1\nSTATUS=Started";
 const WAITING: &str = "READY=1\nSTATUS=Waiting for the quorum or recovering logs; the log has details";
 
-/// Runs the start of a node and reports its progress. An early error isn't reported as ready, so `systemctl start` fails.
+/// Runs the start of a node and reports its progress to systemd. If the start fails early, systemd never gets READY, so
+/// `systemctl start` fails.
 pub(crate) async fn report_start<T>(start: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
     let socket = std::env::var_os("NOTIFY_SOCKET");
     let notify = |state| {

@@ -1,6 +1,6 @@
-//! Turns Bitnami's variables for certificates and users into keys. A key that is already set stays.
+//! Translates Bitnami's variables for certificates and users into configuration keys. Existing keys keep their values.
 //!
-//! Bitnami's image has a default password for each user. It is public, so Klamm has none.
+//! Bitnami's image has a default password for each user. Those passwords are public, so Klamm has no default passwords.
 
 use std::path::{Path, PathBuf};
 

@@ -32,7 +32,7 @@ impl NodeVariables {
         let allows_plaintext = self.variables.get("ALLOW_PLAINTEXT_LISTENER");
         let is_bitnamis = |name: &String| name.starts_with("KAFKA_CFG_") || is_bitnamis_variable(name);
         SecurityWishes {
-            // Bitnami's image adds nothing to a mounted file.
+            // Bitnami's image applies no defaults if its configuration file is mounted.
             has_bitnamis_defaults: self.variables.keys().any(is_bitnamis) && !self.mounts.is_bitnamis_file,
             forbids_plaintext: allows_plaintext.is_some_and(|value| ["no", "false"].contains(&value.as_str())),
         }

@@ -34,7 +34,7 @@ pub(crate) fn without_image_mark((name, value): (String, String)) -> (String, St
 pub(super) struct Mounts {
     /// The entries of `server.properties`.
     pub(super) file: Properties,
-    /// Whether that file is at one of Bitnami's paths.
+    /// Whether `server.properties` is mounted at one of the paths that Bitnami's image uses.
     pub(super) is_bitnamis_file: bool,
     /// Whether a node has used [`DATA_VOLUME`].
     pub(super) has_data: bool,
@@ -67,7 +67,7 @@ impl NodeVariables {
             .retain(|name, value| name != "KAFKA_LOG_DIRS" || value != MARKED_DATA_VOLUME);
         let wishes = node.security_wishes();
         let is_bitnami = node.translate_bitnami() || node.mounts.is_bitnamis_file;
-        // Templates that brokers and controllers share leave this variable empty for controllers.
+        // Deployment templates that serve both roles leave the advertised listeners empty for controllers.
         node.variables
             .retain(|name, value| name != "KAFKA_ADVERTISED_LISTENERS" || !value.is_empty());
         let directory = match node.get("log.dir") {
@@ -119,13 +119,14 @@ impl NodeVariables {
         }
     }
 
-    /// Returns whether there were variables of Bitnami's image.
+    /// Renames the variables of Bitnami's image to `KAFKA_*` variables. Returns whether there were any.
     fn translate_bitnami(&mut self) -> bool {
         let given = self.variables.clone();
         for (name, value) in &given {
             if let Some(rest) = name.strip_prefix("KAFKA_CFG_") {
                 self.variables.remove(name);
-                // Bitnami keeps the underscore in these two names of listeners.
+                // In variable names, `_` means a dot and `__` an underscore. Bitnami writes these two listener names
+                // with one `_`.
                 let rest = rest
                     .replace("SASL_SSL", "SASL__SSL")
                     .replace("SASL_PLAINTEXT", "SASL__PLAINTEXT");
@@ -220,8 +221,8 @@ impl NodeVariables {
             self.set("listeners", &format!("{listeners},{name}://localhost:{port}"));
         }
         let map_key = "listener.security.protocol.map";
-        // If any listener has TLS or SASL, the protocol map needs an entry for the controller's listener. A controller
-        // listener that was added above is on localhost only.
+        // If any listener has TLS or SASL, the protocol map needs an entry for the controller's listener. If this
+        // function added that listener, it accepts connections from localhost only.
         let is_secured = !self
             .listeners_with(|protocol| protocol != SecurityProtocol::Plaintext)
             .is_empty();
@@ -248,7 +249,7 @@ impl NodeVariables {
     }
 }
 
-/// The names and ports in a list of listeners. The node reports entries that are invalid.
+/// The names and ports in a list of listeners. Invalid entries are skipped here, and reported when the node starts.
 pub(super) fn ports(listeners: &str) -> impl Iterator<Item = (&str, u16)> {
     listeners.split(',').filter_map(|listener| {
         let (name, address) = listener.trim().split_once("://")?;
@@ -265,7 +266,7 @@ mod tests {
 
     const BROKER: &str = "KAFKA_NODE_ID=2 KAFKA_PROCESS_ROLES=broker KAFKA_CONTROLLER_QUORUM_VOTERS=1@c:1 KAFKA_CONTROLLER_LISTENER_NAMES=C";
 
-    /// The variables for a node, if it accepts them.
+    /// Translates the variables in `line` for a test. Fails if they don't give a valid node configuration.
     fn node(line: &str, mounts: Mounts) -> Result<NodeVariables> {
         let line = format!("KAFKA_LOG_DIRS={MARKED_DATA_VOLUME} {line}");
         let pairs = line.split_whitespace().filter_map(|pair| pair.split_once('='));

@@ -43,7 +43,7 @@ impl Supervisor {
         })
     }
 
-    /// Takes the next step of each outage. Fails when no node is left that can run.
+    /// Advances each node's outage, from the failover to the restart. Fails when no node is left that can run.
     pub(super) fn check(&mut self, cluster: &mut LocalCluster) -> Result<()> {
         self.note_exits(cluster)?;
         for (id, outage) in self.outages.clone() {
@@ -74,7 +74,7 @@ impl Supervisor {
             say(&format!("node {id} exited with {status}. Its log: {}", log.display()));
             let id = i32::try_from(id)?;
             if self.outages.remove(&id).is_some() {
-                // Another start would fail in the same way.
+                // The node exited during its start, so it isn't restarted: it would fail in the same way.
                 say(&format!("node {id} stays down, because it exited during its start"));
             } else {
                 self.outages.insert(id, Outage::Failover { since: Instant::now() });

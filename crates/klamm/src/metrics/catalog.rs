@@ -109,7 +109,7 @@ fn in_repository(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path)
 }
 
-/// `names.txt` is edited by hand only, so a released metric name can't vanish unnoticed.
+/// Compares the metrics with `names.txt`. That file is edited by hand, so a released name can't vanish unnoticed.
 #[test]
 fn names_labels_and_types_are_the_golden_ones() {
     let golden = fs::read_to_string(in_repository("crates/klamm/src/metrics/names.txt")).unwrap();
@@ -127,7 +127,7 @@ fn names_labels_and_types_are_the_golden_ones() {
 
 #[test]
 fn the_dashboard_the_alerts_and_the_manual_name_only_existing_metrics() {
-    // The exporter's own name looks like a metric.
+    // `kafka_exporter` is a program, but its name looks like a metric's name.
     let mut known = BTreeSet::from(["kafka_exporter".to_owned()]);
     for entry in catalog() {
         let name = entry.series.split('{').next().unwrap();

@@ -86,7 +86,7 @@ impl NodeMetrics {
     }
 }
 
-/// Kafka's states of a broker, with its numbers.
+/// The values of Kafka's metric `BrokerState`.
 enum BrokerState {
     Starting = 1,
     Recovery = 2,

@@ -5,16 +5,16 @@ use super::row::Origin;
 /// The ending of the name of a JMX meter such as `BytesInPerSec`. It depends on the rules of the exporter.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum MeterNames {
-    /// `bytesin_total`
+    /// The name ends like `bytesin_total`.
     #[default]
     Total,
-    /// `bytesinpersec_total`
+    /// The name ends like `bytesinpersec_total`.
     PerSecTotal,
-    /// `bytesinpersec`
+    /// The name ends like `bytesinpersec`.
     PerSec,
 }
 
-/// The choices of one scrape.
+/// The query parameters of one request to `/metrics`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct ScrapeOptions {
     pub(super) meters: MeterNames,

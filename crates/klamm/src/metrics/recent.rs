@@ -1,5 +1,5 @@
-//! Kafka reports some metrics as recent rates, averages and quantiles. Here they are differences between scrapes, so that
-//! no timer runs for them.
+//! Recent rates, averages and quantiles, as Kafka reports them for some metrics. Klamm computes them from the
+//! difference between two scrapes, so it needs no timer.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use broker::TimeCounts;
 use controller::WriteTotals;
 
-/// The shortest period of a recent value: the default of Kafka's `metrics.sample.window.ms`.
+/// Recent rates and averages cover at least this time. It is the default of Kafka's `metrics.sample.window.ms`.
 const WINDOW: Duration = Duration::from_secs(30);
 
 /// Sums since the start of the process.
@@ -30,7 +30,7 @@ impl Totals {
     }
 }
 
-/// The totals of two earlier scrapes.
+/// The totals of two earlier scrapes, from which recent rates and averages are computed.
 #[derive(Debug)]
 pub(super) struct Baselines {
     older: Totals,

@@ -29,7 +29,7 @@ const QUANTILES: [(&str, f64); 6] = [
 /// The most labels that a row has.
 const LABELS_MAX: usize = 3;
 
-/// The program that defined a name.
+/// The program from which a metric's name comes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Origin {
     Klamm,
@@ -41,11 +41,13 @@ pub(crate) enum Origin {
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Kind {
     Gauge,
-    /// Its name gets the ending `_total`.
+    /// A counter. Its name gets the ending `_total`.
     Counter,
-    /// A counter whose JMX name ends in `PerSec`. The scrape chooses the ending.
+    /// A counter whose JMX name ends in `PerSec`. The query parameter `meters` chooses the ending of its Prometheus
+    /// name.
     Meter,
-    /// For endings and labels that Prometheus reserves for other types: `_count`, `_sum`, `_info` and `quantile`.
+    /// A metric without a type. It can use what Prometheus reserves for other types: the endings `_count`, `_sum` and
+    /// `_info`, and the label `quantile`.
     Untyped,
 }
 
@@ -64,7 +66,7 @@ pub(super) enum Source {
     /// Reported by the partition's leader. The unfenced broker with the lowest id reports partitions without a leader.
     Partition(fn(&PartitionRegistration) -> f64),
     GroupPartition(fn(&PartitionLag) -> Option<i64>),
-    /// The sum over a topic's partitions, if all are known.
+    /// One series for each group and topic: the sum over the topic's partitions, if all their values are known.
     GroupTopic(fn(&PartitionLag) -> Option<i64>),
     GroupMembers,
     BrokerCount,
@@ -86,7 +88,7 @@ pub(super) struct Row(
 );
 
 impl Row {
-    /// The name without `_total`, and the type.
+    /// The name of the metric family, without `_total`, and its Prometheus type.
     pub(super) fn family(&self, meters: MeterNames) -> (String, MetricType) {
         let Self(name, kind, ..) = self;
         let (ending, kind) = match (kind, meters) {
@@ -177,8 +179,8 @@ impl Source {
             Self::Replica(value) => replicas().try_for_each(|replica| out.put(&place(replica), value(&replica.gauges))),
             Self::Leader(value) => leaders().try_for_each(|replica| out.put(&place(replica), value(replica))),
             Self::Partition(value) => {
-                // Only the image decides which broker leads, so that no partition is reported as both led and
-                // leaderless.
+                // The leader is taken from the metadata image alone, so that no partition is reported both with and
+                // without a leader.
                 let local = broker.map(|broker| broker.local);
                 for replica in replicas().filter(|replica| replica.registration.leader == local) {
                     out.put(&place(replica), value(&replica.registration))?;
@@ -234,7 +236,7 @@ fn place(replica: &ReplicaSnapshot) -> [Label<'_>; 2] {
     [Label::Text(replica.topic.as_str()), Label::Number(replica.index.0)]
 }
 
-/// Only consumers send Fetch, because brokers replicate over their own transport.
+/// Kafka's `request` label for an API. Every Fetch counts as a consumer's, because followers don't use Fetch.
 fn request_name(api: &str) -> &str {
     if api == "Fetch" { "FetchConsumer" } else { api }
 }

@@ -46,7 +46,8 @@ impl ControllerSnapshot {
     }
 }
 
-/// The input of the table's rows. A role is `None` if the node doesn't have it, or hasn't started it yet.
+/// The node's state from which one scrape computes the metrics. A role is `None` if the node doesn't have it, or hasn't
+/// started it yet.
 #[derive(Debug)]
 pub(super) struct Scrape {
     pub(super) options: ScrapeOptions,
@@ -75,8 +76,8 @@ impl Scrape {
         amount / (self.now.at - self.earlier.at).as_secs_f64()
     }
 
-    /// The share of the cores' time that the process didn't use. It stands for the idle share of both network and
-    /// request threads, because the same threads do both jobs.
+    /// The share of CPU time that the process didn't use. It is reported as the idle share of both Kafka's network
+    /// threads and its request threads, because in Klamm the same threads do both jobs.
     pub(super) fn idle_share(&self) -> Option<f64> {
         let used = self.per_second(self.now.cpu_seconds - self.earlier.cpu_seconds);
         Some((1.0 - used / available_parallelism().ok()?.get() as f64).max(0.0))

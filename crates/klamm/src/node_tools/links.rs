@@ -29,7 +29,7 @@ impl LinksArgs {
             .chain(kafka_tools::names())
             .flat_map(|name| [self.directory.join(name), self.directory.join(format!("{name}.sh"))])
             .collect();
-        // The directory may hold Kafka's own scripts.
+        // Never replace a regular file, because the directory may hold Kafka's own scripts.
         if let Some(file) = links.iter().find(|link| link.exists() && !link.is_symlink()) {
             bail!(
                 "{} exists and isn't a link: remove it, or choose another directory",

@@ -38,7 +38,7 @@ pub(super) fn run(words: &[OsString]) -> Result<ExitCode> {
     if !is_daemon {
         return Err(server.exec()).context("can't start the node");
     }
-    // A wrong configuration is reported to the caller, who may never read the log file.
+    // Check the configuration before going to the background, because the caller may never read the log file.
     let source = SettingsSource {
         file: Some(&arguments.properties),
         overrides: &arguments.overrides,

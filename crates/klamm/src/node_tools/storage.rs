@@ -93,8 +93,8 @@ impl Format {
         }
         let (cluster, node) = (&self.cluster_id, config.node_id);
         for directory in blank {
-            // The comment line distinguishes this file from one that a node wrote (`MetaProperties::is_foreign`). A new
-            // cluster adopts the cluster id only from such a foreign file.
+            // The file gets a comment line, which marks it as not written by a node (`MetaProperties::is_foreign`). A
+            // new cluster adopts a cluster id only from a file with this mark.
             let text = format!(
                 "# kafka-storage format\ncluster.id={cluster}\ndirectory.id={}\nnode.id={node}\nversion=1\n",
                 new_id()
@@ -167,7 +167,8 @@ impl Format {
                 other_cluster = Some(format!("{name} keeps its cluster id {cluster}"));
             }
         }
-        // Many start scripts draw a new id at every start. That is harmless unless a directory would get the new id.
+        // Many start scripts generate a new cluster id at every start. An id that differs from the stored one is
+        // harmless, unless an unformatted directory would get it.
         if let Some(text) = other_cluster {
             ensure!(blank.is_empty(), "{text}: format the other directories with this id");
             note(&text);

@@ -50,7 +50,7 @@ impl Brokers {
     /// Updates the list of brokers, and returns the Metadata response for `topics`. `None` means all topics.
     pub async fn refresh(&mut self, topics: Option<Vec<MetadataRequestTopic>>) -> Result<MetadataResponse> {
         let metadata = self.call_any(&metadata_request(topics)).await?;
-        // An empty list would leave no broker to ask again.
+        // Keep the known brokers if the response lists none. Otherwise no broker would be left to ask.
         if !metadata.brokers.is_empty() {
             self.addresses = addresses(&metadata)?;
             self.clients.retain(|broker, _| self.addresses.contains_key(broker));
@@ -78,13 +78,13 @@ impl Brokers {
         self.addresses.get(&broker).map(String::as_str)
     }
 
-    /// Sends a request that every broker answers alike to the first broker that is reachable.
+    /// Sends a request to the first reachable broker. Use it for requests that any broker can answer.
     pub async fn call_any<R: Request>(&mut self, request: &R) -> Result<R::Response> {
         let connected = self.clients.keys().next().copied();
         let mut failure = None;
         for broker in connected.into_iter().chain(self.ids()) {
-            // Only requests that weren't sent go to the next broker. A request without a response may have taken
-            // effect.
+            // Try the next broker only if connecting fails. A request that was sent may have taken effect, even without
+            // a response.
             match self.connect(broker).await {
                 Ok(()) => return self.call(broker, request).await,
                 Err(error) => failure = Some(error),

@@ -39,14 +39,14 @@ pub struct ClusterState {
 }
 
 impl ClusterState {
-    /// Uses these bootstrap servers.
+    /// Creates a client for the cluster behind `connection`.
     pub fn new(connection: Connection) -> Result<Self> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         Ok(Self { connection, runtime })
     }
 
-    /// Creates the topic. Without a replication factor, the cluster's default applies. `asked` holds topic configs by
-    /// name.
+    /// Creates the topic. Without a replication factor, the cluster's default applies. `asked` holds the topic configs
+    /// that the caller wants, as names and values.
     pub fn create_topic(
         &self,
         topic: &str,
@@ -348,8 +348,8 @@ fn first_problem(metadata: &MetadataResponse, brokers: usize) -> Option<String> 
 }
 
 /// Names a voter that hasn't been caught up since the first check. `since` is the time of that check on the leader's
-/// clock. After a node's disk was wiped, its old directory stays a voter for a while, with an older caught-up time. The
-/// node is also listed as an observer until its new directory replaces the old one.
+/// clock. This finds a node with a wiped disk: its old directory stays a voter, but never catches up again. The node is
+/// also listed as an observer until its new directory replaces the old one.
 fn lagging_voter(quorum: &QuorumState, since: &mut i64) -> Option<String> {
     let voters = &quorum.current_voters;
     // The leader is always caught up, so the maximum is the leader's current time. That time can go back if the clock

@@ -11,7 +11,7 @@ use crate::client_properties::{Machine, read_client_properties};
 use crate::explain::explain;
 use crate::output::note;
 
-/// The environment variable with the file for commands without the option.
+/// The environment variable that names the properties file if `--command-config` isn't given.
 pub(crate) const VARIABLE: &str = "KLAMM_COMMAND_CONFIG";
 const BOOTSTRAP_SERVERS: &str = "bootstrap.servers";
 
@@ -31,7 +31,7 @@ pub fn read(file: Option<&Path>) -> Result<Properties> {
     }
 }
 
-/// Whether the key belongs to the connection.
+/// Whether this client property is one of the connection settings that `CommandConfig` reads.
 pub fn reads(key: &str) -> bool {
     key == BOOTSTRAP_SERVERS || ClientSecurity::reads(key)
 }

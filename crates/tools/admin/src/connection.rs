@@ -16,7 +16,7 @@ use super::error_advice::CONNECT_ADVICE;
 use super::relay::{self, LibrdkafkaClient, OnRefusal};
 use super::size::parse_milliseconds;
 
-/// The bootstrap server without any option.
+/// The bootstrap server to use if the user names none.
 const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:9092";
 
 /// The environment variable for the bootstrap servers. `--bootstrap-server` overrides it.
@@ -152,8 +152,8 @@ impl Connection {
         while let Some(attempt) = attempts.join_next().await {
             match attempt {
                 Ok(Ok(client)) => {
-                    // Stop the other attempts now. One of them may hold the lock of the OAuth token, and could never
-                    // release it if the caller blocks this runtime.
+                    // Stop the other connection attempts now. An attempt may hold the lock of the OAuth token, and
+                    // couldn't release it while the caller blocks this runtime.
                     attempts.shutdown().await;
                     return Ok(Cluster { client, timeout });
                 }

@@ -4,7 +4,7 @@ use std::io;
 
 use rustix::process::geteuid;
 
-/// The error with its causes, and the user if a permission is missing.
+/// Formats the error with its causes. After "permission denied", it adds the user that this process runs as.
 pub fn explain(error: &anyhow::Error) -> String {
     let mut text = causes(error);
     if io_kind(error) == Some(io::ErrorKind::PermissionDenied) {
@@ -40,7 +40,7 @@ pub fn io_kind(error: &anyhow::Error) -> Option<io::ErrorKind> {
         .map(io::Error::kind)
 }
 
-/// `kafka (uid 1000)`, or only the uid if the system has no name for it.
+/// The user of this process, as in `kafka (uid 1000)`, or only the uid if the user has no name.
 fn user() -> String {
     let id = geteuid().as_raw();
     let users = std::fs::read_to_string("/etc/passwd").unwrap_or_default();

@@ -40,7 +40,7 @@ impl LocalSecurity {
             let hosts = servers.iter().filter_map(|server| Some(server.rsplit_once(':')?.0));
             let mut hosts: Vec<&str> = hosts.chain(["localhost"]).collect();
             hosts.dedup();
-            // The authority's key is never stored, so it can't sign other certificates later.
+            // The CA's private key is never stored, so it can't be used to sign other certificates later.
             let authority = tls::Authority::new("Klamm development authority")?;
             write(&files.keystore(), &authority.issue("klamm", &hosts)?)?;
             write(&files.authority(), &authority.certificate_pem())?;
@@ -119,7 +119,7 @@ impl LocalSecurity {
     }
 }
 
-/// The secret in this file. A missing file is made.
+/// Reads the secret in this file. If the file is missing, it is created with a new secret.
 fn secret(path: &Path) -> Result<String> {
     if !path.exists() {
         write(path, &format!("{:032x}", rand::random::<u128>()))?;
@@ -133,7 +133,8 @@ fn jaas(user: &str, password: &str) -> String {
     )
 }
 
-/// The settings of a store. Java reads properties as Latin-1, so other letters of the path are escaped.
+/// The properties for a keystore or truststore. Java reads them as Latin-1, so other characters in the path are
+/// escaped.
 fn store(kind: &str, path: &Path) -> String {
     let escaped = |unit: u16| match u8::try_from(unit) {
         Ok(byte @ b' '..=b'~') if byte != b'\\' => char::from(byte).to_string(),

@@ -52,7 +52,7 @@ pub fn write_line(text: &str) -> Result<()> {
 
 /// Writes an error to standard error.
 pub fn report_error(error: &anyhow::Error) {
-    // A closed standard error leaves no place for a message.
+    // A write error is ignored, because there is no other place to report it.
     let _ = writeln!(io::stderr(), "error: {}", explain(error));
 }
 

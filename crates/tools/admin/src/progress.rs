@@ -19,7 +19,7 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// Prints to standard error.
+    /// Starts a progress display on standard error.
     pub fn begin() -> Self {
         Self {
             terminal: io::stderr().is_terminal(),
@@ -52,7 +52,7 @@ impl Progress {
     pub fn clear(&self) {
         if self.terminal {
             let mut out = io::stderr().lock();
-            // A closed standard error leaves no place for a message.
+            // A write error is ignored, because there is no other place to report it.
             let _ = write!(out, "\r\x1b[2K").and_then(|()| out.flush());
         }
     }
@@ -64,7 +64,7 @@ impl Progress {
 
     fn put(&self, line: &str, ends: bool) {
         let mut out = io::stderr().lock();
-        // A closed standard error leaves no place for a message.
+        // A write error is ignored, because there is no other place to report it.
         let _ = match (self.terminal, ends) {
             (true, false) => write!(out, "\r\x1b[2K{line}"),
             (true, true) => writeln!(out, "\r\x1b[2K{line}"),

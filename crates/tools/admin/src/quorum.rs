@@ -129,7 +129,7 @@ pub async fn describe_quorum(cluster: &mut Cluster) -> Result<QuorumDescription>
         .iter()
         .find(|voter| voter.replica_id.0 == leader);
     let leader_end = state.map(|leader| leader.log_end_offset).filter(|end| *end >= 0);
-    // The leader's own timestamp is the time of the response.
+    // The leader reports its current time as its own last fetch time, so use that as "now".
     let now = state.map(|leader| leader.last_fetch_timestamp).filter(|time| *time > 0);
     let voters = partition.current_voters.iter().map(|replica| (replica, true));
     let observers = partition.observers.iter().map(|replica| (replica, false));
@@ -167,8 +167,8 @@ pub async fn describe_quorum(cluster: &mut Cluster) -> Result<QuorumDescription>
     })
 }
 
-/// The directory to add or remove. Without `given`, it is the node's only directory that is a voter (`votes` is true)
-/// or an observer (`votes` is false).
+/// The directory id for adding or removing a voter. If `given` is `None`, the node must have exactly one directory in
+/// the role: voter if `votes` is true, otherwise observer.
 pub fn directory_of(quorum: &QuorumDescription, node: i32, votes: bool, given: Option<&str>) -> Result<DirectoryId> {
     if let Some(text) = given {
         return DirectoryId::parse(text)

@@ -49,7 +49,7 @@ impl StopSignal {
     pub fn watch_standard_input(&self) -> std::io::Result<()> {
         let flag = Arc::clone(&self.requested);
         let watch = move || {
-            // An input that can't be read has ended, too.
+            // A read error counts as the end of standard input, too.
             let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
             flag.store(SIGHUP, Ordering::SeqCst);
         };

@@ -26,7 +26,7 @@ pub fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T> {
     parse_json(&read_text(path)?).with_context(|| path.display().to_string())
 }
 
-/// JSON text.
+/// Parses JSON text.
 pub fn parse_json<T: DeserializeOwned>(text: &str) -> Result<T> {
     if text.trim().is_empty() {
         return Err(anyhow!("the file is empty"));

@@ -126,8 +126,8 @@ impl ConnectionsArgs {
         })
     }
 
-    /// Writes a record to each partition through librdkafka, which retries. A broker of Apache Kafka may not know yet
-    /// that it leads a new partition.
+    /// Writes a first record to each partition through librdkafka, because librdkafka retries. Right after a topic's
+    /// creation, an Apache Kafka broker may not know yet that it leads a partition.
     fn begin_partitions(&self, session: &Session) -> Result<()> {
         let settings = [("message.timeout.ms", DELIVERY_TIMEOUT_MS)];
         let config = session.config(&[settings.as_slice(), &SETTINGS].concat());

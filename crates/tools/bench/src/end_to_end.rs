@@ -78,7 +78,7 @@ impl EndToEndArgs {
             sender: Sender::new(&session, &config)?,
             consumer,
             payloads: Payloads::new(self.size as usize),
-            // A random start distinguishes these records from others in a shared topic.
+            // Record numbers start at a random value, to distinguish this run's records from others in a shared topic.
             next: rand::random::<u64>() >> 1,
         };
         session.progress.say("warming up …");

@@ -28,7 +28,7 @@ impl EndConditions {
         }
     }
 
-    /// The completed fraction. It can exceed 1.
+    /// The completed fraction of the measurement. It can exceed 1.
     pub(super) fn done(&self, records: u64, elapsed: Duration) -> f64 {
         let by_count = self.count.map(|count| records as f64 / count as f64);
         let duration = self.duration.or(self.count.is_none().then_some(DURATION));

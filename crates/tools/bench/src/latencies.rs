@@ -10,7 +10,7 @@ use admin::progress::thousands;
 use hdrhistogram::Histogram;
 use serde::Serialize;
 
-/// Two digits mean 128 bins between two powers of two: a percentile is less than 1 % too long.
+/// The histogram's precision. Two digits give 128 bins per power of two, so a percentile is less than 1 % too high.
 const SIGNIFICANT_DIGITS: u8 = 2;
 
 /// A histogram of latencies.
@@ -39,7 +39,7 @@ pub(super) struct Percentiles {
     pub(super) p50: f64,
     pub(super) p90: f64,
     pub(super) p99: f64,
-    /// 99.9 %.
+    /// The 99.9th percentile.
     pub(super) p999: f64,
     pub(super) max: f64,
     pub(super) mean: f64,

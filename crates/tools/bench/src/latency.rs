@@ -82,7 +82,7 @@ struct Measured {
 
 impl LatencyArgs {
     pub(super) fn run(self) -> Result<()> {
-        // This only improves precision. Without it, the reported client delay is higher.
+        // A failure is ignored: a lower timer slack only makes the sending times more precise.
         let _ = std::fs::write(TIMER_SLACK.0, TIMER_SLACK.1);
         let mut session = self.target.open_in_sync(PARTITIONS)?;
         let settings = [

@@ -6,7 +6,7 @@ use rand::{Rng as _, SeedableRng as _};
 
 /// The number of different values, if they fit into [`POOL_BYTES`].
 const POOL: usize = 8_192;
-/// The values are generated before the measurement and should fit into the processor's cache.
+/// The size limit of the pool of record values, so that it fits into the processor's cache.
 const POOL_BYTES: usize = 4 << 20;
 const SEED: u64 = 7;
 const WORDS: [&str; 24] = [

@@ -21,7 +21,7 @@ const SETTINGS: [(&str, &str); 7] = [
     // A short wait, so that the end of a partition is reported soon. It doesn't delay records.
     ("fetch.wait.max.ms", "100"),
     ("allow.auto.create.topics", "false"),
-    // The value of librdkafka's own benchmark, so that the client's queue isn't the limit.
+    // The same value as in librdkafka's own benchmark, so that the client's queue doesn't limit the throughput.
     ("queued.min.messages", "1000000"),
     // By default, a consumer with a full queue (64 MB) pauses for a second, even if the queue is soon empty.
     ("fetch.queue.backoff.ms", "2"),

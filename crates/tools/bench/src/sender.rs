@@ -91,7 +91,7 @@ struct Deliveries {
 
 impl ClientContext for Deliveries {
     fn log(&self, _level: RDKafkaLogLevel, _facility: &str, _message: &str) {
-        // Every failed record has its own delivery report with the error.
+        // Errors of the client are ignored, because each failed record gets a delivery report with its error.
     }
 
     fn error(&self, error: KafkaError, reason: &str) {

@@ -118,7 +118,7 @@ impl Target {
             is_own: true,
             state,
         };
-        // The topic may also exist after an error, so it is deleted in any case.
+        // CreateTopics may have created the topic despite an error. Dropping `topic` deletes it in that case, too.
         created.map(|()| topic)
     }
 }

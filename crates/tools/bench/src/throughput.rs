@@ -20,7 +20,7 @@ impl Throughput {
     /// The headings of [`Self::cells`].
     pub(super) const HEADINGS: [&'static str; 4] = ["records", "seconds", "records/s", "MB/s"];
 
-    /// The throughput is 0 if no time has passed.
+    /// Computes the throughput. It is 0 if no time has passed.
     pub(super) fn of(records: u64, bytes: u64, took: Duration) -> Self {
         let seconds = took.as_secs_f64();
         let by_second = |number: f64| if seconds > 0.0 { number / seconds } else { 0.0 };

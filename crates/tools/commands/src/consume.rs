@@ -172,8 +172,7 @@ impl ConsumeArgs {
         loop {
             let received = tokio::select! {
                 biased;
-                // Signals are polled first. While records keep arriving, the branches after the records' branch never
-                // run.
+                // The signal branch must come first. While records keep arriving, later branches are never polled.
                 signal = &mut interrupted => {
                     signal.context("can't listen for Ctrl-C")?;
                     return gathered.flush(consumer);
@@ -184,7 +183,8 @@ impl ConsumeArgs {
                     gathered.flush(consumer)?;
                     continue;
                 }
-                // librdkafka waits for a leader without end and reports nothing.
+                // librdkafka would wait forever for a missing leader, without an error. So `--exit-at-end` checks for
+                // itself.
                 mut unreadable = &mut stuck, if self.exit_at_end => {
                     let checked = unreadable.keys().copied().collect();
                     unreadable.retain(|partition, _| !ended.contains(partition));
@@ -212,7 +212,7 @@ impl ConsumeArgs {
                     }
                     if gathered.is_full() {
                         gathered.flush(consumer)?;
-                        // Signals are received on the command's only thread, and only when it yields.
+                        // Yield so that Ctrl-C is noticed. The runtime has only this thread to process signals.
                         tokio::task::yield_now().await;
                     }
                 }

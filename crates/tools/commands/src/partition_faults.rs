@@ -18,7 +18,7 @@ const MIN_ISR: &str = "min.insync.replicas";
 /// The most faults that one message names.
 const NAMED: usize = 5;
 
-/// A topic, and the faults of the brokers that lead its partitions.
+/// The state of a topic and of its leaders, from which failed reads and writes are explained.
 #[derive(Debug)]
 pub(super) struct TopicHealth {
     topic: TopicDescription,
@@ -31,7 +31,7 @@ pub(super) struct TopicHealth {
 }
 
 impl TopicHealth {
-    /// Asks the cluster, and each leader for its log directories.
+    /// Requests the topic's state from the cluster, and the log directories from each leader.
     pub(super) async fn ask(connection: &Connection, name: &str) -> Result<Self> {
         let mut cluster = connection.connect().await?;
         let topic = describe_one(&mut cluster, name).await?;
@@ -109,7 +109,7 @@ impl TopicHealth {
             let leader = partition.leader?;
             return Some(format!("the disk of broker {leader}, the leader of {name}, is full"));
         }
-        // Brokers require no more replicas than the partition has.
+        // Brokers cap `min.insync.replicas` at the partition's number of replicas.
         let needed = self.min_isr?.min(partition.replicas.len());
         let in_sync = partition.isr.len();
         (acks_all && in_sync < needed)

@@ -85,7 +85,7 @@ impl ProduceArgs {
         let context = Deliveries::new(self.verbose);
         let producer: ThreadedProducer<Deliveries> = self.connection.create(&self.config(), context)?;
         let sent = self.send_all(&producer);
-        // Each record is acknowledged or fails within its own timeout. The margin is for the callbacks.
+        // Each record is acknowledged or fails within its timeout. The extra time lets the delivery callbacks finish.
         let patience = self.connection.timeout().saturating_mul(2) + Duration::from_secs(1);
         let flushed = producer.flush(patience);
         let deliveries = producer.context();

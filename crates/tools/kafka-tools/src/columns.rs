@@ -32,7 +32,7 @@ pub(super) fn or_missing<T: ToString>(value: Option<T>) -> String {
     value.map_or_else(|| MISSING.to_owned(), |value| value.to_string())
 }
 
-/// `1,2,3`.
+/// Joins ids with commas, as in `1,2,3`.
 pub(super) fn joined(ids: &[i32]) -> String {
     ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }

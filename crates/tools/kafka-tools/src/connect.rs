@@ -21,7 +21,7 @@ pub(super) const BOOTSTRAP_SERVER: OptionSpec = value(
     "The brokers to connect to: HOST1:PORT1,HOST2:PORT2.",
 );
 
-/// Refused, because Klamm's controllers don't serve Kafka's protocol.
+/// The option `--bootstrap-controller`. It is refused, because Klamm's controllers don't serve Kafka's protocol.
 pub(super) const BOOTSTRAP_CONTROLLER: OptionSpec = value(
     "bootstrap-controller",
     "controller to connect to",

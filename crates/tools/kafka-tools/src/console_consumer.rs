@@ -372,7 +372,7 @@ async fn read(
     while limit.is_none_or(|limit| *count < limit) {
         let received = tokio::select! {
             biased;
-            // Signals are polled first. While records keep arriving, the branches after the records' branch never run.
+            // The signal branches must come first. While records keep arriving, later branches are never polled.
             _ = terminated.recv() => {
                 gathered.flush(consumer)?;
                 return Ok(End::Signal(143));
@@ -405,7 +405,7 @@ async fn read(
                 *count += 1;
                 if gathered.is_full() {
                     gathered.flush(consumer)?;
-                    // Signals are received on the command's only thread, and only when it yields.
+                    // Yield so that signals are noticed. The runtime has only this thread to process them.
                     tokio::task::yield_now().await;
                 }
             }

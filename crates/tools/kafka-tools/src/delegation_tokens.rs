@@ -140,7 +140,7 @@ async fn describe(options: &Options, connection: &Connection) -> Result<()> {
             .with_principal_type(owner.kind)
             .with_principal_name(owner.name)
     });
-    // An empty list would select no token.
+    // Without owners, send null, which selects all tokens. An empty list would select none.
     let request = DescribeDelegationTokenRequest::default().with_owners((owners.len() > 0).then(|| owners.collect()));
     let response = connection.connect().await?.call(&request).await?;
     accepted("describing tokens", response.error_code, None)?;
@@ -168,7 +168,7 @@ async fn describe(options: &Options, connection: &Connection) -> Result<()> {
     Ok(())
 }
 
-/// `action` is "renew" or "expire".
+/// Renews or expires a token. `action` is "renew" or "expire".
 async fn change_expiry(action: &str, options: &Options, connection: &Connection) -> Result<()> {
     let hmac = options.value("hmac")?.unwrap_or_default();
     let period = options

@@ -169,7 +169,7 @@ fn listed(text: &str) -> Result<Partitions> {
     })
 }
 
-/// `topic`, `topic:1`, `topic:1-3`, `topic:1-`, `topic:-3`, and each of these without a topic.
+/// Parses one rule: `topic`, `topic:1`, `topic:1-3`, `topic:1-` or `topic:-3`. The topic may be left out.
 fn parse_rule(text: &str) -> Result<Rule> {
     let invalid = || Error::msg(format!("Invalid rule specification: {text}"));
     let (topic, partitions) = text.split_once(':').unwrap_or((text, ""));

@@ -30,7 +30,7 @@ pub(super) const OPTIONS: &[OptionSpec] = &[
 
 const TYPES: [&str; 4] = ["Classic", "Consumer", "Share", "Streams"];
 
-/// Selects groups.
+/// The filter that decides which groups are listed.
 #[derive(Debug)]
 struct Filter<'a> {
     kind: Option<&'static str>,

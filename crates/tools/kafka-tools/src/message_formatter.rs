@@ -15,7 +15,7 @@ const TRANSACTION_LOG: &str = "org.apache.kafka.tools.consumer.TransactionLogMes
 #[derive(Debug)]
 pub(super) enum MessageFormatter {
     Default(LineWriter),
-    /// JSON objects. As in Kafka, nothing separates them.
+    /// Prints `__transaction_state` records as JSON objects. As in Kafka, nothing separates the objects.
     TransactionLog,
 }
 

@@ -117,7 +117,7 @@ fn status_lines(cluster_id: &str, quorum: &PartitionData, nodes: &[Node]) -> Res
     ))
 }
 
-/// `[{"id": 1, "directoryId": "…", "endpoints": ["CONTROLLER://host:9093"]}]`.
+/// Formats replicas like Kafka's tool: `[{"id": 1, "directoryId": "…", "endpoints": ["CONTROLLER://host:9093"]}]`.
 fn replicas(replicas: &[ReplicaState], nodes: &[Node]) -> String {
     let replicas = replicas.iter().map(|replica| {
         let mut text = format!("{{\"id\": {}", replica.replica_id.0);
@@ -146,7 +146,7 @@ fn replicas(replicas: &[ReplicaState], nodes: &[Node]) -> String {
     format!("[{}]", replicas.collect::<Vec<_>>().join(", "))
 }
 
-/// Times are in milliseconds since 1970, or relative to `now` if that is given.
+/// Formats the table of `--replication`. Times are in milliseconds since 1970, or relative to `now` if it is given.
 fn replication_table(quorum: &PartitionData, now: Option<i64>) -> Result<String> {
     let leader = leader(quorum)?;
     let time = |timestamp: i64| match (known(timestamp), now) {

@@ -11,7 +11,7 @@ use anyhow::{Error, Result};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Takes {
     Nothing,
-    /// A value, described by this word.
+    /// A required value. The string is its placeholder in the help text.
     Value(&'static str),
     /// An optional value.
     Optional(&'static str),

@@ -189,7 +189,8 @@ impl LineWriter {
         if self.offset {
             parts.push(format!("Offset:{}", record.offset()).into_bytes());
         }
-        // Kafka's tool doesn't pass these values to its formatter either.
+        // These options print no real values, because Kafka's console consumer doesn't give them to its formatter
+        // either.
         if self.delivery {
             parts.push(b"Delivery:NOT_PRESENT".to_vec());
         }

@@ -94,7 +94,7 @@ impl Called {
     }
 }
 
-/// The tool and its arguments in the arguments of `kafka-run-class`.
+/// Finds a tool by the main class on the command line of `kafka-run-class`. Returns the tool and its arguments.
 fn by_class(arguments: Vec<String>) -> Result<(&'static Tool, Vec<String>)> {
     const USAGE: &str = "USAGE: kafka-run-class [-name servicename] [-loggc] classname [opts]";
     let mut arguments = arguments.into_iter();

@@ -90,8 +90,8 @@ impl Consumers {
     }
 }
 
-/// Waits for readers to close, after the run has checked that every consumer and group reaches the end. A reader that
-/// doesn't stop only gets a note. An unanswered request ends at the socket timeout, so such a reader hangs in librdkafka.
+/// Waits for reader threads to close, after they have read everything. A thread that doesn't stop causes a note, not a
+/// failure. Unanswered requests end at the socket timeout, so such a hang is librdkafka's fault, not the cluster's.
 pub(super) fn join_closing<T>(what: &str, threads: Vec<JoinHandle<T>>, recorder: &Recorder) -> Result<Vec<T>> {
     join(what, threads, |text| recorder.record(Event::Note { text }))
 }
@@ -127,8 +127,8 @@ impl ClientContext for Quiet {
 
 impl ConsumerContext for Quiet {}
 
-/// Records that a position was out of range. With `auto.offset.reset=error`, librdkafka reports this once and then
-/// stops reading the partition. It recovers from all other errors by itself.
+/// Notes in the history that a consumer's offset was out of range. With `auto.offset.reset=error`, librdkafka reports
+/// this once and then stops reading the partition. It recovers from all other errors by itself.
 pub(super) fn note_refusal(recorder: &Recorder, reader: u16, error: &KafkaError) {
     if error.rdkafka_error_code() == Some(RDKafkaErrorCode::AutoOffsetReset) {
         let error = error.to_string();

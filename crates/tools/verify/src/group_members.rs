@@ -80,7 +80,8 @@ impl GroupMembers {
         })
     }
 
-    /// Stops churn. A member that leaves before it gets its partitions would read nothing.
+    /// Stops members from leaving and rejoining their groups. A member that leaves before it gets partitions reads
+    /// nothing.
     pub(super) fn settle(&self) {
         self.stay.store(true, Ordering::Relaxed);
     }
@@ -105,9 +106,9 @@ impl GroupMembers {
     }
 }
 
-/// Commits offset 0 of every partition before the groups have members. Without a committed offset, members request
-/// the first one, and librdkafka 2.12 has a bug there: a late response from a paused former leader resets the
-/// position to the start. It also makes the check simple, because every position reset is a violation.
+/// Commits offset 0 of every partition before the groups have members. Otherwise members would look up the earliest
+/// offset, where librdkafka 2.12 has a bug: a late response from a paused former leader resets the position to the
+/// start. With these commits, the check can also treat every position reset as a violation.
 fn commit_beginnings(plan: &Plan) -> Result<()> {
     for group in 0..plan.groups {
         let consumer: BaseConsumer<Quiet> = plan.connection.create(&plan.consumer(&plan.group(group)), Quiet)?;
@@ -158,12 +159,12 @@ pub(super) fn note_committed(plan: &Plan, recorder: &Recorder) -> Result<()> {
     Ok(())
 }
 
-/// Notes assignments and revocations, in the order of the member's reads.
+/// The librdkafka context of a group member. It records assignments and revocations in order with the member's reads.
 struct Member {
     recorder: Recorder,
     reader: u16,
     runs: Mutex<ReadRuns>,
-    /// Partitions that were assigned or revoked since the last call.
+    /// Partitions that were assigned or revoked since the member's loop last emptied this list.
     moved: Mutex<Vec<i32>>,
 }
 
@@ -178,8 +179,8 @@ impl Member {
 }
 
 impl ClientContext for Member {
-    /// librdkafka reports a position reset only as a warning in its log. Without it, the cause of decreasing offsets
-    /// is unknown.
+    /// Copies librdkafka's log to the history. Only that log shows position resets, which explain why offsets go
+    /// back.
     fn log(&self, _level: RDKafkaLogLevel, facility: &str, message: &str) {
         let text = format!("reader {}: {facility} {message}", self.reader);
         self.recorder.record(Event::Note { text });
@@ -282,7 +283,7 @@ impl Consuming {
                 context.runs().flush();
                 for (partition, offset) in std::mem::take(&mut read) {
                     if self.commit(partition, offset)? == CommitOutcome::NotAcked {
-                        // Retry, unless the partition is revoked before.
+                        // Keep the offset for the next commit. It is dropped if the partition is revoked first.
                         read.insert(partition, offset);
                     }
                 }

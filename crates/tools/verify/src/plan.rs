@@ -8,7 +8,7 @@ use anyhow::Result;
 use rdkafka::ClientConfig;
 use rdkafka::config::RDKafkaLogLevel;
 
-/// It is longer than any fault. After this time the outcome of a record is unknown.
+/// The producers' delivery timeout, longer than any fault. A record that times out has an unknown outcome.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(120);
 /// After this time without a response, a client uses another broker.
 const REQUEST_TIMEOUT_MS: u32 = 10_000;
@@ -65,16 +65,17 @@ impl Plan {
         for (key, value) in &self.properties {
             config.set(key, value);
             if key == "debug" {
-                // Both librdkafka and the `rdkafka` crate filter the log. This opens the crate's filter.
+                // Both librdkafka and the `rdkafka` crate filter log lines by level. This makes the crate pass all
+                // lines.
                 config.set_log_level(RDKafkaLogLevel::Debug);
             }
         }
         config
     }
 
-    /// The properties of an idempotent producer. Each producer has another codec and batch size. It sends one request
-    /// at a time because of a bug in librdkafka 2.12 (issue 4953): with several requests, a refused one starts a new
-    /// producer epoch for all partitions. Records that other partitions have already written are then sent again.
+    /// The properties of an idempotent producer. Producers differ in codec and batch size. Each sends one request at a
+    /// time, because of a bug in librdkafka 2.12 (issue 4953). With several requests in flight, a refused one starts a
+    /// new producer epoch for all partitions. Records that other partitions have already written are then sent again.
     pub(super) fn producer(&self, number: u16) -> ClientConfig {
         const CODECS: [&str; 5] = ["none", "lz4", "zstd", "snappy", "gzip"];
         const LINGERS_MS: [&str; 4] = ["5", "0", "20", "1"];

@@ -22,15 +22,15 @@ use super::recorder::Recorder;
 
 /// The limit of records of one producer that wait for an acknowledgement in one partition.
 const IN_FLIGHT: usize = 1_000;
-/// The limit for all partitions together. It is just below the size of librdkafka's queue.
+/// The limit of one producer's unacknowledged records in all partitions. It is just below librdkafka's queue size.
 const IN_FLIGHT_OF_ALL: usize = 90_000;
 /// The pause between two rounds of bursts.
 const PAUSE: Duration = Duration::from_millis(4);
-/// After a delay, a producer catches up with at most this time's records.
+/// After a delay, a producer catches up on at most this much time, so that it doesn't send a flood of records.
 const BACKLOG: Duration = Duration::from_millis(100);
 /// The most records in a burst, which goes to one partition.
 const BURST_MAX: u32 = 50;
-/// The records per round without a rate limit. Partitions at their limit of waiting records skip a burst.
+/// The records per round if there is no rate limit. A partition with too many unacknowledged records skips its burst.
 const UNLIMITED: f64 = 2_000.0;
 /// Acknowledgements within this time are combined into one event.
 const ONE_EVENT_US: u64 = 200;
@@ -100,7 +100,7 @@ struct Answers {
     open: Mutex<Option<Open>>,
 }
 
-/// Acknowledgements that may get combined with the next ones.
+/// Consecutive acknowledgements that aren't in the history yet, because later ones may join the same event.
 #[derive(Debug)]
 struct Open {
     us: u64,
@@ -180,8 +180,8 @@ impl Answers {
     }
 }
 
-/// Whether the error proves that a record isn't in the log. That is so only if the broker refused the request itself.
-/// After other errors, an earlier attempt may have been written, with a lost response.
+/// Whether the error proves that a record isn't in the log. Only a refusal of the request itself proves that. After
+/// other errors, an earlier attempt may have been written and its response lost.
 fn is_refusal(error: &KafkaError) -> bool {
     matches!(
         error.rdkafka_error_code(),

@@ -7,10 +7,10 @@ use rdkafka::message::BorrowedMessage;
 
 use super::recorder::Recorder;
 
-/// The most records in a run, so that it is soon written to the history.
+/// The most consecutive records that are combined into one history event, so that reads reach the history soon.
 const RUN_MAX: u32 = 1_000;
 
-/// The runs of one reader.
+/// Combines the consecutive records that one reader consumes into events for the history.
 #[derive(Debug)]
 pub(super) struct ReadRuns {
     recorder: Recorder,
@@ -57,7 +57,7 @@ impl ReadRuns {
         }
     }
 
-    /// Writes the open run to the history.
+    /// Writes the records collected so far to the history, as one event.
     pub(super) fn flush(&mut self) {
         if let Some(open) = self.open.take() {
             let event = Event::Read {

@@ -32,7 +32,7 @@ pub(super) struct Counters {
     /// The number of consumed records, by consumer or group. Members of a group share a counter, because some may
     /// have no partition.
     read_by: Vec<AtomicU64>,
-    /// The index in `read_by`, by reader.
+    /// For each reader, the index of its counter in `read_by`.
     reader_places: Vec<usize>,
 }
 
@@ -70,7 +70,7 @@ impl Counters {
     }
 }
 
-/// The ledger and the timeline of a history.
+/// The state built from a history: the ledger checks the guarantees, and the timeline holds the figures over time.
 #[derive(Debug)]
 pub(super) struct Recorded {
     pub(super) ledger: Ledger,
@@ -81,7 +81,7 @@ pub(super) struct Recorded {
 #[derive(Debug, Clone)]
 pub(super) struct Recorder {
     began: Instant,
-    /// `None` ends the history.
+    /// The queue to the recorder's thread. Sending `None` ends the history.
     sender: SyncSender<Option<Entry>>,
     pub(super) counters: Arc<Counters>,
 }

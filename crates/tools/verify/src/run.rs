@@ -26,7 +26,7 @@ const CATCH_UP_WITHIN: Duration = Duration::from_secs(90);
 /// The pause between two checks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The conditions that end a run. The first one counts.
+/// The conditions that end a run. The run ends as soon as one is met.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct EndConditions {
     pub(super) duration: Option<Duration>,
@@ -151,7 +151,7 @@ impl Run<'_> {
                 return Ok(());
             }
             if recording.is_finished() || producers.any_ended() {
-                // The error is returned when the thread is joined.
+                // A thread has failed. Its error is returned later, when the thread is joined.
                 return Ok(());
             }
             self.stop.wait(CHECK_INTERVAL);
@@ -168,7 +168,7 @@ impl Run<'_> {
             .map(|duration| part(elapsed.as_secs_f64(), duration.as_secs_f64()));
         let acked = counters.acked.load(Ordering::Relaxed) as f64;
         let by_records = enough.records.map(|records| part(acked, records as f64));
-        // At most 99 %, because the injector ends the run after the last fault.
+        // Progress by faults stays below 100 %, because the injector itself ends the run when the last fault is over.
         let faults = counters.faults.load(Ordering::Relaxed) as f64;
         let by_faults = enough.faults.map(|all| part(faults, f64::from(all)).min(0.99));
         [by_time, by_records, by_faults]

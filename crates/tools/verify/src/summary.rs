@@ -85,7 +85,7 @@ pub(super) struct KindSummary {
     pub(super) faults: usize,
     /// The longest time until all replicas were in sync.
     pub(super) whole_after_s: Option<f64>,
-    /// The median of the longest gaps of the faults.
+    /// The median, over these faults, of each fault's longest time without an acknowledgement.
     pub(super) median_gap_ms: f64,
     pub(super) longest_gap_ms: f64,
 }
@@ -213,7 +213,7 @@ impl Summary {
         lines.join("\n")
     }
 
-    /// The numbers of transactions and of their kills, or the reason that there are none.
+    /// The summary's lines about transactions and the node kills during them, or the reason why none were checked.
     pub(super) fn transaction_lines(&self) -> Vec<String> {
         let Some(totals) = &self.totals.transactions else {
             let reason = self.without_transactions.iter();

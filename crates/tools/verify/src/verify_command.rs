@@ -34,8 +34,8 @@ use super::transactions::check_support;
 const DURATION: Duration = Duration::from_secs(60);
 /// The default number of nodes in a test cluster.
 const OWN_NODES: u16 = 3;
-/// These settings delay acknowledgements until records are synced. One is for the topic, the other for
-/// `__consumer_offsets`, which can only be configured on the brokers.
+/// These settings delay acknowledgements until records are synced. The topic config is for the run's topic. The broker
+/// config is for `__consumer_offsets`, which can only be configured there.
 const TOPIC_FLUSH: &str = "flush.messages";
 const BROKER_FLUSH: &str = "log.flush.interval.messages=1";
 
@@ -189,7 +189,8 @@ impl VerifyArgs {
         let mut progress = Progress::begin();
         let own = self.start_test_cluster(&out, &stop, &mut progress)?;
         let admin = own.connection(&self.connection, ADMIN)?;
-        // An exit during the run would leave its faults in place. Wrong credentials already fail the first request.
+        // A refused login only causes a warning, because exiting during the run would leave injected faults in place.
+        // Wrong credentials have already failed the first request.
         let clients = own.connection(&self.connection, APP)?.on_refusal(OnRefusal::Warn);
         let mut plan = self.plan(run, clients);
         check_plan(&plan)?;
@@ -467,7 +468,8 @@ fn write_files(out: &Path, summary: &Summary, timeline: &Timeline) -> Result<()>
     write_report(&out.join(REPORT_FILE), summary, timeline)
 }
 
-/// Starts the list of mounts, processes and networks of this run. Without the list, the run continues with a warning.
+/// Starts the list of this run's mounts, processes and networks, for cleaning up. If that fails, the run continues with
+/// a warning.
 fn begin_trail() -> Trail {
     Trail::begin().unwrap_or_else(|error| {
         note(&format!(

@@ -26,7 +26,7 @@ pub struct Deliveries {
 }
 
 impl Deliveries {
-    /// No reports yet. With `verbose`, each delivered record is printed on standard output.
+    /// Starts to count from zero. With `verbose`, each delivered record is printed on standard output.
     pub fn new(verbose: bool) -> Self {
         Self {
             verbose,
@@ -49,7 +49,7 @@ impl Deliveries {
 
 impl ClientContext for Deliveries {
     fn log(&self, _level: RDKafkaLogLevel, _facility: &str, _message: &str) {
-        // Every failed record has its own delivery report with the error.
+        // Errors of the client are ignored, because each failed record gets a delivery report with its error.
     }
 
     fn error(&self, error: KafkaError, reason: &str) {

@@ -32,7 +32,7 @@ impl<R: BufRead> InputLines<R> {
         }
         let is_ended = line.pop_if(|last| *last == b'\n').is_some();
         if self.number == 0 {
-            // Reading the next byte may block, so it is read only if the line can be UTF-16.
+            // Peeking at the next byte may block, so do it only if the line so far looks like UTF-16.
             if is_ended && is_first_line_of_utf16(&line, Some(0)) {
                 let next = self.input.fill_buf().context(unreadable)?.first().copied();
                 if is_first_line_of_utf16(&line, next) {

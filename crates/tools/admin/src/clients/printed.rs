@@ -15,8 +15,8 @@ use super::quiet::Quiet;
 
 /// The buffer is flushed at this size, or as soon as no further record is waiting.
 const BUFFER_BYTES: usize = 64 * 1024;
-/// The buffer is also flushed after this many records. Records without bytes never fill it, and signals are handled
-/// only between flushes.
+/// The buffer is also flushed after this many records. Otherwise empty records would never cause a flush, and signals
+/// are handled only between flushes.
 const RECORDS_MAX: usize = 10_000;
 
 /// Records since the last flush.

@@ -10,7 +10,8 @@ use super::unreachable_note::UnreachableNote;
 /// librdkafka requires a `group.id` even without a group. A consumer with this one never joins or commits.
 pub const NO_GROUP: &str = "klamm-consume-without-group";
 
-/// Whether ACLs refuse the consumer's group. librdkafka also asks for the coordinator of [`NO_GROUP`], but reads without it.
+/// Whether ACLs deny access to the consumer's group. A consumer with [`NO_GROUP`] can get this error too, because
+/// librdkafka looks up its coordinator. That consumer can still read.
 pub fn is_group_refused(error: &KafkaError) -> bool {
     error.rdkafka_error_code() == Some(RDKafkaErrorCode::GroupAuthorizationFailed)
 }

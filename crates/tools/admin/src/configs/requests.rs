@@ -38,7 +38,7 @@ pub struct ConfigEntry {
     pub synonyms: Vec<ConfigSynonym>,
 }
 
-/// One of several values for a configuration. It applies if those before it are removed.
+/// The value of a configuration from one source. It takes effect if all values with higher precedence are removed.
 #[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ConfigSynonym {

@@ -30,7 +30,7 @@ impl ResourceType {
         }
     }
 
-    /// The name in messages.
+    /// The type's name in messages for the user.
     pub fn name(self) -> &'static str {
         match self {
             Self::Topic => "topic",

@@ -12,7 +12,7 @@ use super::offsets::{TopicPartition, topic_name};
 use crate::brokers::Brokers;
 use crate::error_advice::refusal;
 
-/// Newer versions identify topics by id only.
+/// The newest OffsetCommit version to send. Newer versions identify topics by id only.
 const COMMIT_VERSION_MAX: i16 = 9;
 
 /// Commits offsets for a group without members.

@@ -21,14 +21,14 @@ use crate::error_advice::refusal;
 /// A topic's name and a partition's number.
 pub type TopicPartition = (String, i32);
 
-/// By partition: the offset, `None` if there is no such record, or Kafka's error code.
+/// The result of ListOffsets by partition: the offset, `None` if no record matches, or Kafka's error code.
 pub type FoundOffsets = BTreeMap<TopicPartition, Result<Option<i64>, i16>>;
 
-/// ListOffsets: the log start offset.
+/// The special timestamp that asks ListOffsets for the log start offset.
 pub const EARLIEST: i64 = -2;
-/// ListOffsets: the high watermark, or the last stable offset for `read_committed`.
+/// The special timestamp that asks ListOffsets for the high watermark (the last stable offset for `read_committed`).
 pub const LATEST: i64 = -1;
-/// Newer versions identify topics by id only.
+/// The newest OffsetFetch version to send. Newer versions identify topics by id only.
 const OFFSET_FETCH_VERSION_MAX: i16 = 9;
 const FETCH_VERSION_MAX: i16 = 12;
 /// The replica id of a client.
@@ -95,8 +95,8 @@ async fn fetch_offsets(
     Ok(committed)
 }
 
-/// Asks for the leader of each partition. Call it after the coordinator has answered, because a coordinator that died
-/// meanwhile may have led partitions, too.
+/// Requests the leader of each partition. Call it after the group's coordinator has answered. If a coordinator died
+/// during that wait, its broker's partitions have new leaders, too.
 pub async fn current_leaders(brokers: &mut Brokers) -> Result<BTreeMap<TopicPartition, i32>> {
     retrying(brokers, async |brokers| Ok(leaders(&brokers.refresh(None).await?))).await
 }

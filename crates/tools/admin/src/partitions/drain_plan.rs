@@ -79,7 +79,7 @@ pub fn plan_drain(broker: i32, others: &BTreeMap<i32, Candidate>, partitions: &[
         .iter()
         .filter(|partition| partition.replicas.contains(&broker))
         .collect();
-    // The largest go first, because small replicas still fit when little space is left.
+    // Place the largest replicas first, because small ones still fit when little space is left.
     leaving.sort_by(|one, other| other.bytes.cmp(&one.bytes).then_with(|| one.place.cmp(&other.place)));
     for partition in leaving {
         let leads = partition.replicas.first() == Some(&broker);

@@ -32,7 +32,7 @@ pub struct LogDirReplica {
     pub place: TopicPartition,
     /// The size of its log in bytes.
     pub size: i64,
-    /// The number of records that it lags.
+    /// The number of offsets by which this replica lags.
     pub offset_lag: i64,
     /// Whether it is a future replica, which will replace the replica in another directory.
     pub is_future: bool,

@@ -32,20 +32,20 @@ const VERSION_WITH_FACTOR: i16 = 1;
 pub struct Moves<'a> {
     /// The new replicas of each partition.
     pub targets: &'a BTreeMap<TopicPartition, Vec<i32>>,
-    /// Partitions with a running reassignment to their target. They need no request.
+    /// Partitions that are already being reassigned to their target replicas. They need no new request.
     pub begun: BTreeSet<TopicPartition>,
     /// The highest number of reassignments at a time.
     pub at_once: usize,
-    /// Whether targets may have more or fewer replicas. Old controllers ignore `false`.
+    /// Whether a reassignment may change the replication factor. Controllers without KIP-860 always allow it.
     pub factor_may_change: bool,
-    /// The end of the wait. `None` waits for the last reassignment.
+    /// When to stop waiting. With `None`, the wait lasts until all reassignments have ended.
     pub deadline: Option<Instant>,
 }
 
-/// The results.
+/// The outcome of the reassignments, by partition.
 #[derive(Debug, Default)]
 pub struct Moved {
-    /// Partitions on their targets.
+    /// Partitions that now have their target replicas.
     pub done: BTreeSet<TopicPartition>,
     /// Reassignments that the controller refused.
     pub refused: BTreeMap<TopicPartition, Error>,
@@ -115,12 +115,13 @@ pub async fn carry_out(connection: &Connection, brokers: &mut Brokers, moves: Mo
     })
 }
 
-/// Running reassignments. Pure: it gets the controller's list and the brokers' metadata.
+/// Tracks running reassignments without any I/O. The caller passes in the controller's list and the brokers' metadata.
 #[derive(Debug)]
 struct UnderWay<'a> {
     targets: &'a BTreeMap<TopicPartition, Vec<i32>>,
     moving: BTreeSet<TopicPartition>,
-    /// Partitions that left the controller's list and aren't on their targets yet, each with the time when it left.
+    /// Partitions whose reassignment has ended, but whose metadata doesn't show the target replicas yet. The value is
+    /// the time when the end was noticed.
     settling: BTreeMap<TopicPartition, Instant>,
     done: BTreeSet<TopicPartition>,
     missed: BTreeMap<TopicPartition, Error>,
@@ -145,7 +146,7 @@ impl<'a> UnderWay<'a> {
         self.moving.iter().chain(self.settling.keys()).cloned().collect()
     }
 
-    /// Handles the controller's list. Reassignments that are missing in it have ended.
+    /// Handles a ListPartitionReassignments result. A reassignment that is no longer listed has ended.
     fn on_listed(&mut self, listed: BTreeSet<TopicPartition>, now: Instant) {
         self.settling.retain(|place, _| !listed.contains(place));
         for place in self.moving.difference(&listed) {
@@ -225,7 +226,7 @@ mod tests {
         let start = Instant::now();
         under_way.on_listed(BTreeSet::from([place(3)]), start);
         assert_eq!(under_way.moving, BTreeSet::from([place(3)]));
-        // The broker has old metadata for 1 and doesn't know 2.
+        // The broker has old metadata for partition 1 and doesn't know partition 2.
         let mut found = BTreeMap::from([(place(0), vec![4, 2, 3]), (place(1), vec![4, 2, 3, 1])]);
         under_way.on_metadata(&found, start);
         assert_eq!(under_way.done, BTreeSet::from([place(0)]));
@@ -235,7 +236,7 @@ mod tests {
         under_way.on_listed(BTreeSet::from([place(3)]), start);
         under_way.on_metadata(&found, start);
         assert!(under_way.done.contains(&place(1)));
-        // The reassignment of 3 is cancelled, and 2 is deleted.
+        // The reassignment of partition 3 is cancelled, and partition 2 is deleted.
         let later = start + SETTLED_WITHIN;
         under_way.on_listed(BTreeSet::new(), start);
         found.insert(place(3), vec![1, 2, 3]);

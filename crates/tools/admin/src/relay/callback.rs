@@ -22,10 +22,11 @@ use super::route::Route;
 /// The properties that give a client brokers while it is created.
 const BROKER_KEYS: [&str; 3] = ["bootstrap.servers", "metadata.broker.list", "test.mock.num.brokers"];
 
-/// The route of each client, found by the address of the client's context. The callback gets only that address.
+/// The connection settings of each client, found by the pointer to its context. librdkafka passes only that pointer to
+/// the connect callback.
 static ROUTES: Mutex<Vec<(Weak<dyn Send + Sync>, Route)>> = Mutex::new(Vec::new());
 
-/// Creates a client whose connections all take this route.
+/// Creates a librdkafka client whose connections all go through relays with the TLS and SASL of this route.
 pub(super) fn create_relayed<C: ClientContext + 'static, T: LibrdkafkaClient<C>>(
     config: &ClientConfig,
     context: C,
@@ -57,7 +58,7 @@ pub(super) fn create_relayed<C: ClientContext + 'static, T: LibrdkafkaClient<C>>
     Ok(client)
 }
 
-/// Returns 0 or an `errno`. It must not block, because librdkafka holds the broker's lock.
+/// librdkafka's `connect_cb`. Returns 0 or an `errno`. It must not block, because librdkafka holds the broker's lock.
 unsafe extern "C" fn connect(
     socket: c_int,
     _resolved: *const libc::sockaddr,

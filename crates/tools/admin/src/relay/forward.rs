@@ -12,9 +12,9 @@ use wire::{ApiKey, FrameReader};
 
 /// The size of all buffers. It is that of a full batch, so that a batch needs few system calls.
 pub(super) const BUFFER_BYTES: usize = 1024 * 1024;
-/// The largest `message.max.bytes` of librdkafka is below this.
+/// The size limit of a relayed request or response. It is above librdkafka's largest `message.max.bytes`.
 const FRAME_BYTES_MAX: usize = 1024 * 1024 * 1024;
-/// The time limit for the responses before a re-authentication. By default, JoinGroup can take five minutes.
+/// How long a re-authentication waits for outstanding responses. By default, JoinGroup can take five minutes.
 const RESPONSES_WITHIN: Duration = Duration::from_secs(600);
 
 /// Copies bytes until one side closes.
@@ -48,7 +48,7 @@ pub(super) async fn forward_bytes(
     }
 }
 
-/// The requests of a connection whose session has a lifetime (KIP-368).
+/// Forwards the requests of a connection whose SASL session expires and needs re-authentication (KIP-368).
 pub(super) struct Requests {
     reader: FrameReader,
     /// The request that waits for the re-authentication.
@@ -57,7 +57,7 @@ pub(super) struct Requests {
 }
 
 impl Requests {
-    /// Without `has_acks`, Produce requests get no response.
+    /// `has_acks` is false for a producer with acks=0, whose Produce requests get no response.
     pub(super) fn new(has_acks: bool) -> Self {
         Self {
             reader: FrameReader::new(FRAME_BYTES_MAX),

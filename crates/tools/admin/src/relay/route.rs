@@ -21,7 +21,7 @@ const LOGIN_WITHIN: Duration = Duration::from_secs(10);
 /// The time limit of [`finish`].
 const FINISH_WITHIN: Duration = Duration::from_secs(30);
 
-/// The relays have their own threads, because commands block theirs in calls of librdkafka.
+/// The runtime of the relays. It has its own threads, because a command's thread blocks in calls to librdkafka.
 static RUNTIME: LazyLock<io::Result<Runtime>> =
     LazyLock::new(|| Builder::new_multi_thread().thread_name("relay").enable_all().build());
 
@@ -50,14 +50,15 @@ pub(super) struct Route {
 }
 
 impl Route {
-    /// Starts a relay to the broker, and returns librdkafka's end at once. Any failure closes the other end.
+    /// Starts a relay to the broker, and returns librdkafka's end of the socket pair at once. If the relay fails later,
+    /// librdkafka sees a closed connection.
     pub(super) fn open(self, host_and_port: &str) -> io::Result<net::UnixStream> {
         let runtime = RUNTIME.as_ref().map_err(io::Error::kind)?;
         let (theirs, ours) = net::UnixStream::pair()?;
         for end in [&theirs, &ours] {
             end.set_nonblocking(true)?;
             SockRef::from(end).set_send_buffer_size(BUFFER_BYTES)?;
-            // librdkafka reads at most this size at once.
+            // librdkafka limits each read to the size of the socket's receive buffer.
             SockRef::from(end).set_recv_buffer_size(BUFFER_BYTES)?;
         }
         let address = with_brackets(host_and_port);
@@ -137,7 +138,7 @@ pub fn finish() -> Result<()> {
     Ok(())
 }
 
-/// librdkafka joins a host from Metadata with its port, and adds no brackets to an IPv6 address.
+/// Puts brackets around an IPv6 host. librdkafka leaves them out when it joins a host from Metadata with its port.
 fn with_brackets(host_and_port: &str) -> String {
     match host_and_port.rsplit_once(':') {
         Some((host, port)) if host.contains(':') && !host.starts_with('[') => format!("[{host}]:{port}"),

@@ -77,7 +77,7 @@ impl PartitionDescription {
         let Some(moving) = moving else {
             return self.replicas.len();
         };
-        // The reassignment may have ended between the two requests.
+        // The reassignment may have ended between the request for the topic and the request for the reassignments.
         let mut changing = moving.adding.iter().chain(&moving.removing);
         if changing.any(|id| self.replicas.contains(id)) {
             moving.replicas.len() - moving.adding.len()

@@ -78,7 +78,7 @@ struct Measured {
     throughput: Throughput,
     /// The time from a transaction's first request to the response to its commit.
     latency_ms: Option<Percentiles>,
-    /// The time of EndTxn alone.
+    /// The latency of the EndTxn request alone.
     commit_ms: Option<Percentiles>,
 }
 

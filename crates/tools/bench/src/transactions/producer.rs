@@ -29,7 +29,7 @@ const TRANSACTION: i8 = 1;
 const FIND_COORDINATOR_VERSION: i16 = 3;
 /// The last version of AddPartitionsToTxn for clients.
 const ADD_PARTITIONS_VERSION: i16 = 3;
-/// The versions with which requests switch to the protocol of KIP-890.
+/// The first version of each request that uses the transaction protocol of KIP-890.
 const PRODUCE_V2_FROM: i16 = 12;
 const OFFSET_COMMIT_V2_FROM: i16 = 5;
 const END_V2_FROM: i16 = 5;
@@ -49,7 +49,8 @@ pub(super) struct Load {
 }
 
 impl Load {
-    /// The newest version of a request that belongs to the run's protocol.
+    /// The highest request version for the run's transaction protocol. `v2_from` is the request's first KIP-890
+    /// version.
     fn newest(&self, v2_from: i16) -> i16 {
         match self.version {
             TransactionVersion::V1 => v2_from - 1,

@@ -43,7 +43,7 @@ struct Answer {
     allowed: bool,
     reason: String,
     acl: Option<serde_json::Value>,
-    /// Unknown facts that would change the answer.
+    /// Conditions that would change the answer, but that this command can't check, such as being a super user.
     unless: Vec<String>,
 }
 
@@ -82,7 +82,7 @@ impl CheckArgs {
     }
 }
 
-/// Decides with the authorizer's defaults, because no broker shows its settings.
+/// Runs the authorizer on the ACLs. It assumes the default settings, because brokers don't reveal their own.
 fn decide(acls: &[Acl], user: &str, host: Option<IpAddr>, action: Action<'_>) -> Answer {
     let authorizer = StandardAuthorizer::new(Vec::new(), false);
     let principal = Principal { name: user.to_owned() };
@@ -95,8 +95,8 @@ fn decide(acls: &[Acl], user: &str, host: Option<IpAddr>, action: Action<'_>) ->
         host: host.to_owned(),
         ..acl.clone()
     };
-    // If the client's host is unknown, ACLs for specific hosts get a host name, which matches no client. They aren't
-    // dropped, because the authorizer treats a resource without any ACL differently.
+    // If the client's host is unknown, ACLs for specific hosts must not match, so they get the dummy host "elsewhere".
+    // They aren't dropped, because the authorizer treats a resource without any ACL differently.
     let known: Acls = acls
         .iter()
         .map(|acl| with_host(acl, if is_open(acl) { "elsewhere" } else { &acl.host }))

@@ -78,7 +78,7 @@ impl Selection {
     }
 }
 
-/// The values, or a single `None` if there are none.
+/// The values for one field of ACL filters. An empty list gives a single `None`, which matches any value.
 fn each_or_any<T>(values: Vec<T>) -> impl Iterator<Item = Option<T>> {
     let any = values.is_empty().then_some(None);
     values.into_iter().map(Some).chain(any)

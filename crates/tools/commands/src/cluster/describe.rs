@@ -108,7 +108,8 @@ fn nodes(cluster: &ClusterDescription) -> String {
     table(&header, rows)
 }
 
-/// A dead broker stays unfenced while no controller is active, so only its answer to this command proves that it is alive.
+/// The broker's state for the table. Without an active controller, a dead broker stays unfenced. Then only its answer
+/// to this command proves that it is alive.
 fn broker_state(node: &NodeDescription, quorum: &QuorumState) -> &'static str {
     match (node.fenced, quorum) {
         (Some(true), _) => "fenced",
@@ -118,7 +119,7 @@ fn broker_state(node: &NodeDescription, quorum: &QuorumState) -> &'static str {
     }
 }
 
-/// The number of partitions and the first few names. `command` lists all.
+/// The number of partitions and the first few names. `command` is the command that lists all of them.
 fn count(names: &[String], command: &str) -> String {
     const SHOWN: usize = 5;
     let shown: Vec<&str> = names.iter().take(SHOWN).map(String::as_str).collect();

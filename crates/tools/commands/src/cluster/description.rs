@@ -40,7 +40,7 @@ pub(super) struct ClusterDescription {
     pub(super) metadata_high_watermark: Option<i64>,
     pub(super) nodes: Vec<NodeDescription>,
     pub(super) partitions: PartitionHealth,
-    /// Most urgent first.
+    /// The problems that an operator must solve, the most urgent first.
     pub(super) needs_care: Vec<Care>,
     #[serde(skip)]
     pub(super) quorum: QuorumState,
@@ -49,7 +49,7 @@ pub(super) struct ClusterDescription {
 /// The metadata quorum, as far as the cluster describes it.
 #[derive(Debug, Default)]
 pub(super) enum QuorumState {
-    /// The cluster doesn't describe it.
+    /// The cluster doesn't describe its quorum.
     #[default]
     Unknown,
     /// No controller is active.
@@ -57,7 +57,7 @@ pub(super) enum QuorumState {
     /// A controller is active.
     Led {
         voters: Vec<QuorumReplica>,
-        /// Controllers that follow the quorum without a vote. Brokers that follow it can't become voters.
+        /// Controllers that follow the quorum without a vote. Brokers are left out, because they can't become voters.
         observers: Vec<i32>,
     },
 }
@@ -99,11 +99,11 @@ pub(super) struct PartitionHealth {
     pub(super) topics: usize,
     pub(super) partitions: usize,
     pub(super) under_replicated: Vec<String>,
-    /// No leader: writes and reads fail.
+    /// Partitions without a leader. Writes and reads fail.
     pub(super) offline: Vec<String>,
-    /// Too few in-sync replicas: writes with `acks=all` are refused.
+    /// Partitions with fewer in-sync replicas than their min ISR. Writes with `acks=all` are refused.
     pub(super) under_min_isr: Vec<String>,
-    /// Being reassigned.
+    /// Partitions that are being reassigned.
     pub(super) moving: Vec<String>,
     /// Nodes whose replicas are out of sync.
     #[serde(skip)]
@@ -130,7 +130,7 @@ pub(super) struct LogDirHealth {
 }
 
 impl ClusterDescription {
-    /// Asks the cluster.
+    /// Collects the description from the cluster.
     pub(super) async fn ask(connection: &Connection) -> Result<Self> {
         let mut cluster = connection.connect().await?;
         let mut description = describe_brokers(&mut cluster).await?;
@@ -300,7 +300,7 @@ impl PartitionHealth {
                 let name = || format!("{}-{}", topic.topic, partition.partition);
                 let moving = moving.get(&(topic.topic.clone(), partition.partition));
                 let is_under_replicated = partition.is_under_replicated(moving);
-                // Brokers require no more replicas than the partition has.
+                // Brokers cap `min.insync.replicas` at the partition's number of replicas.
                 let is_under_min_isr = partition.isr.len() < min_isr.min(partition.replicas.len());
                 if moving.is_some() {
                     health.moving.push(name());
@@ -331,7 +331,7 @@ impl LogDirHealth {
         for replica in &directory.replicas {
             *sizes.entry(&replica.place.0).or_default() += replica.size;
         }
-        // Internal topics are compacted, so a shorter retention frees no space.
+        // Leave out internal topics. They are compacted, so advising a shorter retention would free no space.
         sizes.retain(|topic, _| !topic.starts_with("__"));
         let largest = sizes.into_iter().max_by_key(|(_, size)| *size);
         Self {

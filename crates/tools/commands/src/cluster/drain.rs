@@ -72,10 +72,10 @@ impl DrainArgs {
             remaining: Vec::new(),
         };
         let mut failures: BTreeMap<TopicPartition, String> = BTreeMap::new();
-        // The last round only checks.
+        // The extra last round starts no moves. It only checks whether the broker is empty.
         for round in 0..=ROUNDS_MAX {
-            // Reassignments are read before the metadata. If a move ends in between, both still name the same final
-            // replicas.
+            // Read the reassignments before the metadata. If a reassignment ends between the two requests, the computed
+            // final replicas are still right.
             let moving = list_reassignments(&mut Brokers::reach(&self.connection).await?, None).await?;
             let (mut brokers, metadata) = Brokers::of(&self.connection).await?;
             let partitions = placed(&mut brokers, &metadata, &moving, self.broker).await;
@@ -215,7 +215,7 @@ fn origin(place: &TopicPartition, moving: &[Reassignment], partitions: &[PlacedP
         .unwrap_or_default()
 }
 
-/// The free space in the broker's fullest directory, because the broker chooses the directory of a new replica.
+/// The free space in the broker's fullest log directory. The broker may put a new replica into any of its directories.
 async fn room(brokers: &mut Brokers, broker: i32) -> Option<u64> {
     match describe_log_dirs(brokers, broker).await {
         Ok(directories) => {

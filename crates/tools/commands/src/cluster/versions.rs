@@ -32,7 +32,7 @@ pub struct VersionsArgs {
 pub(super) struct Versions {
     /// The cluster's level: the set of formats that all its nodes write.
     pub(super) level: u32,
-    /// The highest level of any node.
+    /// The highest level (set of formats) that any node supports.
     pub(super) newest_level: u32,
     /// The nodes that aren't known to support `newest_level`.
     pub(super) waiting_for: Vec<i32>,
@@ -141,7 +141,7 @@ impl Versions {
         }
     }
 
-    /// What the newest level enables.
+    /// A sentence that names the features which finishing the upgrade enables.
     pub(super) fn gain(&self) -> String {
         let level = Level(self.newest_level);
         format!(
@@ -150,7 +150,7 @@ impl Versions {
         )
     }
 
-    /// The state and the next step.
+    /// A text for the operator: the state of the upgrade and the next step.
     pub(super) fn summary(&self) -> String {
         let state = format!("The cluster is at level {}.", self.level);
         if self.level == self.newest_level {

@@ -42,7 +42,7 @@ pub struct AlterArgs {
 struct AlteredResource {
     #[serde(rename = "type")]
     kind: &'static str,
-    /// Empty for the defaults of all brokers.
+    /// The resource's name. It is empty for the defaults of all brokers.
     name: String,
     changes: Vec<String>,
     altered: bool,

@@ -32,7 +32,7 @@ pub struct DescribeArgs {
 struct DescribedResource {
     #[serde(rename = "type")]
     kind: &'static str,
-    /// Empty for the defaults of all brokers.
+    /// The resource's name. It is empty for the defaults of all brokers.
     name: String,
     configs: Vec<ConfigEntry>,
 }
@@ -74,7 +74,7 @@ fn own_source(kind: ResourceType) -> &'static str {
     }
 }
 
-/// All resources of a type: existing ones, and missing ones that have configurations.
+/// The names of all resources of a type, including those that don't exist but still have configurations.
 async fn names(connection: &Connection, kind: ResourceType) -> Result<(Brokers, Vec<String>)> {
     let (mut brokers, metadata) = Brokers::of(connection).await?;
     let names: BTreeSet<String> = match kind {

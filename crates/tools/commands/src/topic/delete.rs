@@ -11,7 +11,7 @@ use wire::messages::delete_topics_request::DeleteTopicState;
 use wire::messages::{DeleteTopicsRequest, TopicName};
 use wire::protocol::StrBytes;
 
-/// From this version on, requests name a topic by a structure that can also hold its id.
+/// From this version of DeleteTopics on, the request lists topics in `topics` instead of `topic_names`.
 const VERSION_WITH_STATES: i16 = 6;
 
 /// `klamm topic delete`.

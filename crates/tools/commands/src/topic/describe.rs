@@ -69,7 +69,7 @@ impl DescribeArgs {
     }
 }
 
-/// The first line has the format of Kafka's own tool, because scripts search for it.
+/// Formats a topic. The first line has the format of `kafka-topics`, because scripts search for it.
 fn render(topic: &TopicDescription) -> String {
     let configs: Vec<String> = topic
         .configs

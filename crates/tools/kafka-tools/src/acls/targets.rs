@@ -21,7 +21,7 @@ const ENTRY_OPTIONS: [(&str, &str, Permission); 2] = [
     ("allow-principal", "allow-host", Permission::Allow),
     ("deny-principal", "deny-host", Permission::Deny),
 ];
-/// The operations that a role's option stands for.
+/// The operations that a convenience option, such as `--producer` or `--consumer`, allows on each resource type.
 const ROLES: [(&str, ResourceType, &[Operation]); 5] = [
     (
         "producer",

@@ -113,7 +113,7 @@ async fn execute(options: &Options, connection: &Connection) -> Result<()> {
     }
 }
 
-/// An error that Java's tool wraps in another exception, which adds its name to the message.
+/// An error that is printed after an exception's name, because Kafka's tool wraps it in another exception.
 #[derive(Debug)]
 pub(super) struct Wrapped(pub(super) Error);
 

@@ -26,7 +26,7 @@ pub(super) struct DescribedGroup {
     pub(super) state: String,
     pub(super) assignor: String,
     pub(super) members: Vec<Member>,
-    /// Only in the new protocol.
+    /// The group epoch. Only groups with the consumer protocol (KIP-848) have one.
     pub(super) group_epoch: Option<i32>,
     pub(super) target_epoch: Option<i32>,
 }
@@ -40,9 +40,9 @@ pub(super) struct Member {
     pub(super) host: String,
     pub(super) assignment: Partitions,
     pub(super) target: Partitions,
-    /// Only in the new protocol.
+    /// The member epoch. Only groups with the consumer protocol (KIP-848) have one.
     pub(super) epoch: Option<i32>,
-    /// Whether the member uses the new protocol. A group may have members of both while it is upgraded.
+    /// Whether the member uses the consumer protocol (KIP-848). During a migration, a group also has classic members.
     pub(super) upgraded: Option<bool>,
 }
 

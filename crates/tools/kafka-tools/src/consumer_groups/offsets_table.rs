@@ -42,7 +42,8 @@ pub(super) async fn describe_offsets(
     Ok(())
 }
 
-/// The partitions of members, those with the most partitions first, then partitions without a member.
+/// The table's rows. Assigned partitions come first, starting with the member that has the most. Unassigned ones
+/// follow.
 async fn rows(group: &DescribedGroup, brokers: &mut Brokers, connection: &Connection) -> Result<Vec<Row>> {
     let committed = committed_offsets(brokers, &group.group).await?;
     let mut owned: Vec<(BTreeSet<TopicPartition>, [String; 3])> = Vec::new();
@@ -79,7 +80,7 @@ async fn rows(group: &DescribedGroup, brokers: &mut Brokers, connection: &Connec
     Ok(rows)
 }
 
-/// Like in Kafka's tool, each line begins with a line feed, so the output starts with an empty line.
+/// Formats the offsets table. As in Kafka's tool, each line begins with a line feed, so the first line is empty.
 fn table(group: &str, rows: &[Row], verbose: bool) -> String {
     let widths: BTreeMap<&str, usize> = BTreeMap::from([
         ("group", width(15, [group])),

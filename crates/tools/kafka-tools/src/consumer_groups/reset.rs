@@ -213,7 +213,7 @@ impl Reset<'_> {
         Ok(offsets)
     }
 
-    /// Limits the offsets to the existing records.
+    /// Clamps each offset to the range between its partition's start and end offsets.
     async fn within(&mut self, wanted: Offsets) -> Result<Offsets> {
         let places: BTreeSet<TopicPartition> = wanted.keys().cloned().collect();
         self.check(&places)?;
@@ -250,7 +250,7 @@ fn found_at(found: &FoundOffsets, place: &TopicPartition) -> Result<Option<i64>>
     }
 }
 
-/// `topic` or `topic:0,1`.
+/// Parses `topic` or `topic:0,1` into partitions.
 pub(super) fn topic_partitions(
     text: &str,
     leaders: &BTreeMap<TopicPartition, i32>,

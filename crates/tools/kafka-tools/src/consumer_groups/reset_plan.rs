@@ -25,7 +25,8 @@ pub(super) fn read_plan(path: &Path, groups: &[&str]) -> Result<Plan> {
     Ok(plan)
 }
 
-/// Also accepts files that a spreadsheet saved: with a header, semicolons or tabs, empty trailing cells and empty rows.
+/// Parses the CSV text. It also accepts what spreadsheets save: a header, semicolons or tabs, and empty rows or
+/// trailing cells.
 fn parse_plan(text: &str, groups: &[&str]) -> Result<Plan> {
     let mut plan = Plan::new();
     let text = text.replace("\r\n", "\n");
@@ -78,7 +79,7 @@ fn is_header(cells: &[String]) -> bool {
 
 /// Splits a line into cells. A separator within quotes doesn't split, and two quotes there stand for one.
 fn cells(line: &str) -> Vec<String> {
-    // Topic names contain none of these characters.
+    // Detect the separator from the line. That is safe, because topic names contain none of these characters.
     let separator = [',', ';', '\t'].into_iter().find(|separator| line.contains(*separator));
     let mut cells = vec![String::new()];
     let (mut is_quoted, mut letters) = (false, line.chars().peekable());

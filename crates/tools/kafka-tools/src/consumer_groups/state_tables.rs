@@ -36,7 +36,7 @@ async fn all(groups: &[String], brokers: &mut Brokers) -> Result<Vec<DescribedGr
     Ok(found)
 }
 
-/// The header is printed even for a group without members.
+/// Formats the table of `--members`. The header is printed even for a group without members.
 fn members_table(group: &DescribedGroup, verbose: bool) -> String {
     let members = &group.members;
     let texts = |of: fn(&Member) -> &str| members.iter().map(of);
@@ -114,7 +114,7 @@ fn members_table(group: &DescribedGroup, verbose: bool) -> String {
     lines.join("\n")
 }
 
-/// `a:0,1;b:2`.
+/// Formats partitions by topic, as in `a:0,1;b:2`.
 fn assignment(partitions: &Partitions) -> String {
     if partitions.values().all(Vec::is_empty) {
         return MISSING.to_owned();

@@ -24,7 +24,7 @@ pub(super) enum Class {
 }
 
 impl Decoder {
-    /// `None`: keys and values aren't printed.
+    /// The decoder that the options select. `None` if keys and values aren't printed.
     pub(super) fn of(options: &Options) -> Result<Option<Self>> {
         if options.has("offsets-decoder") {
             return Ok(Some(Self::Internal(group_records::decode)));
@@ -38,7 +38,7 @@ impl Decoder {
         Ok(given.next().map(|_| Self::Classes { key, value }))
     }
 
-    /// The key and the value.
+    /// Decodes the record's key and value into text.
     pub(super) fn decode(self, record: &Record) -> Result<(Option<String>, Option<String>)> {
         let offset = record.offset.0;
         match self {

@@ -154,8 +154,8 @@ fn current_assignment(bytes: &[u8]) -> Result<Object> {
             topic_partitions(id, epochs.keys()).with("assignmentEpochs", Value::from_iter(epochs.into_values()))
         })
     };
-    // The member's state is read from the raw bytes, because the decoder keeps only the state codes that it knows. The
-    // code follows the version and two epochs.
+    // Read the member's state from the raw bytes, because the decoder drops state codes that it doesn't know. The
+    // state's byte follows the version and two epochs.
     let state = bytes
         .get(size_of::<i16>() + 2 * size_of::<i32>())
         .map(|code| *code as i8);
@@ -175,7 +175,7 @@ fn resolved_pattern(bytes: &[u8]) -> Result<Object> {
     )
 }
 
-/// `ConsumerProtocolSubscription`, with the fields that the coordinator skips. `None`: the client's bytes are invalid.
+/// Decodes a `ConsumerProtocolSubscription`, including fields that the coordinator skips. `None` for invalid bytes.
 fn classic_subscription(mut bytes: &[u8]) -> Option<Object> {
     let rest = &mut bytes;
     let version = rest.try_get_i16().ok()?;
@@ -192,7 +192,7 @@ fn classic_subscription(mut bytes: &[u8]) -> Option<Object> {
     Some(json)
 }
 
-/// `ConsumerProtocolAssignment`.
+/// Decodes a classic member's `ConsumerProtocolAssignment`.
 fn classic_assignment(mut bytes: &[u8]) -> Option<Object> {
     let rest = &mut bytes;
     let _version = rest.try_get_i16().ok()?;

@@ -233,7 +233,7 @@ pub(super) fn name(place: &TopicPartition) -> String {
     format!("{}-{}", place.0, place.1)
 }
 
-/// `""` for one, `"s"` for more.
+/// The plural ending for a count: `""` for one, `"s"` for more.
 pub(super) fn plural(count: usize) -> &'static str {
     if count == 1 { "" } else { "s" }
 }

@@ -19,7 +19,7 @@ use wire::protocol::StrBytes;
 use super::listing::{ensure_found, matching};
 use crate::options::Options;
 
-/// `1:2:3,2:3:1`: the brokers of each partition.
+/// Parses `--replica-assignment`, as in `1:2:3,2:3:1`, into the brokers of each partition.
 fn replica_assignment(options: &Options) -> Result<Vec<Vec<i32>>> {
     let Some(text) = options.value("replica-assignment")?.filter(|text| !text.is_empty()) else {
         return Ok(Vec::new());
@@ -59,7 +59,7 @@ fn configs(options: &Options) -> Result<BTreeMap<String, String>> {
             ),
         };
     }
-    // Kafka's tool checks the names itself. The broker checks the values.
+    // Like Kafka's tool, check the names of the configs here. The broker checks their values.
     if let Some(unknown) = configs.keys().find(|key| topic_key(key).is_none()) {
         bail!("Unknown topic config name: {unknown}");
     }
@@ -157,7 +157,7 @@ pub(super) async fn alter(options: &Options, connection: &Connection) -> Result<
 }
 
 pub(super) async fn delete(options: &Options, connection: &Connection) -> Result<()> {
-    /// From this version on, requests name a topic by a structure that can also hold its id.
+    /// From this version of DeleteTopics on, the request lists topics in `topics` instead of `topic_names`.
     const VERSION_WITH_STATES: i16 = 6;
     let mut cluster = connection.connect().await?;
     let names = matching(&mut cluster, options).await?;

@@ -57,7 +57,7 @@ impl Shown {
 pub(super) async fn describe(options: &Options, connection: &Connection) -> Result<()> {
     let mut cluster = connection.connect().await?;
     let mut brokers = Brokers::reach(connection).await?;
-    // The option is only checked, because the size of responses doesn't change the output.
+    // This option is validated but not used, because the page size doesn't change the output.
     let _limit: Option<i32> = options.number("partition-size-limit-per-response")?;
     let id = match options.value("topic-id")? {
         Some(text) => Some(TopicId::parse(text).with_context(|| format!("{text} is no topic id"))?),

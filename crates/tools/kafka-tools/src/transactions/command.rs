@@ -72,7 +72,7 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
         Command::ForceTerminate => coordinators::terminate(brokers, options, connection.timeout()).await,
     };
     match done {
-        // Kafka's tool prints these errors to standard error, which needn't match Kafka's text (TOOL-2). So the message
+        // These errors go to standard error, and only standard output must match Kafka's tool (TOOL-2). So the message
         // can name the operation and the error code.
         Err(error) if error.is::<Refusal>() => Err(anyhow!("{error:#}")),
         done => done.map(|()| ExitCode::SUCCESS),

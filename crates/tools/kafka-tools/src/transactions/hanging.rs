@@ -65,8 +65,8 @@ async fn coordinated(
     brokers: &mut Brokers,
     producers: BTreeSet<ProducerId>,
 ) -> Result<BTreeSet<(ProducerId, TopicPartition)>> {
-    // No broker lists the transactions of an offline coordinator. They would seem to hang, although they may be
-    // committed.
+    // If a partition of `__transaction_state` has no leader, no broker lists its transactions. They would be reported
+    // as hanging, although they may be committed.
     for ((topic, index), leader) in current_leaders(brokers).await? {
         ensure!(
             topic != STATE_TOPIC || leader >= 0,

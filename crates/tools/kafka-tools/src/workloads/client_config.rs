@@ -85,7 +85,8 @@ impl JavaProperties {
         self.with("enable.idempotence", is_possible.then_some("true"))
     }
 
-    /// The connection and the configuration, if a broker is reachable. librdkafka itself would retry without end.
+    /// Checks that a broker is reachable, because librdkafka would retry forever. Returns the connection and
+    /// librdkafka's configuration.
     pub(super) fn reach(&self, runtime: &Runtime) -> Result<(Connection, ClientConfig)> {
         let bootstrap = self
             .get("bootstrap.servers")

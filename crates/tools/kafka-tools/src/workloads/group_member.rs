@@ -61,7 +61,7 @@ pub(super) fn poll<C: ConsumerContext>(
         Err(error) if is_passing(&error) || is_missing(&error) => Ok(None),
         Err(error) if is_group_refused(&error) && consumer.subscription()?.count() == 0 => Ok(None),
         Err(KafkaError::PartitionEOF(_)) => Ok(None),
-        // The member joins again.
+        // After `max.poll.interval.ms` is exceeded, the member rejoins the group by itself.
         Err(KafkaError::MessageConsumption(RDKafkaErrorCode::PollExceeded)) => Ok(None),
         polled => polled.context("reading failed"),
     }

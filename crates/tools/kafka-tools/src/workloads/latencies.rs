@@ -8,7 +8,7 @@ use hdrhistogram::Histogram;
 /// Longer latencies count as one day in the percentiles.
 const MAX_MS: u64 = 86_400_000;
 
-/// Percentiles are whole milliseconds, as in Kafka's tools. They are exact up to 32 seconds.
+/// A histogram of latencies. As in Kafka's tools, percentiles are whole milliseconds. They are exact up to 32 seconds.
 #[derive(Debug)]
 pub(super) struct Latencies {
     millis: Histogram<u64>,

@@ -17,7 +17,7 @@ pub(super) enum Payloads {
     Letters(Vec<u8>),
     /// A random value from this list, which is never empty.
     OneOf(Vec<String>),
-    /// The number of the record.
+    /// Each value is the record's sequential number.
     Monotonic(String),
 }
 

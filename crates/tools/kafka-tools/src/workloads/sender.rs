@@ -1,4 +1,4 @@
-//! A producer that reports the result of each record to a function, and the pace of its records.
+//! A producer that reports each record's result to a callback, and a throttle for the rate of records.
 
 use std::thread::park_timeout;
 use std::time::{Duration, Instant};

@@ -73,7 +73,8 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
         }
         pending.lock().flush(&consumer)?;
     }
-    // Kafka's tool prints `shutdown_requested` when the JVM exits. Without a signal, that is after the shutdown.
+    // Kafka's tool prints `shutdown_requested` when the JVM exits. So without a signal, that event comes after the
+    // consumer has shut down.
     let code = signal.exit_code();
     if code.is_some() {
         print(event("shutdown_requested"))?;

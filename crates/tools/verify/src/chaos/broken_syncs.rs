@@ -9,7 +9,7 @@ use rustix::process::{Pid, Signal, kill_process};
 const INJECT: &str = "inject=fsync,fdatasync,sync_file_range,syncfs:error=EIO";
 const TRACE: &str = "trace=fsync,fdatasync,sync_file_range,syncfs";
 
-/// Syncs fail until this is dropped.
+/// An strace process that makes a node's syncs fail until this value is dropped.
 #[derive(Debug)]
 pub(super) struct BrokenSyncs {
     strace: Child,
@@ -46,7 +46,7 @@ impl BrokenSyncs {
 
 impl Drop for BrokenSyncs {
     fn drop(&mut self) {
-        // strace detaches at SIGINT. It may have ended together with the process.
+        // SIGINT makes strace detach. An error is ignored, because strace may have exited together with the node.
         let _ = kill_process(Pid::from_child(&self.strace), Signal::INT);
         let _ = self.strace.wait();
     }

@@ -8,7 +8,7 @@ use processes::run_command;
 use super::fault::{Action, FaultKind, ProcessAction};
 use super::nodes::Nodes;
 
-/// A command contains this instead of the broker's id.
+/// The placeholder in the user's commands that is replaced by the broker's id.
 const PLACEHOLDER: &str = "{node}";
 
 /// The user's commands. `{node}` is replaced by the broker's id.

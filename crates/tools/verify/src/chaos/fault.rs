@@ -67,8 +67,8 @@ impl FaultKind {
         }
     }
 
-    /// Whether a node loses acknowledged data. Only one node at a time may do so, because Kafka gives no guarantee
-    /// for two.
+    /// Whether this fault makes a node lose acknowledged data. Two such faults must not overlap, because Kafka
+    /// guarantees nothing if two nodes lose data.
     pub(super) fn loses_data(self) -> bool {
         match self {
             Self::Power | Self::PowerAll | Self::Wipe | Self::Restore => true,
@@ -167,7 +167,7 @@ impl Action {
         }
     }
 
-    /// Whether it ends the effect of an earlier action.
+    /// Whether this action ends the effect of an earlier one, as `Resume` does for `Pause`.
     pub(super) fn undoes(self) -> bool {
         match self {
             Self::Start | Self::Resume | Self::Heal | Self::PowerOn | Self::Free(_) | Self::ResetClock => true,
@@ -213,7 +213,7 @@ pub(crate) struct Step {
 pub(crate) struct Fault {
     /// The fault and its target in words.
     pub(crate) name: String,
-    /// Two kinds if faults overlap.
+    /// The kind of the fault, or two kinds if it combines two overlapping faults.
     pub(crate) kinds: Vec<FaultKind>,
     pub(crate) steps: Vec<Step>,
     /// The nodes that are affected.

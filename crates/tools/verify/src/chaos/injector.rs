@@ -120,14 +120,15 @@ impl Injector {
                 continue;
             }
             if !step.at.is_zero() {
-                // The roles have moved. A new request could wait for a frozen node, and delay the step.
+                // After the first step, leaders and coordinators may have moved, so treat them as unknown. Requesting
+                // them again could block on a frozen node and delay this step.
                 placement = Placement::default();
             }
             if self.plan.transactions && matches!(step.action, Action::Kill | Action::PowerOff) {
                 self.recorder.record(placement.kill_of(step.node));
             }
             match self.nodes.act(step.action, step.node) {
-                // The action to undo may not have happened.
+                // After a stop request, undoing may fail because the action to undo was skipped.
                 Err(_) if early && undoes => {}
                 Err(error) if outcome.is_ok() => outcome = Err(error),
                 Ok(()) | Err(_) => {}
@@ -149,7 +150,8 @@ impl Injector {
             .wait_until_whole(&self.state, &[OFFSETS_TOPIC], brokers, self.whole_within, asked)
         {
             Ok(()) => self.recorder.record(Event::Whole { fault: number }),
-            // The wait is repeated at the end of the run.
+            // A stop request ended the wait. That is no failure, because the end of the run waits for the replicas
+            // again.
             Err(_) if asked() => return true,
             Err(error) => {
                 let what = format!("after fault {number} ({}): {error:#}", fault.name);
@@ -157,7 +159,7 @@ impl Injector {
                 return false;
             }
         }
-        // The replicas are in sync, so the response can't come from an outdated coordinator.
+        // Read the committed offsets now. All replicas are in sync, so no outdated coordinator can answer.
         if let Err(error) = note_committed(&self.plan, &self.recorder) {
             let text = format!("reading the committed offsets failed: {error:#}");
             self.recorder.record(Event::Note { text });
@@ -171,7 +173,7 @@ impl Injector {
         let deadline = deadline_in(self.whole_within);
         while let Some(idle) = self.recorder.counters.idle_since(&before) {
             if wait(CHECK_INTERVAL, stop) {
-                // Clients without progress are found at the end of the run.
+                // A stop was requested. The checks at the end of the run still find any stuck client.
                 return true;
             }
             if deadline.is_some_and(|deadline| Instant::now() > deadline) {

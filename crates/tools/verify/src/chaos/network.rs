@@ -31,7 +31,7 @@ pub(crate) struct Network {
     tag: String,
     subnet: [u8; 3],
     nodes: u8,
-    /// Must be dropped last, because it removes the list of namespaces.
+    /// The list of things to clean up after this run. It must be dropped last, after the namespaces that it lists.
     trail: Trail,
 }
 
@@ -93,7 +93,8 @@ impl Network {
         self.iptables(node, &["-F"])
     }
 
-    /// Adds both rules in this node's namespace, so that [`Self::heal`] of this node restores the link.
+    /// Drops packets between two nodes in both directions. Both rules go into the namespace of `node`, so that
+    /// [`Self::heal`] of this node restores the link.
     fn drop_both_ways(&self, node: u8, peer: u8) -> Result<()> {
         self.iptables(node, &["-A", "INPUT", "-s", &self.text(peer), "-j", "DROP"])?;
         self.iptables(node, &["-A", "OUTPUT", "-d", &self.text(peer), "-j", "DROP"])

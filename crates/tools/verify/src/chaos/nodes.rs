@@ -26,7 +26,7 @@ pub(crate) trait Nodes: Send {
     /// The action failed.
     fn act(&mut self, action: Action, node: i32) -> Result<()>;
 
-    /// Describes a node that has exited without a request.
+    /// Describes a node that has exited although no fault stopped it, if there is one.
     fn ended_by_itself(&mut self) -> Option<String> {
         None
     }

@@ -53,8 +53,8 @@ impl OwnNodes {
         }
     }
 
-    /// Makes syncs fail and waits for the node to exit. It must exit, because this is its only directory or the one
-    /// of its metadata log.
+    /// Makes syncs fail and waits for the node to exit. The node must exit, because the failure hits its only
+    /// directory, or the directory of its metadata log.
     fn fail_syncs(&self, node: i32) -> Result<()> {
         let pid = self.cluster().node(node)?.pid();
         let broken = BrokenSyncs::of(pid.with_context(|| format!("node {node} isn't running"))?)?;

@@ -212,7 +212,7 @@ impl Schedule {
         })
     }
 
-    /// A node that stops and starts with the binary that it didn't run.
+    /// Plans a fault that stops a node and restarts it with the other release's binary.
     fn swap(&mut self, target: &str, node: i32, downtime: Duration) -> Option<Draft> {
         let (how, end) = *[("stop", Action::Stop), ("kill", Action::Kill)].choose(&mut self.random)?;
         let direction = if self.upgraded.remove(&node) {
@@ -231,7 +231,7 @@ impl Schedule {
         ))
     }
 
-    /// A node that is killed again and again during its start.
+    /// Plans a fault that kills a node again and again during its start.
     fn again_and_again(&mut self, target: &str, node: i32) -> Draft {
         let mut steps = Vec::new();
         let mut at = Duration::ZERO;
@@ -367,7 +367,7 @@ fn restored(target: &str, node: i32, goes_on: Duration, down: Duration) -> Draft
     }
 }
 
-/// A flapping link. Some failures are long enough to be detected, others aren't.
+/// The steps that cut and restore a link repeatedly. Some cuts are long enough to be detected, others aren't.
 fn flapping(node: i32, hold: Duration, random: &mut StdRng) -> Vec<Step> {
     let mut steps = Vec::new();
     let mut at = Duration::ZERO;

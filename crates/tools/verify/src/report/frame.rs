@@ -10,13 +10,13 @@ pub(super) const WIDTH: f64 = 1000.0;
 pub(super) const LEFT: f64 = 64.0;
 /// The right margin.
 const RIGHT: f64 = 12.0;
-/// The top margin, for the numbers of the faults.
+/// The top margin, which shows the number of each fault.
 pub(super) const TOP: f64 = 18.0;
 /// The bottom margin, for the times.
 pub(super) const BOTTOM: f64 = 22.0;
 /// The approximate number of marks on the time axis.
 const MARKS: f64 = 10.0;
-/// The minimum distance between the numbers of two faults. Other numbers are left out.
+/// The minimum distance between two fault numbers on a chart. A number that would be closer is left out.
 const NUMBER_WIDTH: f64 = 14.0;
 
 /// The time axis.
@@ -60,7 +60,7 @@ impl Frame {
         svg
     }
 
-    /// Ends it, with the times.
+    /// Ends the SVG image, and adds the labels of the time axis.
     pub(super) fn close(&self, svg: &mut String) {
         let base = self.base();
         let seconds = self.end_us as f64 / 1e6;

@@ -10,7 +10,7 @@ use super::frame::{Frame, LEFT, TOP};
 const ROW: f64 = 11.0;
 /// The minimum height of a row.
 const ROW_LEAST: f64 = 2.0;
-/// With more partitions than this, rows get lower.
+/// With more partitions than this, the height of each row shrinks.
 const ROWS_FULL: f64 = 40.0;
 
 /// Draws a row for each partition and a bar for each gap.

@@ -37,13 +37,13 @@ pub(super) struct Signals {
     pub(super) give_up: AtomicBool,
 }
 
-/// Why an instance ends without an error.
+/// The reason why a producer instance ends without an error.
 enum Exit {
     /// The client has finished its work.
     Done,
-    /// The next instance takes over.
+    /// A new producer instance with the same transactional id takes over.
     Replaced,
-    /// The instance freezes in this transaction, and continues after the next one has fenced it.
+    /// The producer instance freezes in this transaction. It continues as a zombie after its successor has fenced it.
     Frozen(TransactionId),
 }
 
@@ -90,7 +90,7 @@ impl Client {
     /// Does the client's work. Another thread closes its consumer, because librdkafka has no time limit for that.
     pub(super) fn run(mut self) -> Result<()> {
         let result = self.run_instances();
-        // If there is no thread, the closure and the client are dropped here.
+        // If the thread can't be spawned, the client is dropped on this thread instead.
         let _ = std::thread::Builder::new().spawn(move || drop(self));
         result
     }
@@ -131,7 +131,7 @@ impl Client {
             } else if let Some(id) = self.copy(instance)? {
                 id
             } else if self.reader.unfinished().is_empty() {
-                // This records the offsets of the last transaction.
+                // Fetching the committed offsets adds those of the last transaction to the history.
                 self.resume()?;
                 self.recorder.transaction(TransactionEvent::CopiedAll(self.number));
                 return Ok(Exit::Done);
@@ -158,7 +158,8 @@ impl Client {
         Ok(Exit::Replaced)
     }
 
-    /// Opens a writer's transaction. It reads after it has written, so it would receive records that are still open.
+    /// Opens a writer's transaction and writes records. The writer then reads, to test that it gets no uncommitted
+    /// records.
     fn write(&mut self, instance: &mut Instance) -> Result<TransactionId> {
         let id = self.begin(instance)?;
         for _ in 0..self.random.random_range(1..=RECORDS_MAX) {
@@ -213,7 +214,7 @@ impl Client {
         Ok(())
     }
 
-    /// Lets the fenced instance commit. Sometimes a writer sends another record first.
+    /// Makes the fenced producer instance try to commit. Sometimes a fenced writer sends another record first.
     fn wake_zombie(&mut self) {
         let Some((mut zombie, id)) = self.zombie.take() else {
             return;
@@ -230,7 +231,8 @@ impl Client {
         zombie.kill();
     }
 
-    /// Dies in a transaction and doesn't return. Readers reach the end only if the coordinator aborts it.
+    /// Kills the producer during a transaction, and starts no successor. `read_committed` consumers then reach the end
+    /// only if the coordinator aborts the transaction after its timeout.
     fn leave_orphan(&mut self) -> Result<()> {
         let mut instance = Instance::new(&self.plan, &self.recorder, self.number, ORPHAN_TIMEOUT)?;
         match instance

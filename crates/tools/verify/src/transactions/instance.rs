@@ -20,7 +20,7 @@ use crate::recorder::Recorder;
 
 /// The time limit of each call.
 const CALL_TIMEOUT: Duration = TRANSACTION_TIMEOUT;
-/// A slower call may have repeated its request on another connection.
+/// If a call takes longer than this, librdkafka may have sent its request again on another connection.
 const SLOW_CALL: Duration = Duration::from_secs(1);
 
 /// A producer with its own epoch.
@@ -58,15 +58,16 @@ impl Instance {
 
     /// Gets the next epoch of the client's transactional id.
     pub(super) fn initialize(&self, client: u16) -> Result<()> {
-        // Without a connection, librdkafka delays its search for the coordinator.
+        // Open a connection first. Without one, librdkafka delays its search for the coordinator.
         self.producer.client().fetch_metadata(Some(&self.topic), SLOW_CALL)?;
         self.producer.init_transactions(CALL_TIMEOUT)?;
         self.recorder.transaction(TransactionEvent::Initialized(client));
         Ok(())
     }
 
-    /// Whether a copy of an earlier request may still be on its way. librdkafka keeps its epoch between transactions
-    /// (KIP-98), so no broker could keep that copy out of the next transaction. A new instance fences it.
+    /// Whether a duplicate of an earlier request may still be in flight. librdkafka keeps its epoch between
+    /// transactions (KIP-98), so a broker would accept the duplicate in the next transaction. Starting a new instance
+    /// fences it.
     pub(super) fn may_have_late_requests(&self) -> bool {
         self.was_slow
     }
@@ -122,7 +123,7 @@ impl Instance {
     /// Closes the connections and leaves the transaction open, as the death of a process does. Another thread does
     /// it, because librdkafka may wait for a frozen broker.
     pub(super) fn kill(self) {
-        // If there is no thread, the closure and the producer are dropped here.
+        // If the thread can't be spawned, the producer is dropped on this thread instead.
         let _ = std::thread::Builder::new().spawn(move || drop(self));
     }
 

@@ -11,9 +11,9 @@ use crate::plan::Plan;
 /// The roles of nodes at one moment. By default no role is known.
 #[derive(Debug, Default)]
 pub(crate) struct Placement {
-    /// By client.
+    /// The transaction coordinator of each client, if known.
     coordinators: Vec<Option<i32>>,
-    /// By partition.
+    /// The leader of each partition, if known.
     leaders: Vec<Option<i32>>,
 }
 
@@ -31,13 +31,14 @@ impl Placement {
         }
     }
 
-    /// The coordinator that a fault may affect. The clients take turns, and every second turn is left to the groups.
+    /// The transaction coordinator that this fault may target. The clients take turns. Every second fault gets `None`,
+    /// so that it can target a group coordinator instead.
     pub(crate) fn coordinator(&self, fault: u32) -> Option<i32> {
         let client = (fault as usize / 2).checked_rem(self.coordinators.len())?;
         self.coordinators.get(client)?.filter(|_| fault % 2 == 1)
     }
 
-    /// The event for the kill of a node.
+    /// The history event for killing a node, with the node's roles in the transactions.
     pub(crate) fn kill_of(&self, node: i32) -> Event {
         Event::Transaction(TransactionEvent::NodeKilled {
             coordinates: on_node(0.., &self.coordinators, node),

@@ -16,7 +16,8 @@ use crate::recorder::Recorder;
 
 /// The time limit for fetching the group's offsets, and for a seek.
 const OFFSETS_WITHIN: Duration = Duration::from_secs(5);
-/// The number of fetches that wait for the probe's commit, and the pause between them.
+/// How often the reader fetches the group's offsets until it sees its own test commit (see `resume`), and the pause
+/// between the fetches.
 const PROBE_FETCHES: u32 = 20;
 const PAUSE: Duration = Duration::from_millis(25);
 
@@ -35,7 +36,7 @@ pub(super) struct Reader {
     recorder: Recorder,
     run: u64,
     topic: String,
-    /// The offset after the last received record, by partition. It stays before [`value::END`].
+    /// The offset after the last received record, by partition. It never moves past the final record, [`value::END`].
     positions: Vec<u64>,
     unfinished: BTreeSet<u32>,
 }
@@ -54,7 +55,7 @@ impl Reader {
             Isolation::ReadUncommitted => "read_uncommitted",
         };
         let mut config = plan.consumer(group);
-        // The checks depend on these, so the user's properties don't change them.
+        // The checks depend on these properties, so they are set last and override the user's.
         config
             .set("group.id", group)
             .set("enable.auto.commit", "false")
@@ -163,7 +164,8 @@ impl Reader {
         (0..=last).map(offset_of).collect()
     }
 
-    /// Keeps the assignment, because librdkafka 2.12 can fail an assertion if it changes twice in quick succession.
+    /// Seeks to the offsets instead of assigning the partitions again. librdkafka 2.12 can fail an assertion if the
+    /// assignment changes twice in quick succession.
     fn seek(&mut self, offsets: Vec<u64>) -> Result<()> {
         for ((partition, position), offset) in (0_i32..).zip(&mut self.positions).zip(offsets) {
             if *position != offset {

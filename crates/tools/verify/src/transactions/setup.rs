@@ -12,20 +12,20 @@ use crate::plan::Plan;
 
 /// The number of partitions of the topic.
 pub(crate) const PARTITIONS: u32 = 6;
-/// The partitions of the writers.
+/// The partitions to which the writers produce new records. The copy jobs read them.
 pub(super) const INPUTS: Range<u32> = 0..3;
-/// The partitions of the copies.
+/// The partitions to which the copy jobs write.
 pub(super) const OUTPUTS: Range<u32> = INPUTS.end..PARTITIONS;
 /// The clients that write new records.
 pub(super) const WRITERS: Range<u16> = 0..2;
-/// The clients that copy. Each copies all inputs.
+/// The clients that copy records in transactions. Each copies all input partitions.
 pub(super) const COPY_JOBS: Range<u16> = WRITERS.end..4;
 /// The transaction timeout, as in Kafka Streams. Long faults exceed it.
 pub(super) const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time limit for a cluster to create `__transaction_state`.
 const COORDINATOR_WITHIN: Duration = Duration::from_secs(30);
-/// With fewer brokers, the default replication factor prevents that topic. The error code is the same as during its
-/// creation, so such a cluster gets less time.
+/// The default replication factor of `__transaction_state`. A cluster with fewer brokers may never create the topic.
+/// Its error code is the same as during the creation, so the wait for such a cluster is shorter.
 const DEFAULT_REPLICAS: usize = 3;
 const SMALL_CLUSTER_WITHIN: Duration = Duration::from_secs(5);
 
@@ -34,7 +34,7 @@ pub(super) fn name(plan: &Plan, client: u16) -> String {
     format!("{}-{client}", plan.transactions_topic())
 }
 
-/// The properties of a client's producer. librdkafka refuses other timeouts above that of the transaction.
+/// The properties of a client's producer. librdkafka requires that no other timeout exceeds the transaction timeout.
 pub(super) fn producer(plan: &Plan, client: u16, timeout: Duration) -> ClientConfig {
     let mut config = plan.producer(client);
     config.set("transactional.id", name(plan, client));

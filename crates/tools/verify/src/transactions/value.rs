@@ -3,10 +3,10 @@
 use anyhow::{Result, ensure};
 use history::{Identity, RecordId, TransactionId};
 
-/// The value of the last record of each partition. It is outside of any transaction. Readers need it because they
-/// can't receive the markers at the end of a log.
+/// The value of the final record of each partition, written outside any transaction. It tells readers that they have
+/// reached the end, because consumers never receive transaction markers.
 pub(super) const END: &[u8] = b"end";
-/// The size of all other values.
+/// The size of every record value except `END`.
 const BYTES: usize = 100;
 
 /// The value of a record.

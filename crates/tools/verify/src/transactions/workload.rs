@@ -89,7 +89,7 @@ impl Workload {
     }
 }
 
-/// Writes the last record of these partitions.
+/// Writes the final record, which marks the end for readers, to each of these partitions.
 fn write_ends(plan: &Plan, producer: &BaseProducer, partitions: Range<u32>) -> Result<()> {
     let topic = plan.transactions_topic();
     for partition in partitions {
