@@ -1,4 +1,4 @@
-//! The outcome of a produced record in eight bytes. A run has millions of records.
+//! The outcome of a produced record. It is packed into eight bytes, because a test run has millions of records.
 
 /// The outcome of a produced record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,7 +28,7 @@ impl PackedAnswer {
     /// No response yet.
     pub(crate) const NONE: Self = Self(NONE);
 
-    /// Offsets are below 2^63 in the protocol, so the highest numbers are free for the other outcomes.
+    /// Packs an answer into a u64. Values below 2^63 are offsets, and the four highest mean answers without an offset.
     pub(crate) fn new(answer: Answer) -> Self {
         Self(match answer {
             Answer::None => NONE,

@@ -25,7 +25,7 @@ pub enum ReaderKind {
         /// The group.
         group: u16,
     },
-    /// Reads all partitions from the beginning after the last record was sent. Its records are the content of the log.
+    /// The final reader. It reads all partitions after the last record was sent, and its result counts as the true log.
     Final,
 }
 
@@ -69,7 +69,7 @@ pub enum Event {
         producers: u16,
         /// The number of groups.
         groups: u16,
-        /// The readers. Other events refer to them by their index.
+        /// The kind of each consumer. Other events refer to a consumer by its index in this list.
         readers: Vec<ReaderKind>,
     },
     /// Records are being sent.
@@ -185,7 +185,7 @@ pub enum Event {
     },
     /// An expected event didn't happen in time.
     Stalled {
-        /// The expected event.
+        /// A description of the event that didn't happen.
         what: String,
     },
     /// A message of a client that isn't the outcome of an operation.

@@ -1,4 +1,4 @@
-//! The state of a history: a few bytes for each record, whatever the number of readers.
+//! The state that the checks keep about a test run: a few bytes for each record, whatever the number of readers.
 //!
 //! For each record, the ledger has its outcome (8 bytes) and the record that was first read at its offset (8 bytes).
 //! Bits mark the offsets that the final reader and each group have read. Properties that depend on the order of events
@@ -24,12 +24,12 @@ pub enum MalformedHistory {
     /// `Begin` isn't the first event, or it occurs twice.
     #[error("the history doesn't begin with its only Begin")]
     Begin,
-    /// A partition, client or group that `Begin` doesn't name.
+    /// An event has a partition, client or group that the `Begin` event didn't declare.
     #[error("{what} {number} isn't in this run")]
     Unknown {
-        /// Its kind.
+        /// Whether it is a partition, a client or a group.
         what: &'static str,
-        /// Its number.
+        /// The number of that partition, client or group.
         number: u64,
     },
     /// A record out of sequence, or a response to a record that wasn't sent or already has one.
@@ -44,18 +44,18 @@ pub enum MalformedHistory {
         /// The sequence.
         sequence: u64,
     },
-    /// A number above the limits for an event or a run.
+    /// An event has too many records, or the run has too many partitions and clients.
     #[error("{0} is too much")]
     TooMuch(u64),
 }
 
-/// The state of a history.
+/// Collects the events of a test run, and checks them for violations.
 #[derive(Debug, Default)]
 pub struct Ledger {
     begun: bool,
     pub(crate) partitions: Vec<Partition>,
     pub(crate) readers: Vec<Reader>,
-    /// By group, then by partition.
+    /// The commits and reads of the consumer groups, indexed by group and then by partition.
     pub(crate) groups: Vec<Vec<GroupPartition>>,
     transactions: Transactions,
     totals: Totals,

@@ -16,7 +16,7 @@ pub const VALUE_BYTES_MIN: usize = HEAD_BYTES + 4;
 /// The identity of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Identity {
-    /// The run.
+    /// The id of the test run that produced the record.
     pub run: u64,
     /// The producer.
     pub producer: u16,
@@ -47,7 +47,7 @@ impl Identity {
         value.extend_from_slice(&self.partition.to_be_bytes());
         value.extend_from_slice(&self.sequence.to_be_bytes());
         value.extend_from_slice(&[0; 4]);
-        // Codecs can compress this padding, but not to nothing.
+        // The padding is pseudo-random, so that compression shrinks it only in part.
         let mut state = self.sequence.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
         while value.len() < bytes {
             state ^= state << 13;

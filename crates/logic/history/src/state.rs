@@ -23,7 +23,7 @@ pub(crate) const SEQUENCE_BITS: u32 = 48;
 /// One partition.
 #[derive(Debug, Default)]
 pub(crate) struct Partition {
-    /// By offset: the record that was read there first, or that the final reader found, as a packed [`Seen`].
+    /// The record at each offset, as a packed [`Seen`]. The first read sets it, and the final reader overwrites it.
     seen: Vec<u64>,
     /// Offsets that the final reader has read.
     pub(crate) confirmed: Bits,
@@ -88,7 +88,7 @@ impl Partition {
 pub(crate) struct Position {
     /// The next expected offset; unknown before the first read.
     pub(crate) next: Option<u64>,
-    /// The lowest offset at which a member can start. It was committed before the assignment.
+    /// The group's committed offset when this member was assigned the partition. The member must not start below it.
     pub(crate) floor: u64,
 }
 
@@ -99,7 +99,7 @@ pub(crate) struct Reader {
     pub(crate) positions: Vec<Position>,
 }
 
-/// A group in one partition.
+/// The commits and reads of one consumer group in one partition.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct GroupPartition {
     /// The acknowledged commits. Each has its time, and the highest offset committed until then. Both values ascend.

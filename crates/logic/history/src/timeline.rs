@@ -8,13 +8,13 @@ use std::collections::VecDeque;
 use crate::event::{Entry, Event, ReaderKind, Records};
 use crate::latency::Latencies;
 
-/// The initial width of a bucket.
+/// The initial length of the time intervals (buckets) in which operations are counted.
 const BUCKET_US: u64 = 1_000_000;
-/// The limit of buckets. Above it, each pair of neighbouring buckets is merged.
+/// The most time intervals (buckets) in a timeline. Above this number, neighbouring buckets are merged in pairs.
 const BUCKETS_MAX: usize = 1_200;
 /// The shortest gap between acknowledgements that is stored. Shorter gaps are normal.
 const NOTABLE_US: u64 = 200_000;
-/// The most gaps that are stored.
+/// The most gaps between acknowledgements that are stored.
 const GAPS_MAX: usize = 100_000;
 
 /// The operations in one interval.
@@ -22,7 +22,7 @@ const GAPS_MAX: usize = 100_000;
 pub struct Bucket {
     /// Acknowledged records.
     pub acked: u64,
-    /// Records that were refused or given up.
+    /// Records that the broker refused, or that the producer gave up on.
     pub failed: u64,
     /// Records that consumers without a group have read.
     pub read: u64,
@@ -164,7 +164,7 @@ impl Timeline {
         }
     }
 
-    /// The current width of a bucket.
+    /// The length of the time interval that each bucket currently covers.
     pub fn bucket_us(&self) -> u64 {
         self.bucket_us
     }
@@ -189,12 +189,12 @@ impl Timeline {
         &self.faults
     }
 
-    /// The gaps of at least 200 ms, ordered by their end.
+    /// The times of at least 200 ms in which a partition acknowledged no waiting record, ordered by their end.
     pub fn gaps(&self) -> &[Gap] {
         &self.gaps
     }
 
-    /// The longest gap of each partition.
+    /// For each partition, the longest time in which it acknowledged no waiting record.
     pub fn longest_gaps(&self) -> impl Iterator<Item = Option<Gap>> {
         self.partitions.iter().map(|partition| partition.longest)
     }

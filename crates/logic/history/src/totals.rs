@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-/// The most errors that are counted separately.
+/// The most distinct error messages that get a counter of their own.
 const ERRORS_MAX: usize = 100;
 
 /// The numbers of operations in a history.
@@ -22,7 +22,7 @@ pub struct Totals {
     pub read: u64,
     /// Records that members of groups have read.
     pub read_in_groups: u64,
-    /// Records that the final reader found.
+    /// Records that were in the log when it was read back at the end of the run.
     pub in_the_log: u64,
     /// Acknowledged commits.
     pub commits: u64,
@@ -37,7 +37,7 @@ pub struct Totals {
     pub transactions: Option<TransactionTotals>,
 }
 
-/// The numbers of transactions, and of the kills that hit them.
+/// Counts of transactions, and of the clients and nodes that were killed during a transaction.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct TransactionTotals {
     /// Transactions with an acknowledged commit.
@@ -46,9 +46,9 @@ pub struct TransactionTotals {
     pub aborted: u64,
     /// Transactions that the client gave up on after an error.
     pub failed: u64,
-    /// Records that the final reader got with read_committed.
+    /// Records that a read_committed consumer found in the log at the end of the run.
     pub records: u64,
-    /// The part of `records` that copy jobs wrote.
+    /// How many of `records` were written by copy jobs (clients that consume, transform and produce).
     pub copies: u64,
     /// Instances of clients that died in an open transaction.
     pub client_kills: u64,

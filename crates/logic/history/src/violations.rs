@@ -4,10 +4,10 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// The most violations of a property that are described.
+/// The number of violations per property whose description is stored. Further violations are only counted.
 const NAMED: usize = 20;
 
-/// A property, by its id.
+/// A guarantee that a test run checks. It is serialized as its id, such as `ACK-1`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Property {
     /// An acknowledged record is in the log exactly once.
@@ -49,7 +49,7 @@ pub enum Property {
     /// A producer commits nothing after a newer instance has fenced it.
     #[serde(rename = "TXN-3")]
     Txn3,
-    /// A copy job has each input in its output exactly once.
+    /// A job that consumes and produces in transactions writes each input record to its output exactly once.
     #[serde(rename = "TXN-4")]
     Txn4,
     /// The last stable offset passes no open transaction, and reaches the end.
@@ -85,7 +85,7 @@ impl Property {
         Self::Txn7,
     ];
 
-    /// The id.
+    /// The property's id, such as `ACK-1`.
     pub fn id(self) -> &'static str {
         match self {
             Self::Ack1 => "ACK-1",

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 
 const PARTITIONS: u32 = 2;
 const PRODUCERS: u16 = 3;
-/// Reader numbers.
+/// The indexes of the readers in the test history.
 const ASSIGNED: u16 = 0;
 const MEMBERS: [u16; 2] = [1, 2];
 const FINAL: u16 = 3;
@@ -113,7 +113,7 @@ impl World {
         self.events.push(Entry { us: self.us, event });
     }
 
-    /// A run with each kind of event, whatever the steps are.
+    /// Builds a run from these steps. The run always contains every kind of event.
     fn run(steps: &[Step]) -> Self {
         let mut world = Self::new();
         for partition in 0..PARTITIONS {

@@ -6,7 +6,7 @@ use std::hash::Hash;
 /// The number of entries at which idle entries are first removed.
 const SWEEP_AT: usize = 1_024;
 
-/// Entries by key. A sweep removes idle entries when the map has twice the size that the previous sweep left.
+/// A map that removes its idle entries whenever it has doubled in size since the last removal.
 #[derive(Debug)]
 pub struct ClientMap<K, V> {
     entries: HashMap<K, V>,
@@ -23,7 +23,8 @@ impl<K, V> Default for ClientMap<K, V> {
 }
 
 impl<K: Eq + Hash, V: Default> ClientMap<K, V> {
-    /// The entry of a key, created if it is missing. `is_idle` names the entries that a sweep may remove.
+    /// The entry of a key, created if it is missing. If the map has grown enough, entries that match `is_idle` are
+    /// removed.
     pub fn entry(&mut self, key: K, is_idle: impl Fn(&V) -> bool) -> &mut V {
         if self.entries.len() >= self.sweep_at && !self.entries.contains_key(&key) {
             self.entries.retain(|_, entry| !is_idle(entry));

@@ -3,7 +3,7 @@
 //!
 //! - [`applicable()`] finds the quota of a user and client id.
 //! - [`Rate`] measures over windows like Kafka's sampled rates, so that throttle times are the same.
-//! - [`TokenBucket`] allows a burst and then throttles until it is paid back (KIP-599).
+//! - [`TokenBucket`] allows a burst, and then throttles until the excess tokens are refilled (KIP-599).
 //! - [`ClientMap`] stores a rate or bucket for each client, and drops idle ones.
 //!
 //! The caller passes the time in.

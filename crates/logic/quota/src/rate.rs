@@ -1,4 +1,4 @@
-//! A client's use of a quota in the last windows.
+//! Measures a client's rate over the most recent time windows, to compare it with a quota.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use types::TimestampMs;
 pub struct Windows {
     /// The number of windows, at least 1.
     pub count: u32,
-    /// The length of each in milliseconds, at least 1.
+    /// The length of each window in milliseconds, at least 1.
     pub length_ms: i64,
 }
 
@@ -34,7 +34,7 @@ impl Windows {
 /// The use of a quota in each of the last windows.
 #[derive(Debug, Clone, Default)]
 pub struct Rate {
-    /// The start of each window and its sum, oldest first.
+    /// The start time of each window and the amount used in it, oldest first.
     samples: VecDeque<(TimestampMs, f64)>,
 }
 
@@ -48,7 +48,7 @@ impl Rate {
         }
     }
 
-    /// Subtracts a use that was recorded but didn't happen. No window becomes negative.
+    /// Subtracts an amount that was recorded but not used after all. No window's sum goes below 0.
     pub fn take_back(&mut self, used: f64) {
         if let Some((_, sum)) = self.samples.back_mut() {
             *sum = (*sum - used).max(0.0);
@@ -133,7 +133,7 @@ mod tests {
     fn a_client_above_its_limit_waits_until_it_is_within() {
         let mut rate = Rate::default();
         rate.record(WINDOWS, at(0), 20_000.0);
-        // 20,000 in 10 s are 2,000 a second.
+        // 20,000 units in 10 s are 2,000 per second, which is exactly the limit.
         assert_eq!(rate.throttle_ms(WINDOWS, at(0), 2_000.0), 0);
         assert_eq!(rate.throttle_ms(WINDOWS, at(0), 1_000.0), 10_000);
         // Windows before the first use count with their full length.
@@ -163,8 +163,8 @@ mod tests {
                 prop_assert!(wait >= 0);
                 now += wait.max(1);
             }
-            // The first uses may fill all windows at once. A use also drops out of the windows during a long wait,
-            // hence the factor 2.
+            // The bound allows an initial burst of 11 windows' quota. It is doubled, because old usage expires from the
+            // windows during a long throttle time.
             let allowed = limit * (as_float(now) / 1_000.0 + 11.0) * 2.0;
             prop_assert!(used <= allowed, "{used} in {now} ms at {limit}");
         }

@@ -4,7 +4,7 @@ use types::TimestampMs;
 
 use crate::Windows;
 
-/// The longest time, in milliseconds, that a bucket in debt is remembered: an hour, as in Kafka.
+/// A bucket that is unused for this time is forgotten, even if its tokens are negative. Kafka also uses an hour.
 const REMEMBERED_MS: i64 = 3_600_000;
 
 /// A bucket that fills at the quota's rate. Its capacity is the quota of all windows together. A single large request
@@ -34,7 +34,7 @@ impl TokenBucket {
         self.tokens += used;
     }
 
-    /// The time in milliseconds until the debt is paid, 0 without debt.
+    /// The time in milliseconds until a negative bucket has refilled to 0. It is 0 if the bucket isn't negative.
     #[must_use]
     pub fn debt_ms(&mut self, windows: Windows, now: TimestampMs, limit: f64) -> i64 {
         self.fill(windows, now, limit);
@@ -47,7 +47,7 @@ impl TokenBucket {
         wait_ms.max(1)
     }
 
-    /// Whether the bucket equals a new one: it is full, or its last use was an hour ago.
+    /// Whether the bucket can be forgotten, because it is full or hasn't been used for an hour.
     #[must_use]
     pub fn is_idle(&self, now: TimestampMs) -> bool {
         now >= self.full_at

@@ -25,20 +25,20 @@ pub enum Compression {
     /// Not compressed.
     #[default]
     None,
-    /// RFC 1952.
+    /// Gzip (RFC 1952).
     Gzip,
     /// Snappy in xerial's framing (Java) or raw (some clients).
     Snappy,
     /// The LZ4 frame format.
     Lz4,
-    /// RFC 8878 (KIP-110).
+    /// Zstandard (RFC 8878, KIP-110).
     Zstd,
 }
 
 /// The meaning of a batch's timestamps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum TimestampType {
-    /// The time of the producer.
+    /// The producer set the timestamps when it created the records.
     #[default]
     CreateTime,
     /// The time when the leader appended the batch. All its records have the same one.
@@ -61,7 +61,7 @@ impl Compression {
         }
     }
 
-    /// Kafka's id.
+    /// The codec's number in the attributes of a batch.
     #[must_use]
     pub fn id(self) -> u8 {
         match self {

@@ -71,7 +71,7 @@ impl Batch {
             .unwrap_or_else(|shared| BytesMut::from(shared.as_ref()))
     }
 
-    /// The batch with its offset in the log and the epoch of the leader.
+    /// Writes the base offset and the leader epoch into the batch's header, and returns the batch.
     ///
     /// # Errors
     /// [`BatchError::InvalidOffsetRange`] if the batch would exceed the largest possible offset.

@@ -52,7 +52,7 @@ impl NewRecord {
 pub struct BatchBuilder {
     header: BatchHeader,
     compression: Compression,
-    /// The timestamp of the first record, or the delete horizon. It is only set once.
+    /// The timestamp of the first record, or the delete horizon (KIP-534). Once set, it doesn't change.
     base_timestamp: Option<TimestampMs>,
     max_timestamp: TimestampMs,
     /// The original last offset delta, if an existing batch is rebuilt. Otherwise the last record determines the delta.
@@ -134,21 +134,21 @@ impl BatchBuilder {
         }
     }
 
-    /// The first record's offset.
+    /// Sets the offset of the first record.
     #[must_use]
     pub fn base_offset(mut self, base_offset: Offset) -> Self {
         self.header.base_offset = base_offset;
         self
     }
 
-    /// The leader's epoch.
+    /// Sets the leader epoch in the header.
     #[must_use]
     pub fn leader_epoch(mut self, leader_epoch: LeaderEpoch) -> Self {
         self.header.leader_epoch = leader_epoch;
         self
     }
 
-    /// The idempotent producer and the first record's sequence.
+    /// Sets the idempotent producer, and the sequence of the first record.
     #[must_use]
     pub fn producer(mut self, producer_id: ProducerId, producer_epoch: ProducerEpoch, base_sequence: i32) -> Self {
         self.header.producer_id = producer_id;
@@ -157,21 +157,21 @@ impl BatchBuilder {
         self
     }
 
-    /// Whether the batch is part of a transaction.
+    /// Sets whether the batch is part of a transaction.
     #[must_use]
     pub fn transactional(mut self, transactional: bool) -> Self {
         self.header.attributes = self.header.attributes.with_transactional(transactional);
         self
     }
 
-    /// Whether it is a control batch.
+    /// Sets whether the batch is a control batch.
     #[must_use]
     pub fn control(mut self, control: bool) -> Self {
         self.header.attributes = self.header.attributes.with_control(control);
         self
     }
 
-    /// The codec.
+    /// Sets the compression codec.
     #[must_use]
     pub fn compression(mut self, compression: Compression) -> Self {
         self.compression = compression;
@@ -223,7 +223,7 @@ impl BatchBuilder {
         }
     }
 
-    /// Adds a record of the original batch at its own offset. Offsets must ascend.
+    /// Adds a record that compaction keeps, at its original offset. Offsets must ascend.
     pub fn retain(&mut self, record: &Record) {
         let delta = record.offset.0.checked_sub(self.header.base_offset.0);
         match delta.and_then(|delta| i32::try_from(delta).ok()) {

@@ -63,7 +63,7 @@ impl ControlRecordType {
         })
     }
 
-    /// Kafka's id.
+    /// The type's number in the key of a control record.
     #[must_use]
     pub fn id(self) -> i16 {
         match self {

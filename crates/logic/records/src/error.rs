@@ -15,10 +15,10 @@ pub enum BatchError {
     Truncated {
         /// The size of the batch, or of its header.
         needed: usize,
-        /// The number of bytes.
+        /// The number of bytes that are present.
         available: usize,
     },
-    /// Not format v2. Kafka 4 doesn't have the older ones (KIP-724). `INVALID_RECORD`.
+    /// The batch isn't in format v2. Kafka 4 has dropped the older formats (KIP-724). `INVALID_RECORD`.
     #[error("record batches must have magic 2, this one has {0}")]
     UnsupportedMagic(i8),
     /// A length that is too small for a header. `CORRUPT_MESSAGE`.
@@ -72,7 +72,7 @@ pub enum BatchError {
     /// A producer id with a sequence below 0. `INVALID_RECORD`.
     #[error("invalid sequence number {0} in a batch with a producer id")]
     InvalidSequence(i32),
-    /// Above `max.message.bytes`. `MESSAGE_TOO_LARGE`.
+    /// The batch is larger than `max.message.bytes`. `MESSAGE_TOO_LARGE`.
     #[error("the batch size of {size_bytes} bytes exceeds the maximum configured value of {max_message_bytes}")]
     MessageTooLarge {
         /// The size of the whole batch.
@@ -80,7 +80,8 @@ pub enum BatchError {
         /// The topic's limit.
         max_message_bytes: usize,
     },
-    /// Outside `message.timestamp.before.max.ms` or `.after.max.ms`. `INVALID_TIMESTAMP`.
+    /// A timestamp is further from the broker's time than `message.timestamp.before.max.ms` or `.after.max.ms` allows.
+    /// `INVALID_TIMESTAMP`.
     #[error("timestamp {timestamp} is out of range: it should be within [{earliest}, {latest}]")]
     TimestampOutOfRange {
         /// The timestamp of the record, or the largest of the batch.
@@ -115,7 +116,7 @@ pub enum BatchError {
         /// The error of the codec.
         reason: String,
     },
-    /// Above the limit for decompressed batches. `MESSAGE_TOO_LARGE`.
+    /// The decompressed records exceed the size limit. `MESSAGE_TOO_LARGE`.
     #[error("the batch exceeds {max_bytes} bytes when decompressed")]
     DecompressedTooLarge {
         /// The limit.

@@ -53,11 +53,11 @@ pub struct BatchHeader {
     pub base_timestamp: TimestampMs,
     /// The largest timestamp, or the time of the append.
     pub max_timestamp: TimestampMs,
-    /// -1 without idempotence.
+    /// The producer's id, or -1 if the producer isn't idempotent.
     pub producer_id: ProducerId,
-    /// -1 without idempotence.
+    /// The producer's epoch, or -1 if the producer isn't idempotent.
     pub producer_epoch: ProducerEpoch,
-    /// -1 without idempotence.
+    /// The sequence of the first record, or -1 if the producer isn't idempotent.
     pub base_sequence: i32,
     /// The number of records. After compaction it can be smaller than the range of offsets, or 0.
     pub record_count: i32,
@@ -207,9 +207,9 @@ impl BatchHeader {
         self.attributes.timestamp_type()
     }
 
-    /// The largest timestamp that the header guarantees. Records can only have later ones if the header
-    /// [understates](BatchHeader::understates_timestamps) them. The first record's timestamp counts, too, because
-    /// MaxTimestamp may be unset.
+    /// The largest timestamp known from the header alone. The first record's timestamp counts too, because MaxTimestamp
+    /// may be unset. A record can be later only if the header [understates](BatchHeader::understates_timestamps) the
+    /// timestamps.
     #[must_use]
     pub fn largest_timestamp(&self) -> TimestampMs {
         let has_first = self.timestamp_type() == TimestampType::CreateTime && !self.attributes.has_delete_horizon();

@@ -18,7 +18,7 @@ use crate::{Batch, BatchError, BatchHeader, MAX_DECOMPRESSED_BYTES, TimestampTyp
 pub struct Record {
     /// The offset in the log.
     pub offset: Offset,
-    /// The time of the producer or of the append, depending on the batch.
+    /// The create time or the log append time, depending on the batch's timestamp type.
     pub timestamp: TimestampMs,
     /// The key; `None` is null.
     pub key: Option<Bytes>,
@@ -131,7 +131,7 @@ fn check_headers(body: &mut Reader) -> Result<(), &'static str> {
         .varint()
         .and_then(|count| usize::try_from(count).ok())
         .ok_or("bad header count")?;
-    // A header has at least two bytes.
+    // Each header takes at least two bytes, so a higher count can't be right.
     if count > body.left() / 2 {
         return Err("more headers than bytes");
     }

@@ -14,8 +14,8 @@ const MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
 const HEADER_BYTES: usize = 16;
 /// The block size of snappy-java.
 const BLOCK_BYTES: usize = 32 * 1024;
-/// The highest ratio of snappy: a copy element has 3 bytes and produces up to 64. It limits the allocation for a
-/// block's declared length.
+/// An upper bound for snappy's compression ratio: 3 compressed bytes produce at most 64. It keeps a block that declares
+/// a false length from causing a large allocation.
 const MAX_RATIO: usize = 64;
 
 fn corrupt(reason: impl ToString) -> BatchError {
@@ -66,7 +66,7 @@ fn block(raw: &[u8], records: &mut Vec<u8>, max_bytes: usize) -> Result<(), Batc
     Ok(())
 }
 
-/// Xerial's framing, version 1.
+/// Compresses records with snappy, in version 1 of the framing of snappy-java (xerial).
 pub(crate) fn compress(records: &[u8]) -> io::Result<Vec<u8>> {
     let mut out = MAGIC.to_vec();
     out.extend(1_i32.to_be_bytes());

@@ -70,7 +70,7 @@ fn built(builder: BatchBuilder) -> Batch {
     parse(&builder.finish().unwrap())
 }
 
-/// A batch with a payload that another encoder has compressed.
+/// Builds a batch around a payload that another encoder has compressed.
 fn around(payload: &[u8], compression: Compression, count: i32) -> Batch {
     let mut header = built(simple(1)).header;
     header.batch_length = (49 + payload.len()) as i32;
@@ -494,7 +494,7 @@ fn raw_and_repeated_snappy_streams_are_read() {
     assert_eq!(read(&around(&twice, Compression::Snappy, 200)).len(), 200);
 }
 
-/// One xerial block of the literal "abc", written by hand.
+/// Decompresses a hand-written block in snappy-java's framing that contains "abc".
 #[test]
 fn xerials_framing_has_its_golden_bytes() {
     let framed = b"\x82SNAPPY\0\0\0\0\x01\0\0\0\x01\0\0\0\x05\x03\x08abc";

@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 
-/// Reads a buffer from start to end. Every error is `None`, because the caller knows which field it was reading.
+/// Reads a buffer from start to end. A failed read returns only `None`, and the caller names the field in its error.
 #[derive(Debug, Clone)]
 pub(crate) struct Reader {
     bytes: Bytes,
@@ -25,13 +25,13 @@ impl Reader {
         Some(byte)
     }
 
-    /// Up to 5 bytes. Bits above the 32nd are dropped, as in Kafka.
+    /// Reads a 32-bit varint of up to 5 bytes. Bits above the 32nd are dropped, as in Kafka.
     pub(crate) fn varint(&mut self) -> Option<i32> {
         let raw = self.unsigned(5)? as u32;
         Some((raw >> 1) as i32 ^ -((raw & 1) as i32))
     }
 
-    /// Up to 10 bytes.
+    /// Reads a 64-bit varint of up to 10 bytes.
     pub(crate) fn varlong(&mut self) -> Option<i64> {
         let raw = self.unsigned(10)?;
         Some((raw >> 1) as i64 ^ -((raw & 1) as i64))
@@ -64,7 +64,7 @@ impl Reader {
         self.bytes.slice(self.at..)
     }
 
-    /// A length, and that many bytes. A negative length is null.
+    /// Reads a varint length and then that many bytes. A negative length means null.
     pub(crate) fn nullable_bytes(&mut self) -> Option<Option<Bytes>> {
         match usize::try_from(self.varint()?) {
             Ok(length) => self.take(length).map(Some),

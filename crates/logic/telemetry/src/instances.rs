@@ -9,18 +9,18 @@ use types::{ClientInstanceId, ErrorCode, TimestampMs};
 use crate::samples::Sample;
 use crate::subscription::{ClientDescription, Subscription};
 
-/// The limit of clients, as in Kafka. The least recently seen are removed first.
+/// The most clients that a broker tracks, as in Kafka. The least recently seen clients are removed first.
 const INSTANCES_MAX: usize = 16_384;
 /// The limit of memory for all clients' metrics, in bytes, estimated.
 pub const KEPT_BYTES_MAX: usize = 32 << 20;
 /// When a limit is reached, clients are removed until only 7/8 of the limit is in use. Otherwise every further push
 /// would have to search for the oldest client.
 const EIGHTHS_KEPT: usize = 7;
-/// Estimated memory of a sample without its texts.
+/// The estimated memory of one metric sample, not counting its name and labels.
 const SAMPLE_BYTES: usize = 128;
 /// A client is removed after three push intervals without a request, but is kept for at least this time.
 const REMOVED_AFTER_MS: i64 = 60_000;
-/// The highest codec of record batches; telemetry has the same codecs.
+/// The highest valid compression id (zstd). Telemetry uses the same ids as record batches.
 const LAST_CODEC: i8 = 4;
 
 /// The error code for a refused request.
@@ -32,7 +32,7 @@ pub struct TelemetryError(pub ErrorCode);
 pub struct Push {
     /// The client.
     pub instance_id: ClientInstanceId,
-    /// The subscription that the client knows.
+    /// The subscription id that the client last received.
     pub subscription_id: i32,
     /// Whether the client is closing and won't push again.
     pub terminating: bool,
@@ -46,7 +46,7 @@ pub struct Push {
 struct Instance {
     client: ClientDescription,
     subscription: Subscription,
-    /// The version of [`ClientInstances::subscriptions`] from which `subscription` was made.
+    /// The version of [`ClientInstances::subscriptions`] from which this client's `subscription` was computed.
     version: u64,
     last_seen: TimestampMs,
     last_request: Option<TimestampMs>,
@@ -145,7 +145,7 @@ impl ClientInstances {
         }
     }
 
-    /// The metrics of all clients, after removing silent ones.
+    /// Removes clients that have stopped sending requests, and returns the metrics of the remaining clients.
     pub fn client_samples(&mut self, now: TimestampMs) -> Vec<ClientSamples> {
         self.remove_silent(now);
         let shown = self.instances.iter().filter(|(_, instance)| instance.bytes > 0);

@@ -46,7 +46,7 @@ pub(crate) enum Data {
     Histogram(Histogram),
 }
 
-/// The value of `Gauge` and of `Sum`: both have their points in field 1.
+/// The data points of a `Gauge` or a `Sum`. One type serves for both, because both have their points in field 1.
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Numbers {
     #[prost(message, repeated, tag = "1")]

@@ -9,9 +9,9 @@ use crate::otlp::{Data, KeyValue, MetricsData, Number, Value};
 /// The limit of data points in one push. A Java client with a hundred partitions sends a few hundred.
 const POINTS_MAX: usize = 5_000;
 const LABELS_MAX: usize = 16;
-/// The limit of attributes of one data point, or of the client's resource.
+/// The most attributes of one data point, or of the OpenTelemetry resource that describes the client.
 const ATTRIBUTES_MAX: usize = 32;
-/// Longer names and values are truncated.
+/// Metric names, label names and label values from a client are truncated to this many bytes.
 const TEXT_BYTES: usize = 200;
 /// The labels that the broker sets from the request. A client's own attributes of these names are dropped, because they
 /// could name another client.
@@ -27,7 +27,7 @@ pub const OWN_LABELS: [&str; 4] = [
 pub struct Sample {
     /// The metric's name for Prometheus, as in `kafka_client_producer_connection_creation_total`.
     pub name: String,
-    /// Names and values, sorted by name, without duplicates.
+    /// The names and values of the labels, sorted by name, without duplicates.
     pub labels: Vec<(String, String)>,
     /// The value.
     pub value: f64,

@@ -11,15 +11,15 @@ const ALL: &str = "*";
 /// The properties of a client that a subscription can match.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ClientDescription {
-    /// `client_id`
+    /// The client id in the request header. Subscriptions match it as `client_id`.
     pub client_id: String,
     /// `client_software_name`, from ApiVersions.
     pub software_name: String,
     /// `client_software_version`, from ApiVersions.
     pub software_version: String,
-    /// `client_source_address`
+    /// The client's IP address. Subscriptions match it as `client_source_address`.
     pub source_address: String,
-    /// `client_source_port`
+    /// The client's port. Subscriptions match it as `client_source_port`.
     pub source_port: String,
 }
 
@@ -70,7 +70,7 @@ impl Subscription {
     }
 }
 
-/// A checksum of the subscription and the client. A change of the subscription changes the id.
+/// Computes the subscription id as a checksum of metrics, interval and client, so that any change gives a new id.
 fn id(metrics: &[String], interval_ms: i32, instance_id: ClientInstanceId) -> i32 {
     let mut checksum = crc32c::crc32c(&interval_ms.to_be_bytes());
     for metric in metrics {

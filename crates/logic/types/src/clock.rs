@@ -1,4 +1,4 @@
-//! The interface of the wall clock, for the crates that do I/O. The pure rules get the time as an argument instead.
+//! The wall clock, for crates that do I/O. The crates in `logic` get the time as an argument instead.
 
 use std::fmt::Debug;
 

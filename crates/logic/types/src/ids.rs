@@ -1,4 +1,4 @@
-//! Ids and epochs. Every message between nodes carries the epochs that fence it (promise LEAD).
+//! Ids and epochs. Messages between nodes carry epochs, so that the receiver can reject a stale sender (promise LEAD).
 
 use std::fmt;
 
@@ -30,8 +30,8 @@ number! {
     BrokerId(i32)
 }
 number! {
-    /// The number of a partition's leadership. A request with a lower epoch is answered FENCED_LEADER_EPOCH, one with a
-    /// higher epoch UNKNOWN_LEADER_EPOCH.
+    /// A partition's leader epoch. A request with a lower epoch than the broker's is answered with FENCED_LEADER_EPOCH,
+    /// and a request with a higher epoch with UNKNOWN_LEADER_EPOCH.
     LeaderEpoch(i32)
 }
 number! {
@@ -40,7 +40,7 @@ number! {
     PartitionEpoch(i32)
 }
 number! {
-    /// The metadata offset at which this incarnation of a broker was registered (KIP-631).
+    /// The offset in the metadata log at which the broker's current process registered (KIP-631).
     BrokerEpoch(i64)
 }
 number! {
@@ -48,8 +48,8 @@ number! {
     MetadataOffset(i64)
 }
 number! {
-    /// The id of a replica's subscription to its leader (a *follow*). It is unique until the follower's broker
-    /// restarts.
+    /// Identifies one request of a follower to replicate a partition from its leader (a *follow*). The id is unique
+    /// until the follower's broker restarts.
     FollowId(u64)
 }
 number! {
@@ -97,7 +97,7 @@ macro_rules! kafka_uuid {
         pub struct $name(pub Uuid);
 
         impl $name {
-            /// All zeroes: Kafka's protocol has it for "no id".
+            /// The all-zero UUID, which means "no id" in Kafka's protocol.
             pub const ZERO: Self = Self(Uuid::nil());
 
             /// Reads Kafka's text form (URL-safe base64 without padding, 22 characters).

@@ -13,7 +13,7 @@ impl Offset {
     /// The first offset of a new partition.
     pub const ZERO: Self = Self(0);
 
-    /// This offset plus `count` records; saturates.
+    /// This offset plus `count` records. The sum saturates instead of overflowing.
     #[must_use]
     pub fn plus(self, count: i64) -> Self {
         Self(self.0.saturating_add(count))
@@ -43,7 +43,7 @@ impl TimestampMs {
         self.0.saturating_sub(earlier.0).max(0)
     }
 
-    /// This time plus `millis`; saturates.
+    /// This time plus `millis`. The sum saturates instead of overflowing.
     #[must_use]
     pub fn plus_ms(self, millis: i64) -> Self {
         Self(self.0.saturating_add(millis))

@@ -22,7 +22,7 @@ impl fmt::Display for PartitionIndex {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicName(Arc<str>);
 
-/// The rule of Kafka's that a topic name breaks.
+/// The reason why Kafka's rules reject a topic name.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum TopicNameError {
     /// An empty name.

@@ -2,7 +2,7 @@
 
 use crate::{ProducerEpoch, ProducerId};
 
-/// One instance of a producer.
+/// A producer id with its epoch. Together they identify one instance of a producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ProducerIdAndEpoch {
     /// Its id.
@@ -25,12 +25,13 @@ impl ProducerIdAndEpoch {
     }
 }
 
-/// The protocol of a transaction. The version of each request decides it.
+/// The version of the transaction protocol. It follows from the API version of each request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum TransactionVersion {
-    /// KIP-98: the client adds partitions, and keeps its epoch.
+    /// KIP-98: the client adds partitions to the transaction itself, and keeps its epoch between transactions.
     V1,
-    /// KIP-890: leaders add their partitions, and each end of a transaction raises the epoch.
+    /// KIP-890: partition leaders add their partitions to the transaction. Each commit or abort raises the producer
+    /// epoch.
     V2,
 }
 
@@ -42,12 +43,12 @@ impl TransactionVersion {
     }
 }
 
-/// Ends a transaction in one partition.
+/// The commit or abort marker that the coordinator sends to end a transaction in one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct TransactionMarker {
-    /// The producer. With [`TransactionVersion::V2`] its epoch is the raised one.
+    /// The producer. With [`TransactionVersion::V2`], the epoch is the new one that the commit or abort has raised.
     pub producer: ProducerIdAndEpoch,
-    /// False for an abort.
+    /// True for a commit, false for an abort.
     pub committed: bool,
     /// The leader epoch of the coordinator's partition.
     pub coordinator_epoch: i32,

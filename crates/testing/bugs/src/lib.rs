@@ -13,7 +13,7 @@ pub enum Bug {
     TruncateByHighWatermark,
     /// A leader accepts a follower's log without comparing leader epochs.
     SkipEpochCheck,
-    /// A topic with synced acknowledgements acknowledges records that are written, but not synced.
+    /// The leader acknowledges records before they are synced to disk, although the topic requires a sync first.
     AckBeforeWrite,
     /// A voter responds before its vote is synced.
     VoteWithoutSync,
@@ -23,18 +23,17 @@ pub enum Bug {
     RiseUnderMinIsr,
     /// A leader counts acknowledgements from a follower's earlier replication streams.
     CountOldStreamsAck,
-    /// A new leader has no producer state.
+    /// A new leader forgets the producers' sequences, so it can't detect duplicates.
     ForgetProducersAtFailover,
-    /// The host has the same boot id after a power cut.
+    /// The kernel's boot id stays the same after a power cut, so the broker doesn't notice that it lost unsynced data.
     EqualBootId,
-    /// A wiped node's new directory votes in addition to its old one.
+    /// A controller whose disk was wiped counts as two voters: with its old directory id and with its new one.
     TwoVotersOfOneId,
-    /// The last stable offset is the high watermark.
+    /// The last stable offset ignores open transactions, and always equals the high watermark.
     StableAtHighWatermark,
     /// A verified batch is appended although its transaction has ended meanwhile.
     NoVerificationGuard,
-    /// A KIP-890 marker ends an open transaction that has the marker's producer epoch, although it belongs to the
-    /// previous transaction.
+    /// A late KIP-890 marker of the previous transaction ends the open transaction, which has the same producer epoch.
     EqualEpochMarker,
     /// The coordinator aborts a transaction without raising the epoch.
     NoRaiseAtAbort,
@@ -44,7 +43,7 @@ pub enum Bug {
     CompleteWithoutMarker,
     /// A new coordinator sends no markers for the prepared transactions that it has loaded.
     PrepareNotResumed,
-    /// The new producer id that replaces one with exhausted epochs isn't written to the coordinator's log.
+    /// When a producer's epochs run out, the coordinator doesn't write the new producer id to its log.
     NextProducerIdNotStored,
     /// OffsetFetch returns the offsets of an open transaction.
     PendingOffsetsShown,
@@ -73,7 +72,7 @@ impl Bug {
         Self::SnapshotAboveHighWatermark,
     ];
 
-    /// All bugs of replication and of the quorum.
+    /// All deliberate bugs in replication and in the metadata quorum.
     pub const ALL: [Self; 10] = [
         Self::TruncateByHighWatermark,
         Self::SkipEpochCheck,

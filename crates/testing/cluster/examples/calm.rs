@@ -19,7 +19,7 @@ const TOPIC: &str = "load";
 const PARTITIONS: i32 = 6;
 /// The number of bytes between two syncs.
 const SYNC_BYTES: usize = 4 << 20;
-/// The size at which the file is written anew.
+/// The size at which the file that keeps the disk busy is started again.
 const FILE_BYTES: usize = 256 << 20;
 /// Log lines about a lost session or an election.
 const ALARMS: [&str; 6] = [

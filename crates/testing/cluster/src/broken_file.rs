@@ -68,7 +68,8 @@ impl BrokenFile {
         for line in lines.by_ref() {
             let line = line?;
             if line.contains("attached") {
-                // strace prints a line for each call. The lines must be read, because a full pipe would block it.
+                // strace prints a line for each call. A thread discards the lines, because a full pipe would block
+                // strace.
                 std::thread::spawn(move || lines.for_each(drop));
                 return Ok(Self {
                     strace: child,

@@ -273,7 +273,7 @@ fn replication(brokers: usize) -> Vec<(String, String)> {
         pair("min.insync.replicas", min_isr),
     ];
     properties.push(pair("offsets.topic.replication.factor", factor));
-    // Only a few partitions, because tests wait until all of them exist.
+    // The offsets topic gets only a few partitions, because tests wait until all its partitions exist.
     properties.push(pair("offsets.topic.num.partitions", 6));
     properties.push(pair("group.initial.rebalance.delay.ms", 0));
     for topic in ["transaction.state.log", "share.coordinator.state.topic"] {

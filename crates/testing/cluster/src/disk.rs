@@ -7,7 +7,7 @@ use std::process::Command;
 
 use anyhow::{Context, bail, ensure};
 
-/// The sizes of the writes that fill a disk.
+/// The write sizes used to fill a disk. Each smaller size fills the space that the larger one has left.
 const PIECES: [usize; 3] = [1 << 20, 4096, 1];
 
 /// Whether this machine can break a node's disk, which needs root and strace. If it can't, a message on stderr says

@@ -218,8 +218,8 @@ fn commit(
     let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
     progress.commits += 1;
     for (partition, (_, end)) in ends {
-        // The latest commit counts, not the highest. After a rebalance, a member starts at the committed offset, so a
-        // lower commit would itself be a violation.
+        // Stores the latest commit, not the highest. A member resumes at the committed offset after a rebalance, so a
+        // correct cluster never leads to a lower commit.
         let before = progress.committed.insert(*partition, *end);
         ensure!(
             before.is_none_or(|before| before <= *end),

@@ -35,7 +35,7 @@ pub struct Sent {
 /// All sent records with their outcomes.
 #[derive(Debug, Clone, Default)]
 pub struct History {
-    /// In the order of the delivery reports.
+    /// The sent records, in the order of their delivery reports.
     pub sent: Vec<Sent>,
 }
 

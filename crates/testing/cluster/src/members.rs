@@ -1,4 +1,4 @@
-//! A running cluster: its nodes, its metadata, and its end.
+//! A running test cluster: access to its nodes and its metadata, and the cleanup after the test.
 
 use std::collections::BTreeMap;
 use std::process::{Command, Output};
@@ -44,7 +44,7 @@ impl ClusterLock {
 #[derive(Debug)]
 pub struct Cluster {
     nodes: Vec<Node>,
-    /// By node and directory.
+    /// The separate test disks, by node id and name of the log directory.
     disks: BTreeMap<(i32, String), Disk>,
     folder: Option<TempDir>,
     _turn: Option<ClusterLock>,

@@ -16,9 +16,9 @@ use crate::deadline::wait_until;
 /// The ports of a node on 127.0.0.1. A node without the broker or controller role doesn't use that role's port.
 #[derive(Debug, Clone, Copy)]
 pub struct Ports {
-    /// For clients and other brokers.
+    /// The port for clients and other brokers.
     pub client: u16,
-    /// For controllers and brokers.
+    /// The port of the controller listener, to which controllers and brokers connect.
     pub controller: u16,
     /// For metrics and health checks.
     pub http: u16,
@@ -106,7 +106,7 @@ impl Node {
         }
     }
 
-    /// Copies the node's data.
+    /// Saves a copy of the node's data, so that a test can restore it later.
     ///
     /// # Errors
     /// The node is running, or its files can't be copied.

@@ -17,7 +17,7 @@ use crate::deadline::{Deadline, wait_until};
 use crate::members::Cluster;
 use crate::reader::high_watermarks;
 
-/// The size of the fields before the bytes that a batch's length covers.
+/// The size of a batch's base offset and length fields, which the length doesn't include.
 const LOG_OVERHEAD: usize = 12;
 /// The size of the header up to the last offset delta.
 const HEADER_BYTES: usize = 27;
@@ -131,7 +131,7 @@ fn parse(bytes: &[u8], batches: &mut Vec<Batch>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The first difference among the batches that both replicas have. A shorter replica is only behind.
+/// Describes the first difference between two replicas' batches. Missing batches at the end only mean that one lags.
 fn first_difference(one: &[Batch], other: &[Batch]) -> Option<String> {
     let (a, b) = one.iter().zip(other).find(|(a, b)| a != b)?;
     let byte = a.bytes.iter().zip(&b.bytes).position(|(x, y)| x != y);

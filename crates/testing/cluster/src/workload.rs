@@ -69,7 +69,8 @@ impl WorkloadSpec {
             .set("enable.idempotence", "true")
             .set("acks", "all")
             .set("linger.ms", "5");
-        // The timeout is longer than any fault of a test. The test must explain every record that exceeds it.
+        // The delivery timeout is longer than any injected fault, so records are retried until the fault is over. A
+        // test must explain every record that still times out.
         config
             .set("message.timeout.ms", "120000")
             .set("request.timeout.ms", "10000")

@@ -44,7 +44,8 @@ impl World {
         visible.extend_from_slice(rest);
         let has = |node: &&std::sync::Arc<Node>| node.log.starts_with(&visible);
         let copies = self.nodes.iter().filter(has).count();
-        // A power cut may have removed a copy that was acknowledged before.
+        // The number of copies isn't checked after a power cut has lost records, because an acknowledged copy may be
+        // gone.
         if copies < self.settings.min_isr && !self.lost {
             let why = format!(
                 "{} made offset {} visible, which {copies} replicas have",
@@ -67,7 +68,7 @@ impl World {
         self.check_leaders()
     }
 
-    /// Reads from every replica as a consumer does, through the rules of the broker.
+    /// Reads from every replica as a consumer would, using the broker's real fetch rules, and checks the results.
     pub(crate) fn check_reads(&self) -> Result<(), Violation> {
         let from_start = FetchPosition {
             offset: Offset::ZERO,

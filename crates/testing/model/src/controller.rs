@@ -1,4 +1,4 @@
-//! The active controller: the real decisions on the real image.
+//! The model's active controller. It runs the product's decision code on a real metadata image.
 //!
 //! Each record of a decision creates a `View` of its own, because a decision may take effect only in part. A broker may
 //! have applied only the first records, and a controller that dies may have committed only the first records.
@@ -28,7 +28,7 @@ const TOPIC: &str = "t";
 pub(crate) struct View {
     pub(crate) image: MetadataImage,
     pub(crate) id: Option<TopicIdPartition>,
-    /// Hash of the parts that the rules can distinguish.
+    /// A hash of the metadata that affects the replication rules. Views with equal hashes count as the same state.
     pub(crate) hash: u64,
 }
 
@@ -51,7 +51,7 @@ impl View {
         self.id.and_then(|id| self.image.partition(id))
     }
 
-    /// The broker's epoch if it may join the ISR, decided as in the broker from its own image.
+    /// The broker's epoch if this metadata allows the broker to join the ISR. A real leader decides in the same way.
     pub(crate) fn eligible(&self, broker: BrokerId) -> Option<BrokerEpoch> {
         self.image.eligible_for_isr(self.id?, broker)
     }
@@ -81,7 +81,7 @@ impl ReplicaStanding for Standing<'_> {
     }
 }
 
-/// The result of a decision: a view for each record, and the response.
+/// The result of a controller request: the metadata after each of its records, and the response.
 pub(crate) type Decided = (Vec<Arc<View>>, ControlResponse);
 
 /// Decides a request, replays its records, and checks the image after each.

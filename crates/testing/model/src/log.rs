@@ -13,7 +13,7 @@ pub(crate) struct Record {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub(crate) struct Log {
     pub(crate) records: Vec<Record>,
-    /// A power cut removes nothing below this index.
+    /// The number of records that are synced to disk. A power cut removes only later records.
     pub(crate) synced: usize,
     /// A leader epoch that was assigned at the log's end and has no records yet.
     assigned: Option<LeaderEpoch>,

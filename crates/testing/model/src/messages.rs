@@ -41,7 +41,7 @@ pub(crate) struct InFlight {
 }
 
 impl InFlight {
-    /// A newer acknowledgement replaces the older ones of its stream, because it includes them.
+    /// Sends a follower's acknowledgement. It replaces older ones of the same stream, because it covers their offsets.
     pub(crate) fn ack(&mut self, ack: Ack) {
         self.acks
             .retain(|sent| (sent.from, sent.to, sent.follow_id) != (ack.from, ack.to, ack.follow_id));

@@ -24,15 +24,16 @@ pub enum Step {
     Append(usize),
     /// A replica's log is synced.
     Sync(usize),
-    /// A leader's push arrives, with records or only with its high watermark.
+    /// A replication message from the first node (the leader) reaches the second, with records or only a high
+    /// watermark.
     Push(usize, usize),
-    /// A request to follow arrives.
+    /// A follower's request to start replicating reaches the leader.
     Follow(usize),
-    /// An acknowledgement arrives.
+    /// A follower's acknowledgement reaches the leader.
     Ack(usize),
     /// A leader's ISR proposal arrives at the controller, and the response at the leader.
     Alter(usize),
-    /// A leader repeats its proposal.
+    /// A leader sends its ISR proposal to the controller again.
     AlterAgain(usize),
     /// Time passes for a leader: followers that lag leave the ISR.
     Tick(usize),
@@ -42,15 +43,17 @@ pub enum Step {
     LearnOne(usize),
     /// A follower's stream breaks, and the follower opens a new one.
     Refollow(usize),
-    /// The controller fences a broker. If the flag is set, only the first record is committed.
+    /// The controller fences a broker. If the flag is set, only the first of the resulting metadata records is
+    /// committed.
     Fence(usize, bool),
     /// The controller unfences a broker.
     Unfence(usize),
-    /// The process ends.
+    /// The node's process is killed. Its log survives.
     Kill(usize),
     /// The host loses power.
     PowerCut(usize),
-    /// The process starts and registers. If the flag is set, only the first record is committed.
+    /// The node restarts and registers. If the flag is set, only the first of the resulting metadata records is
+    /// committed.
     Restart(usize, bool),
     /// The preferred leader is elected.
     ElectPreferred,
@@ -151,7 +154,8 @@ impl World {
                 let loses = synced < node.log.records.len();
                 node.log.truncate_to(crate::log::offset(synced));
                 node.die();
-                // With synced acknowledgements no acknowledged record is lost; `restart` takes that into account.
+                // If the topic syncs before it acknowledges, the lost records were never acknowledged. `restart`
+                // handles that case.
                 node.dirty |= loses;
                 self.lost |= loses;
                 Ok(true)
@@ -215,7 +219,7 @@ impl World {
         let Some(to) = self.nodes.iter().position(|node| node.id == leader) else {
             return;
         };
-        // Without an accepted follow there is no stream for the acknowledgement.
+        // The follower can't acknowledge until the leader has accepted its request to replicate.
         if !self.nodes[to]
             .slots
             .iter()
@@ -233,8 +237,8 @@ impl World {
         self.flight_mut().ack(ack);
     }
 
-    /// Sends and applies a push in one step. A delay needn't be modelled: it would only raise the follower's log end
-    /// later, and a follower drops a push that arrives after it has left the stream.
+    /// Replicates from leader to follower in one step. A network delay needn't be modelled: it equals taking this step
+    /// later, and a follower ignores messages of a stream that it has left.
     fn push(&mut self, from: usize, to: usize) -> bool {
         let leader = Arc::clone(&self.nodes[from]);
         let Some(at) = leader.slots.iter().position(|slot| slot.replica == to) else {
@@ -358,7 +362,8 @@ impl World {
         self.settle(at, effects).map(|()| proposes)
     }
 
-    /// Commits the records of a decision. Returns the response, and whether there were records.
+    /// Lets the controller handle a request and commit its records. Returns the response, and whether there were
+    /// records.
     fn decide(&mut self, request: Request, cut: bool) -> Result<(Option<Response>, bool), Violation> {
         let (mut views, response) = decide(self.latest(), request, self.settings.min_isr)?;
         if cut {
@@ -402,7 +407,8 @@ impl World {
         if code == 0 || !alter.awaited || !sender.alive || sender.epoch != alter.broker_epoch {
             return Ok(true);
         }
-        // The leader handles the response as `broker/replication/isr_reporter` does, and doesn't repeat the proposal.
+        // The controller refused the ISR change. The leader drops its proposal, as `broker/replication/isr_reporter`
+        // does.
         let refused = alter.proposal.partition_epoch;
         let node = self.node_mut(alter.from);
         node.proposal = node.proposal.take().filter(|made| made.partition_epoch != refused);

@@ -1,4 +1,4 @@
-//! One broker's replica, with the state that the broker keeps around the rules.
+//! One broker in the model: its replica, and the state that a real broker keeps beside the `partition` crate's.
 
 use metadata::PartitionRegistration;
 use partition::{FollowRequest, FollowerState, IsrProposal, LeaderEffects, LeaderState, LeadershipStart, ReadView};
@@ -16,7 +16,7 @@ pub(crate) enum Role {
     Follower(FollowerState),
 }
 
-/// A follower's accepted request, as the leader keeps it.
+/// The leader's record of a follower whose request to replicate it has accepted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Slot {
     pub(crate) replica: usize,
@@ -37,7 +37,7 @@ pub(crate) struct Node {
     pub(crate) slots: Vec<Slot>,
     pub(crate) proposal: Option<IsrProposal>,
     pub(crate) next_follow: u64,
-    /// The number of this process.
+    /// Counts the node's processes, to tell a restarted process from the previous one.
     pub(crate) life: u8,
 }
 
@@ -109,7 +109,7 @@ impl Node {
         }
     }
 
-    /// The process ends. The next one starts with an old checkpoint of the high watermark, or with none.
+    /// Ends the node's process. After the restart, its high watermark checkpoint is outdated or missing.
     pub(crate) fn die(&mut self) {
         self.alive = false;
         self.role = Role::Follower(FollowerState::new(LeaderEpoch::NONE, None, Offset::ZERO));
@@ -119,8 +119,8 @@ impl Node {
         self.next_follow += 1;
     }
 
-    /// Applies the committed registration, as `broker/partition/role` does. Returns the leader's effects, and the leader to
-    /// follow if it is a new one.
+    /// Applies the partition's committed leader and ISR, as `broker/partition/role` does. Returns the effects to carry
+    /// out if this node leads, or the leader to follow if that has changed.
     pub(crate) fn apply(
         &mut self,
         registration: &PartitionRegistration,

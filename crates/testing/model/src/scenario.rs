@@ -5,10 +5,10 @@ use crate::moves::Step;
 use crate::node::Settings;
 use crate::world::{Budget, World};
 
-/// An initial state and a budget of steps.
+/// The initial state of a search, and how many appends and faults the search may add.
 #[derive(Debug, Clone)]
 pub struct Scenario {
-    /// Shown in test output.
+    /// The scenario's name in test output.
     pub name: &'static str,
     /// `min.insync.replicas`.
     pub min_isr: usize,
@@ -55,12 +55,12 @@ impl Scenario {
     }
 }
 
-/// The leader is node 0; nodes 1 and 2 follow it.
+/// The steps that make node 0 the leader, and nodes 1 and 2 its followers.
 pub(crate) fn following() -> Vec<Step> {
     vec![Step::Follow(0), Step::Follow(0)]
 }
 
-/// As [`following`], and every replica has one visible record.
+/// The steps of [`following`], and then those that commit one record on every replica.
 fn steady() -> Vec<Step> {
     let mut script = following();
     script.extend([
@@ -73,7 +73,7 @@ fn steady() -> Vec<Step> {
     script
 }
 
-/// As [`steady`]. Node 2 lacks a second record and has left the ISR.
+/// The steps of [`steady`], and then a second record that node 2 misses, so that it leaves the ISR.
 fn one_out() -> Vec<Step> {
     let mut script = steady();
     script.extend([
@@ -87,7 +87,8 @@ fn one_out() -> Vec<Step> {
     script
 }
 
-/// As [`steady`]. Every replica has a second record that isn't visible yet, and node 2's acknowledgement of it is in flight.
+/// The steps of [`steady`], and then a second record that reaches every replica. It isn't committed yet, because node
+/// 2's acknowledgement is still in flight.
 fn unseen_acknowledgement() -> Vec<Step> {
     let mut script = steady();
     script.extend([Step::Append(0), Step::Push(0, 1), Step::Push(0, 2), Step::Ack(0)]);

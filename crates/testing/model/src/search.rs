@@ -20,7 +20,7 @@ pub struct Outcome {
     pub steps: usize,
     /// The depth up to which all states were visited.
     pub depth: usize,
-    /// Whether no step was left: there are no deeper states.
+    /// Whether the search visited every reachable state before it hit a limit.
     pub complete: bool,
     /// The first violation, with the steps that lead to it.
     pub violation: Option<(Violation, Vec<Step>)>,

@@ -75,7 +75,8 @@ fn every_planted_bug_is_found() {
         (Bug::SkipEpochCheck, &["HW-3", "VIS-1", "ACK"]),
     ] {
         let found = scenarios().iter().find_map(|scenario| {
-            // The script itself may break the promise.
+            // With the bug planted, the scenario's setup steps may already cause the violation, before the search
+            // starts.
             bugs::plant(Some(bug));
             let violation = match scenario.begin() {
                 Ok(world) => explore(world, scenario.depth, MAX_STATES).violation,

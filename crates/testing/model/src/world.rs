@@ -18,11 +18,11 @@ use crate::node::{Node, Settings};
 pub struct Budget {
     /// Records appended by any node that believes it is the leader.
     pub appends: u8,
-    /// Processes that end. Their logs stay.
+    /// How often a process may be killed. Its log survives.
     pub kills: u8,
-    /// Hosts that lose their power, and their unsynced records.
+    /// How often a host may lose its power, and with it its unsynced records.
     pub power_cuts: u8,
-    /// Sessions that the controller ends.
+    /// How often the controller may fence a broker.
     pub fences: u8,
     /// Streams that break. The follower opens a new one while messages of the old one are still in flight.
     pub breaks: u8,
@@ -30,20 +30,20 @@ pub struct Budget {
     pub ticks: u8,
     /// Requests to the controller that a leader repeats while the first one is still in flight.
     pub resends: u8,
-    /// Decisions of which only the first record is committed, because the controller dies.
+    /// How often the controller may die after committing only the first metadata record of a change.
     pub cuts: u8,
     /// Elections of the preferred leader.
     pub elections: u8,
 }
 
-/// One state.
+/// One state of the modelled cluster.
 #[derive(Debug, Clone)]
 pub struct World {
     pub(crate) settings: Settings,
     pub(crate) nodes: [Arc<Node>; 3],
     /// The committed metadata after each record.
     pub(crate) views: Vec<Arc<View>>,
-    /// The index of the view that each node has applied.
+    /// For each node, the index in `views` of the metadata that it has applied.
     pub(crate) learned: [usize; 3],
     pub(crate) flight: Arc<InFlight>,
     /// The records that were ever below a high watermark.
@@ -112,7 +112,7 @@ impl World {
         Ok(())
     }
 
-    /// The node sends a request to follow its leader. Later calls replace a lost message.
+    /// Sends the node's request to replicate from its leader. Calling this again models a retry after a lost request.
     pub(crate) fn follow(&mut self, at: usize) {
         let settings = self.settings;
         let leader = self.nodes[at].follower().and_then(|follower| follower.leader);
@@ -124,7 +124,7 @@ impl World {
         }
     }
 
-    /// Carries out the effects of a leader's rules.
+    /// Carries out the actions that a leader's replication logic has returned.
     pub(crate) fn settle(&mut self, at: usize, effects: LeaderEffects) -> Result<(), Violation> {
         if effects.high_watermark.is_some() {
             self.on_visible(at)?;
@@ -177,7 +177,7 @@ impl World {
         }
     }
 
-    /// States with equal fingerprints count as one.
+    /// A hash of the state. The search treats states with equal hashes as the same state.
     pub(crate) fn fingerprint(&self) -> u64 {
         let mut hasher = Fingerprint::default();
         self.nodes.hash(&mut hasher);

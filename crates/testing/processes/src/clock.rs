@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 
-/// The usual places of the library. The variant for programs with threads is preferred.
+/// The folders in which libfaketime is usually installed. Its variant for programs with threads is preferred.
 const FOLDERS: [&str; 6] = [
     "/usr/lib/x86_64-linux-gnu/faketime",
     "/usr/lib/aarch64-linux-gnu/faketime",
@@ -40,7 +40,7 @@ impl Clock {
         Ok(clock)
     }
 
-    /// Sets the offset to this number of seconds.
+    /// Sets the difference between the node's clock and the machine's clock, in seconds.
     pub fn set(&self, seconds: i64) -> Result<()> {
         // The file is replaced atomically, because the node may read it at any time.
         let new = self.offset.with_extension("clock.new");
@@ -54,14 +54,14 @@ impl Clock {
         vec![
             ("LD_PRELOAD", text(&self.library)),
             ("FAKETIME_TIMESTAMP_FILE", text(&self.offset)),
-            // The library reads the file once per second. Reading it for each request for the time would be slow.
+            // libfaketime rereads the offset file once per second. Rereading it at every clock call would be slow.
             ("FAKETIME_CACHE_DURATION", "1".to_owned()),
             ("FAKETIME_DONT_FAKE_MONOTONIC", "1".to_owned()),
             ("NO_FAKE_STAT", "1".to_owned()),
         ]
     }
 
-    /// Whether the process has loaded the library. A statically linked binary ignores it without an error.
+    /// Whether the process has loaded libfaketime. A statically linked binary ignores the library without an error.
     pub fn is_used_by(&self, pid: u32) -> bool {
         let library = self.library.file_name().unwrap_or_default().to_string_lossy();
         fs::read_to_string(format!("/proc/{pid}/maps")).is_ok_and(|maps| maps.contains(&*library))

@@ -34,7 +34,7 @@ pub struct NodeOptions {
     pub other_binary: Option<PathBuf>,
     /// A file of properties that secure the listeners `SASL_SSL` and `CONTROLLER`. Without it, the nodes use PLAINTEXT.
     pub security: Option<PathBuf>,
-    /// The list of the mounts, processes and networks of these nodes.
+    /// Records the mounts, processes and networks of these nodes, so that a later run can remove them after a crash.
     pub trail: Trail,
 }
 
@@ -96,7 +96,7 @@ impl LocalCluster {
         &self.data
     }
 
-    /// Keeps the data when this is dropped.
+    /// Keeps the nodes' data, instead of deleting it when the cluster is dropped.
     pub fn keep(&mut self) {
         self.ephemeral = false;
     }

@@ -29,7 +29,7 @@ const BYTES: u64 = 4 << 30;
 const BYTES_PER_INODE: &str = "65536";
 /// The sizes of the last writes that fill a disk.
 const PIECES: [usize; 2] = [4096, 1];
-/// A folder in memory, and the free space that it must have.
+/// The in-memory folder for disk images, and the free space that it must have to be used.
 const MEMORY: &str = "/dev/shm";
 const FREE_MEMORY: u64 = 4 << 30;
 /// The time limit for a killed process to close its files.
@@ -64,7 +64,8 @@ impl Disk {
         }
         trail.note(&Resource::Mount(folder.join(name)))?;
         let file = fs::File::create_new(&image).with_context(|| format!("can't make {}", image.display()))?;
-        // From here on, dropping the disk deletes a file in memory.
+        // The value is created before the steps that can fail, so that its `Drop` deletes an in-memory image after an
+        // error.
         let mut disk = Self {
             image,
             place: folder.join(name),
@@ -78,7 +79,7 @@ impl Disk {
         fs::create_dir(&disk.place)?;
         disk.mount()?;
         fs::create_dir(disk.directory())?;
-        // The directory must also exist after a power cut.
+        // Syncs the new directory, so that it survives a simulated power cut.
         rustix::fs::syncfs(fs::File::open(&disk.place)?)?;
         Ok(disk)
     }
@@ -172,7 +173,7 @@ impl Drop for Disk {
             let _ = run_tool("umount", &["-l", &text(&self.place)]);
         }
         if self.image.starts_with(MEMORY) {
-            // A file in memory would exist until the next boot.
+            // An image in `/dev/shm` would otherwise use memory until the next boot.
             let _ = fs::remove_file(&self.image);
         }
     }

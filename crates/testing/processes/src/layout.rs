@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ports::free_ports;
 
-/// The name of the file beside the data.
+/// The file in the cluster's data folder that stores the nodes' ports.
 const FILE: &str = "ports.json";
 
 /// The addresses of all nodes.

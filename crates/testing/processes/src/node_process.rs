@@ -38,7 +38,7 @@ pub struct NodeProcess {
     /// The binary of the first start, if it isn't this program.
     pub(crate) other_binary: Option<PathBuf>,
     swaps: u32,
-    /// The list of started processes.
+    /// Records each started process, so that a later run can kill it if this run crashes.
     pub trail: Trail,
 }
 
@@ -121,7 +121,8 @@ impl NodeProcess {
         if let Some(id) = self.disks.as_ref().and_then(NodeDisks::boot_id) {
             command.env(BOOT_ID, id);
         }
-        // Ctrl-C must only reach this process. It then stops the nodes by a controlled shutdown.
+        // The node gets its own process group, so that Ctrl-C reaches only the parent, which then stops the nodes
+        // cleanly.
         command.process_group(0);
         self.process.start(&mut command, &self.log)?;
         self.process.pid().map_or(Ok(()), |pid| self.trail.note_process(pid))
@@ -141,7 +142,7 @@ impl NodeProcess {
     /// Restores the power: mounts the disks and starts the process with a new boot id.
     pub fn restore_power(&mut self) -> anyhow::Result<()> {
         if self.process.is_started() {
-            // The process was frozen for a power cut that didn't happen.
+            // The power was never cut. The process was only frozen in preparation, so it just continues.
             return self.signal(Signal::CONT);
         }
         self.disks_mut()?.restore_power()?;
@@ -199,7 +200,7 @@ impl NodeProcess {
             .with_context(|| format!("node {} has no separate clock", self.id))
     }
 
-    /// Whether the running process uses its clock. A statically linked binary can't.
+    /// Whether the running process uses the node's fake clock. A statically linked binary can't load libfaketime.
     pub fn uses_its_clock(&self) -> bool {
         match (&self.clock, self.process.pid()) {
             (Some(clock), Some(pid)) => clock.is_used_by(pid),

@@ -16,7 +16,7 @@ pub struct ServerProcess {
 }
 
 impl ServerProcess {
-    /// No process yet. `node` is the node's name in errors.
+    /// Creates the handle without starting a process. `node` is the node's name in errors.
     pub fn new(node: String) -> Self {
         Self { node, child: None }
     }

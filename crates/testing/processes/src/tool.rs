@@ -22,7 +22,7 @@ pub fn run_command(command: &mut Command) -> Result<()> {
     )
 }
 
-/// Runs a tool by name. A user's `PATH` may lack the folders of administration tools.
+/// Runs a system tool by name. It is also searched in the administration folders, which a user's `PATH` may lack.
 pub(crate) fn run_tool(name: &str, arguments: &[&str]) -> Result<()> {
     let program = ["/usr/sbin", "/sbin", "/usr/bin", "/bin"]
         .iter()

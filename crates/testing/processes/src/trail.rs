@@ -103,12 +103,12 @@ impl Trail {
 
 impl Drop for TrailFile {
     fn drop(&mut self) {
-        // All listed things have been removed.
+        // The run has already removed all listed resources, so the list is no longer needed.
         let _ = fs::remove_file(&self.path);
     }
 }
 
-/// Removes the resources in all unlocked files, the newest first.
+/// Removes the resources that killed runs left behind, the newest first. A killed run's list is no longer locked.
 fn remove_left(folder: &Path) -> Result<()> {
     for entry in fs::read_dir(folder)? {
         let path = entry?.path();
@@ -200,7 +200,8 @@ mod tests {
         // `cat` exits when its input closes, or when it is killed.
         let mut child = Command::new("cat").stdin(Stdio::piped()).spawn().unwrap();
         killed.note_process(child.id()).unwrap();
-        // The id belongs to another process now.
+        // Lists this test's own process id with a wrong start time, as if the id had been reused. It must not be
+        // killed.
         killed.note(&Resource::Process(std::process::id(), 1)).unwrap();
         kill(killed);
 

@@ -10,7 +10,7 @@ use types::{Clock, TimestampMs};
 /// The wall clock's time when a run begins.
 const EPOCH_MS: i64 = 1_700_000_000_000;
 
-/// One runtime's time. Valid only while that runtime's tasks run, or inside its `enter`.
+/// The clock of one tokio runtime. It may be read only from that runtime's tasks, or inside its `enter`.
 #[derive(Debug, Clone)]
 pub(crate) struct SimClock {
     base: Instant,
@@ -28,7 +28,7 @@ impl SimClock {
         }
     }
 
-    /// Simulated milliseconds.
+    /// The simulated milliseconds since the run began.
     pub(crate) fn now_ms(&self) -> u64 {
         let since = Instant::now().saturating_duration_since(self.base);
         self.base_ms + u64::try_from(since.as_millis()).unwrap_or(u64::MAX)

@@ -27,11 +27,12 @@ const SOCKET_BYTES: usize = 64 << 10;
 const GRACE_MS: u64 = 1_000;
 /// `offsets.commit.timeout.ms` of the simulated brokers.
 pub(crate) const OFFSETS_COMMIT_MS: u64 = 2_000;
-/// FindCoordinator may create the offsets topic, and InitProducerId asks the controller.
+/// The time allowed for requests that wait for the controller: FindCoordinator, which may create the offsets topic, and
+/// InitProducerId.
 const CONTROLLER_WAIT_MS: u64 = 5_000;
 /// A transaction coordinator waits for the previous transaction's markers, and then for the commit of its own record.
 const TRANSACTION_WAIT_MS: u64 = 7_000;
-/// Metadata waits up to this time until every leader has answered a probe (PEER-3).
+/// The time that a Metadata request may wait while the broker probes whether the leaders are alive (PEER-3).
 const LEADERS_SPEAK_MS: u64 = 3_500;
 
 /// A request without a response.
@@ -42,7 +43,7 @@ struct Waiting {
 }
 
 impl Waiting {
-    /// The broker may have to read from the disk, and so waits while the disk stalls.
+    /// Whether this request may need a disk read, and so may be late while the disk stalls.
     fn may_read_disk(&self) -> bool {
         matches!(ApiKey::try_from(self.api_key), Ok(ApiKey::Fetch | ApiKey::ListOffsets))
     }
@@ -158,7 +159,7 @@ impl Entrance {
         let now = self.clock.now_ms();
         if let Some(requests) = self.requests.lock().get_mut(&id) {
             requests.pop_front();
-            // The next request may have waited until this one was answered.
+            // The next request's deadline starts now, because it may have been queued behind the answered one.
             if let Some(next) = requests.front_mut() {
                 next.since_ms = now;
             }

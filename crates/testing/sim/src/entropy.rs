@@ -16,12 +16,12 @@ pub(crate) fn seed_thread(seed: u64) {
     STATE.set(Some(seed));
 }
 
-/// A hash whose keys depend on the number of hash maps that this thread has made. Equal runs give equal fingerprints.
+/// A hash that changes with the number of hash maps that this thread has created. It reveals runs that diverged.
 pub(crate) fn fingerprint() -> u64 {
     RandomState::new().hash_one(0)
 }
 
-/// SplitMix64.
+/// The next random number, from the SplitMix64 generator.
 fn next(state: &mut u64) -> u64 {
     *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let mixed = (*state ^ (*state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

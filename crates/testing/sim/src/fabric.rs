@@ -47,7 +47,7 @@ pub(crate) struct Process {
     pub(crate) controller: Option<Services>,
     /// The services at the broker's port.
     pub(crate) broker: Option<Services>,
-    /// Where clients connect.
+    /// The broker's listener for simulated clients.
     pub(crate) entrance: Option<Arc<Entrance>>,
 }
 
@@ -56,9 +56,9 @@ pub(crate) struct Process {
 pub(crate) struct Weather {
     /// Longest delay of an ordinary message.
     pub(crate) delay_max_ms: u64,
-    /// One message out of this many is much slower. 0: none is.
+    /// One message out of this many is much slower. With 0, no message is.
     pub(crate) spike_one_in: u32,
-    /// One call out of this many is lost, or its response is. 0: none is.
+    /// One call out of this many loses its request or its response. With 0, no call does.
     pub(crate) loss_one_in: u32,
 }
 
@@ -80,7 +80,7 @@ struct State {
     dark: BTreeSet<NodeId>,
     /// Hosts that refuse connections at the broker's port although the process runs, as with a wrong advertised port.
     unreachable: BTreeSet<NodeId>,
-    /// One-way cuts.
+    /// The pairs of sender and receiver whose link is cut in that direction.
     cuts: BTreeSet<(NodeId, NodeId)>,
     /// Additional delay of all messages from and to a node.
     slow: BTreeMap<NodeId, u64>,
@@ -96,7 +96,7 @@ type Farewell = Box<dyn FnOnce() + Send>;
 #[derive(Default)]
 struct Farewells {
     next: u64,
-    /// `None`: no process is dying, and the other end is notified at once.
+    /// The delayed close notifications, by connection. `None` unless a process is dying, so peers are notified at once.
     waiting: Option<BTreeMap<u64, Farewell>>,
 }
 
@@ -153,7 +153,7 @@ pub(crate) enum Passage {
     Lost,
 }
 
-/// What a dialled address leads to.
+/// The result of connecting to an address.
 #[derive(Debug)]
 pub(crate) enum Target {
     /// A running process. It is boxed because it is large.
@@ -194,7 +194,7 @@ impl Fabric {
         }
     }
 
-    /// The simulated time at the start of the slice, for callers outside a runtime.
+    /// The simulated time at the start of the current time slice, for callers outside a tokio runtime.
     pub(crate) fn slice_ms(&self) -> u64 {
         self.state.lock().now_ms
     }
@@ -228,7 +228,7 @@ impl Fabric {
         }
     }
 
-    /// Removes a process that ended. The caller drops it outside the lock.
+    /// Removes and returns a process that has ended, so that the caller can drop it outside the network's lock.
     #[must_use]
     pub(crate) fn unregister(&self, node: NodeId, dark: bool) -> Option<Process> {
         let mut state = self.state.lock();
@@ -246,7 +246,7 @@ impl Fabric {
         self.state.lock().dark.contains(&node)
     }
 
-    /// What a dialled address leads to.
+    /// Looks up whether an address has a running process, refuses connections, or doesn't respond.
     pub(crate) fn target(&self, address: &PeerAddress) -> Target {
         let Some(node) = node_of(address) else {
             return Target::Silent;
@@ -278,7 +278,7 @@ impl Fabric {
         self.state.lock().delay(from, to)
     }
 
-    /// What happens to a call's message.
+    /// Decides whether a request or response is lost, or how long it takes.
     pub(crate) fn passage(&self, from: NodeId, to: NodeId) -> Passage {
         let mut state = self.state.lock();
         if state.cuts.contains(&(from, to)) {
@@ -302,7 +302,7 @@ impl Fabric {
         state.connections.push((from, to, connection));
     }
 
-    /// Cuts one direction. One in three of its connections breaks at once, the others stall.
+    /// Cuts the link in one direction. A third of the affected connections break at once, and the others stall.
     pub(crate) fn cut(&self, from: NodeId, to: NodeId) {
         self.state.lock().cuts.insert((from, to));
         self.break_some(|a, b| (a, b) == (from, to) || (b, a) == (from, to), 3);
@@ -326,7 +326,7 @@ impl Fabric {
         }
     }
 
-    /// Breaks one in `one_in` connections between the nodes that `which` selects.
+    /// Breaks each connection between the nodes that `which` selects, with a probability of 1 / `one_in`.
     pub(crate) fn break_some(&self, which: impl Fn(NodeId, NodeId) -> bool, one_in: u32) {
         let mut broken = Vec::new();
         {

@@ -9,9 +9,10 @@ use crate::fabric::{NodeId, Weather};
 /// One fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Fault {
-    /// SIGKILL of these processes at the same time. Each restarts after its milliseconds.
+    /// SIGKILL of these nodes at the same time. The number beside each node is its downtime in milliseconds.
     Kill(Vec<(NodeId, u64)>),
-    /// Power cut of these hosts at the same time: unsynced writes may be lost. Each restarts after its milliseconds.
+    /// Power cut of these hosts at the same time, which may lose unsynced writes. The numbers are downtimes in
+    /// milliseconds.
     PowerCut(Vec<(NodeId, u64)>),
     /// A controlled shutdown, and a restart after these milliseconds.
     Stop(NodeId, u64),
@@ -23,7 +24,7 @@ pub(crate) enum Fault {
     CutOneWay(NodeId, NodeId, u64),
     /// Two nodes don't reach each other for these milliseconds.
     CutPair(NodeId, NodeId, u64),
-    /// All messages from and to a node take this much longer (first number), for these milliseconds (second).
+    /// All messages from and to a node are delayed. The numbers are the extra delay and the fault's duration, in ms.
     Slow(NodeId, u64, u64),
     /// Losses and delays in the whole network for these milliseconds.
     BadWeather(u64),
@@ -32,9 +33,9 @@ pub(crate) enum Fault {
     Unreachable(NodeId, u64, u64),
     /// Some of a node's connections break.
     Reset(NodeId),
-    /// A node's disk has only this many free bytes, for these milliseconds.
+    /// A node's disk is nearly full. The numbers are the free bytes and the fault's duration in milliseconds.
     DiskFull(NodeId, u64, u64),
-    /// This operation fails on the node's files whose paths contain the text, for these milliseconds.
+    /// A disk operation fails on the node's files whose paths contain the text. The number is the duration in ms.
     DiskError(NodeId, Operation, &'static str, u64),
     /// A node's disk stalls for these milliseconds: background work on it waits.
     DiskStall(NodeId, u64),
@@ -50,7 +51,8 @@ pub(crate) enum Fault {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Crash {
     pub(crate) step: Step,
-    /// The host loses its power too, if the promises allow a power cut then.
+    /// Whether the host also loses its power, provided that the cluster is expected to survive a power cut at that
+    /// time.
     pub(crate) with_power: bool,
     /// The process restarts after this time.
     pub(crate) again_ms: u64,
@@ -90,7 +92,7 @@ const OPERATIONS: [Operation; 4] = [
     Operation::SyncData,
     Operation::SyncDir,
 ];
-/// Paths of a disk error: all files, the topic's logs, the quorum's log, the groups' logs.
+/// The path fragments that select the files for a disk error: all files, or the topic's, quorum's or groups' logs.
 const PLACES: [&str; 4] = ["", "events-", "__cluster_metadata", "__consumer_offsets"];
 
 /// The disk operations at which a process may crash: one for each kind of change.
@@ -103,7 +105,7 @@ const CHANGES: [Operation; 7] = [
     Operation::Remove,
     Operation::SyncDir,
 ];
-/// Parts of the paths at which a process may crash: the logs, and the files that describe them.
+/// The path fragments that select the file at which a process crashes: the logs, and the files that describe them.
 const STEPS: [&str; 12] = [
     "",
     "events-",
@@ -249,7 +251,7 @@ impl FaultPlan {
         allowed.then_some(fault)
     }
 
-    /// Random delays and losses.
+    /// Draws the delays and the loss rate for the whole network.
     pub(crate) fn weather(dice: &mut StdRng) -> Weather {
         Weather {
             delay_max_ms: dice.random_range(4..60),

@@ -8,15 +8,15 @@ use types::Offset;
 
 use crate::fabric::NodeId;
 
-/// The fate of a value. Each value is written by one attempt, or by the retries of one idempotent batch, so it is in the log at
-/// most once.
+/// The outcome of a produced value. A value is sent once, or retried only by an idempotent producer, so it is in the
+/// log at most once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fate {
     /// Acknowledged at this offset.
     Acked(Offset),
     /// The broker refused the batch, and nothing was written.
     Failed,
-    /// No response came, or the response leaves the fate open.
+    /// No response came, or the error doesn't say whether the batch was written.
     Unknown,
 }
 
@@ -56,14 +56,14 @@ pub(crate) struct Ownership {
 /// The highest acknowledged commit of each partition.
 pub(crate) type Committed = BTreeMap<i32, Offset>;
 
-/// A committed offset in a response to the group.
+/// A committed offset that the coordinator returned or confirmed, with the range in which it must lie.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct OffsetTold {
     pub(crate) partition: i32,
     pub(crate) offset: Offset,
-    /// The highest offset in responses that came before this request was sent.
+    /// The lower limit: the highest offset that the coordinator had returned or confirmed before this request was sent.
     pub(crate) at_least: Offset,
-    /// The highest offset that any request had tried to commit.
+    /// The upper limit: the highest offset that any request had tried to commit.
     pub(crate) at_most: Offset,
     /// Whether the response is to a commit; otherwise it is to a fetch of the offset.
     pub(crate) is_commit: bool,
@@ -80,7 +80,7 @@ struct Entries {
     written: BTreeMap<(i32, String), Fate>,
     consumed: Vec<Consumed>,
     oddity: Option<(&'static str, String)>,
-    /// Refused sequences. A refusal is wrong unless the broker is deposed and doesn't know it yet.
+    /// Batches refused as out of order. Only a deposed leader that doesn't know its successor yet may refuse them.
     refusals: Vec<SequenceRefusal>,
     /// Acknowledged values of each partition.
     acked: BTreeMap<i32, u64>,
@@ -115,7 +115,7 @@ impl History {
         self.0.lock().refusals.push(refusal);
     }
 
-    /// The refusals since the last call.
+    /// Takes the out-of-order sequence errors that were recorded since the last call.
     pub(crate) fn take_refusals(&self) -> Vec<SequenceRefusal> {
         std::mem::take(&mut self.0.lock().refusals)
     }
@@ -133,7 +133,7 @@ impl History {
         self.0.lock().claims.push(claim);
     }
 
-    /// The claims since the last call.
+    /// Takes the offsets that brokers have reported as visible since the last call.
     pub(crate) fn take_claims(&self) -> Vec<Claim> {
         std::mem::take(&mut self.0.lock().claims)
     }
@@ -148,7 +148,7 @@ impl History {
         std::mem::take(&mut self.0.lock().ownerships)
     }
 
-    /// The highest offset of each partition in responses so far, whether to commits or to fetches.
+    /// For each partition, the highest offset that an OffsetCommit or OffsetFetch response has confirmed so far.
     pub(crate) fn offsets_answered(&self) -> Committed {
         self.0.lock().offsets_answered.clone()
     }

@@ -93,7 +93,8 @@ impl World {
         Ok(())
     }
 
-    /// Without synced acknowledgements, a second host may lose its power only after the first one has caught up everywhere.
+    /// Whether these hosts may lose power now. Unless the topic syncs every write, only one host may, and only while
+    /// all replicas are in sync.
     fn may_cut_power(&self, cuts: Vec<NodeId>) -> bool {
         if self.scenario.synced {
             return true;
@@ -103,7 +104,7 @@ impl World {
             && self.all_in_sync()
     }
 
-    /// A disk may be lost only while every other host has all data, the quorum's log included.
+    /// Whether a disk may be wiped now. Every other host must have all data, including the metadata log.
     fn may_wipe(&self) -> bool {
         let views = self.views();
         let voting = voters(&views);
@@ -122,7 +123,7 @@ impl World {
         }
     }
 
-    /// Ends a process that has reached the disk operation at which it is to crash.
+    /// Kills a process that has reached the disk operation chosen for its crash.
     pub(crate) fn crash(&mut self, node: NodeId) -> Result<(), Violation> {
         let Some(host) = self.hosts.get_mut(&node).filter(|host| host.disk.is_stopped()) else {
             return Ok(());

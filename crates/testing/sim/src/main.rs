@@ -13,7 +13,7 @@ use std::time::Instant;
 
 use sim::Scenario;
 
-/// Seeds of one process.
+/// The number of seeds that one child process runs.
 const CHUNK: u64 = 50;
 /// Without a terminal, progress is printed after this many seeds.
 const TELL_EVERY: u64 = 500;
@@ -24,7 +24,7 @@ struct Arguments {
     first: u64,
     jobs: usize,
     transactions: bool,
-    /// This process is a chunk: it runs the seeds and writes a line for each.
+    /// Whether this is a child process, which runs its seeds and writes a line for each.
     chunk: bool,
 }
 

@@ -46,7 +46,7 @@ impl SimNetwork {
         }
     }
 
-    /// This end's wall clock.
+    /// The wall clock time of the node that owns this network handle.
     pub(crate) fn now(&self) -> types::TimestampMs {
         types::Clock::now(&self.clock)
     }
@@ -109,7 +109,8 @@ impl SimNetwork {
         process.handle.clone().spawn(async move {
             let _farewell = farewell;
             there.sleep_until(arrives).await;
-            // Looked up on arrival: the process may have restarted or started more services since.
+            // The process is looked up when the call arrives, because it may have restarted or started more services
+            // meanwhile.
             let Some(process) = fabric.process(node) else { return };
             let answer = serve(process).await;
             let reply = match fabric.passage(node, origin) {
@@ -142,7 +143,7 @@ impl SimNetwork {
         }
     }
 
-    /// A client's connection to a broker. Requests have their size in front, responses come without it.
+    /// Connects a client to a broker. Request frames include their size prefix, and response frames don't.
     pub(crate) async fn connect_client(
         &self,
         node: NodeId,

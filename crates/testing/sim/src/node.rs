@@ -46,7 +46,7 @@ pub(crate) struct Parts {
     pub(crate) quorum: Option<MetadataQuorum>,
     pub(crate) controller: Option<Arc<Controller>>,
     pub(crate) context: Option<Arc<BrokerContext>>,
-    /// Where clients connect.
+    /// The broker's listener for simulated clients.
     pub(crate) entrance: Option<Arc<Entrance>>,
     /// Why the process has ended by itself.
     pub(crate) failure: Option<String>,
@@ -158,7 +158,7 @@ struct SimPorts {
 }
 
 impl Ports for SimPorts {
-    /// A port refuses connections until it is served.
+    /// Binding needs no socket here. A simulated port refuses connections until the node serves it.
     type Bound = ();
     type Serving = Arc<Entrance>;
 

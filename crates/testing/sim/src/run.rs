@@ -1,4 +1,4 @@
-//! One run from a seed to a verdict.
+//! Runs one simulation from its seed, and reports whether the cluster kept its guarantees.
 
 use std::collections::BTreeMap;
 use std::sync::Once;
@@ -17,7 +17,7 @@ const FORM_MS: u64 = 20_000;
 /// After the last fault, every replica must be in sync again within this time.
 pub(crate) const SETTLE_MS: u64 = 40_000;
 
-/// Members of the consumer group.
+/// The number of members in the consumer group.
 const MEMBERS: i64 = 3;
 
 static WARM: Once = Once::new();
@@ -83,7 +83,7 @@ impl Scenario {
 
 #[cfg(test)]
 impl Scenario {
-    /// The faults that reveal a bug.
+    /// A scenario with the kinds of faults that expose this deliberate bug.
     pub(crate) fn for_bug(bug: bugs::Bug, seed: u64) -> Self {
         use bugs::Bug;
         let scenario = Self::from_seed(seed);
@@ -314,7 +314,7 @@ fn start_clients(world: &mut World) {
     });
 }
 
-/// Causes faults as the plan draws them.
+/// Injects random faults of the kinds that the scenario allows.
 pub(crate) fn chaos(world: &mut World) -> Result<(), Violation> {
     let until = world.now_ms + world.scenario.chaos_ms;
     world.run_for(500)?;

@@ -58,7 +58,7 @@ impl Scope {
         })
     }
 
-    /// Runs `look` with this runtime's time.
+    /// Runs `look` inside this runtime, so that it reads this runtime's clock.
     pub(crate) fn inside<T>(&self, look: impl FnOnce() -> T) -> T {
         let _inside = self.runtime.enter();
         look()

@@ -31,7 +31,7 @@ struct Wire<T> {
     broken: bool,
 }
 
-/// One direction.
+/// One direction of a connection, with its messages in flight.
 #[derive(Debug)]
 struct Pipe<T> {
     from: NodeId,
@@ -118,7 +118,7 @@ impl<A: Send + Debug, B: Send + Debug> Breakable for Connection<A, B> {
     }
 }
 
-/// One end: the process whose tasks serve it.
+/// One end of a connection, and the process whose tasks serve that end.
 #[derive(Debug, Clone)]
 pub(crate) struct End {
     pub(crate) node: NodeId,

@@ -240,7 +240,7 @@ fn seeds_without_the_rarer_faults_keep_the_promises() {
     }
 }
 
-/// Without a bug, the scripts of `middle_for` break no promise.
+/// The fault scripts that expose the deliberate bugs (`middle_for`) cause no violation if no bug is planted.
 #[test]
 fn the_scripts_break_no_promise() {
     start_log();
@@ -298,7 +298,7 @@ fn seeds() {
 fn look_for(bug: Bug) -> (u64, &'static [&'static str]) {
     match bug {
         Bug::TruncateByHighWatermark | Bug::AckBeforeWrite => (60, &["ACK", "VIS", "HW-1", "HW-2", "HW-3"]),
-        // One seed in 36 finds it: it takes a power cut of a whole ISR with unsynced records.
+        // About one seed in 36 finds this bug, because the whole ISR must lose power while it has unsynced records.
         Bug::EqualBootId => (240, &["ACK", "VIS", "HW-1", "HW-2", "HW-3"]),
         // An acknowledgement that is counted for the wrong follower is missing for the right one, which then never joins the ISR.
         Bug::CountOldStreamsAck => (60, &["ACK", "VIS", "HW-1", "HW-2", "HW-3", "LIVE"]),
@@ -307,7 +307,8 @@ fn look_for(bug: Bug) -> (u64, &'static [&'static str]) {
         Bug::IgnoreMaximalIsr => (120, &["ACK", "VIS", "HW-3"]),
         Bug::RiseUnderMinIsr => (60, &["HW-3"]),
         Bug::ForgetProducersAtFailover => (60, &["ACK", "IDEM"]),
-        // The change of voters never ends, because no node answers for the old directory. In rare runs two leaders commit.
+        // With this bug the change of voters never ends, because no node answers for the wiped directory. In rare runs
+        // two leaders commit.
         Bug::TwoVotersOfOneId => (60, &["META", "LIVE"]),
         _ => panic!("{bug:?} needs transactions"),
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-/// Events kept as text.
+/// The default number of most recent events that are kept as text.
 const KEPT: usize = 400;
 
 #[derive(Debug, Default)]
@@ -68,7 +68,7 @@ impl Trace {
 }
 
 impl Lines {
-    /// FNV-1a. Its result never changes, unlike that of std's hasher.
+    /// Adds bytes to the hash with FNV-1a. Unlike std's hasher, it gives the same result in every Rust version.
     fn mix(&mut self, bytes: &[u8]) {
         if self.hash == 0 {
             self.hash = 0xcbf2_9ce4_8422_2325;

@@ -29,7 +29,8 @@ const DIGEST_MS: u64 = 11_000;
 fn nodes_change_between_two_releases_under_faults_until_the_upgrade_is_finished() {
     for seed in 1..=3 {
         from_first_release(seed, |world| {
-            // At the next level, these two faults would be recorded in the metadata. Level 1 has no such records.
+            // From level 2 on, these two faults cause metadata records. The cluster is at level 1, so it must not write
+            // them.
             world.inflict(Fault::Unreachable(1, 100, 1_500))?;
             world.inflict(Fault::DiskFull(2, 0, 1_500))?;
             world.run_for(2_000)?;
@@ -94,7 +95,7 @@ fn from_first_release(seed: u64, middle: fn(&mut World) -> Result<(), Violation>
     assert_kept(seed, &run_with(scenario, 30, middle));
 }
 
-/// The release that will introduce a level.
+/// A made-up future release that introduces this level of formats.
 fn later(level: u32) -> Release {
     Release {
         name: format!("0.{level}.0"),

@@ -22,7 +22,7 @@ const COMPACTED: [&str; 3] = ["__consumer_offsets", TRANSACTIONS_TOPIC, TABLE];
 #[derive(Debug, Clone)]
 pub(crate) struct ReplicaView {
     pub(crate) node: NodeId,
-    /// Number of the node's process, counted from 1.
+    /// Which of the node's processes this is: 1 for the first, and one more after each restart.
     pub(crate) life: u64,
     pub(crate) id: TopicIdPartition,
     pub(crate) is_leader: bool,
@@ -48,7 +48,7 @@ pub(crate) struct NodeView {
 }
 
 impl NodeView {
-    /// Reads a node's state. Must be called inside its runtime's time.
+    /// Reads a node's state. Must be called inside the node's tokio runtime, because it needs that runtime's clock.
     pub(crate) fn of(node: NodeId, life: u64, running: &Node) -> Self {
         let parts = running.parts.lock();
         let quorum = parts.quorum.clone();
@@ -138,7 +138,8 @@ pub(crate) fn voters(views: &[NodeView]) -> BTreeSet<NodeId> {
         .collect()
 }
 
-/// Describes a node with two votes: its old directory's and its new one's. That is correct only while the membership changes.
+/// Describes a node that is a voter with both its old and its new directory id. That is allowed only during a change of
+/// voters.
 pub(crate) fn two_votes(views: &[NodeView]) -> Option<String> {
     views.iter().find_map(|view| {
         let status = view.quorum.as_ref()?.status();

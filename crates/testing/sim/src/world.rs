@@ -39,7 +39,7 @@ const STOP_MS: u64 = 5_000;
 pub struct Scenario {
     /// Source of all randomness.
     pub seed: u64,
-    /// Nodes with both roles.
+    /// The number of nodes. Each is both broker and controller.
     pub nodes: i32,
     /// Partitions of the producers' topic.
     pub partitions: i32,
@@ -63,7 +63,7 @@ pub struct Scenario {
 #[derive(Debug)]
 pub(crate) struct Host {
     pub(crate) disk: MemoryFileSystem,
-    /// The release of the next process.
+    /// The Klamm release that the host runs from its next start.
     pub(crate) release: Release,
     /// Whether the next process has a broker beside its controller.
     pub(crate) has_broker: bool,
@@ -74,7 +74,7 @@ pub(crate) struct Host {
     start_at: Option<u64>,
     /// The process is stopped (SIGSTOP) until this time.
     pub(crate) frozen_until: Option<u64>,
-    /// Start of a controlled shutdown, and the time until the restart after it.
+    /// During a controlled shutdown: the time when it began, and the delay before the restart.
     pub(crate) stopping: Option<(u64, u64)>,
     /// The host has lost unsynced writes or its disk, and isn't back in all its ISRs yet.
     pub(crate) dirty: bool,
@@ -306,7 +306,7 @@ impl World {
                     .partition(*id)
                     .is_some_and(|partition| partition.isr.contains(&types::BrokerId(*node)))
             };
-            // An image from before the new registration still has the previous incarnation in the ISR.
+            // An image from before the broker registered again may still list the broker's previous process in the ISR.
             let epoch = views
                 .iter()
                 .find(|view| view.node == *node)
@@ -447,7 +447,7 @@ impl World {
         self.inflict(crate::faults::Fault::Kill(vec![(node, again_ms)]))
     }
 
-    /// Every partition has its full ISR.
+    /// Whether all replicas of every partition are in the ISR.
     pub(crate) fn all_in_sync(&self) -> bool {
         let Some(image) = newest_image(&self.views()) else {
             return false;
@@ -484,7 +484,7 @@ impl World {
         }
     }
 
-    /// Causes one fault from the plan. Returns the time until the next one.
+    /// Injects one random fault that the scenario allows. Returns the time until the next one.
     pub(crate) fn draw_fault(&mut self) -> Result<u64, Violation> {
         let plan = self.scenario.faults;
         if let Some(fault) = plan.draw(self.scenario.nodes, &mut self.dice) {
@@ -545,7 +545,7 @@ impl World {
         })
     }
 
-    /// Producers that still run.
+    /// The number of producers that are still running.
     pub(crate) fn writing(&self) -> usize {
         self.clients.writing.load(Ordering::Relaxed)
     }

@@ -62,7 +62,7 @@ pub(crate) fn on_committed(
     Ok(())
 }
 
-/// Notes the lowest offset at which a member can start after an assignment.
+/// Notes the group's committed offset when a member is assigned a partition. The member must not start below it.
 pub(crate) fn on_assigned(ledger: &mut Ledger, us: u64, reader: u16, partition: u32) -> Result<(), MalformedHistory> {
     let floor = match ledger.reader(reader)?.kind {
         ReaderKind::Member { group } => ledger.group_partition(group, partition)?.committed_before(us),

@@ -3,7 +3,7 @@
 use crate::ledger::Ledger;
 use crate::violations::{Property, Violations};
 
-/// Checks every offset below the commits.
+/// Checks that each group has read every offset below its highest commit.
 pub(crate) fn check(ledger: &Ledger, violations: &mut Violations) {
     for (group, partitions) in ledger.groups.iter().enumerate() {
         for (number, state) in partitions.iter().enumerate() {

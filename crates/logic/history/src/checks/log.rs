@@ -15,7 +15,7 @@ struct LogRecord {
     sequence: u64,
 }
 
-/// Reads each partition's log once, and then the outcomes of its records.
+/// Walks through each partition's final log once, and then checks that it has every acknowledged record.
 pub(crate) fn check(ledger: &Ledger, violations: &mut Violations) {
     for (number, partition) in ledger.partitions.iter().enumerate() {
         let mut found = vec![Bits::default(); partition.lanes.len()];
@@ -76,7 +76,7 @@ fn nothing_lost(number: usize, partition: &Partition, found: &[Bits], violations
     }
 }
 
-/// ACK-2: a record is at the offset of its acknowledgement.
+/// ACK-2: a record is at the offset that the broker acknowledged.
 fn at_its_offset(record: LogRecord, partition: &Partition, violations: &mut Violations) {
     if let Some(Answer::AckedAt(offset)) = partition.answer(record.producer, record.sequence)
         && offset != record.offset

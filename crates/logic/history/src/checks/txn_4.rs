@@ -1,4 +1,4 @@
-//! A copy job has each input in its output exactly once (TXN-4).
+//! A copy job (consume, transform, produce) writes each input record to its output exactly once (TXN-4).
 
 use std::collections::BTreeMap;
 

@@ -7,7 +7,7 @@
 use crate::transactions::Transactions;
 use crate::violations::{Property, Violations};
 
-/// Finds reads beyond an open transaction, and partitions in which the final reader got stuck.
+/// Finds read_committed reads beyond an open transaction, and partitions whose end the final reader didn't reach.
 pub(crate) fn check(state: &Transactions, violations: &mut Violations) {
     for ((partition, offset), record) in &state.committed.records {
         let transaction = state.all.get(&record.transaction);

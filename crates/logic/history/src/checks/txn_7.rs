@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::transactions::{TransactionId, Transactions};
 use crate::violations::{Property, Violations};
 
-/// Searches the graph of reads depth first. An edge back into the current path closes a cycle.
+/// Searches depth first in the graph of which transaction read from which. An edge into the current path is a cycle.
 pub(crate) fn check(state: &Transactions, violations: &mut Violations) {
     // The search removes each edge that it follows.
     let mut edges: BTreeMap<TransactionId, BTreeSet<TransactionId>> = BTreeMap::new();

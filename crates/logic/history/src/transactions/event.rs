@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub struct TransactionId {
     /// The client.
     pub client: u16,
-    /// The number of transactions that all instances of the client have begun before.
+    /// The number of earlier transactions of this client, counted over all its instances.
     pub number: u32,
 }
 
@@ -81,9 +81,9 @@ pub enum TransactionEvent {
     },
     /// A record was acknowledged.
     Acked(RecordId),
-    /// A copy job is adding these offsets, by partition, to a transaction that has records.
+    /// A copy job is adding its consumer offsets, one per partition, to a transaction that already has records.
     OffsetsSent(TransactionId, Vec<u64>),
-    /// This copy job fetched its stable offsets between two transactions. A missing offset is 0.
+    /// This copy job fetched its committed offsets between two transactions. A partition without a commit has 0.
     OffsetsFetched(u16, Vec<u64>),
     /// The client is ending a transaction.
     Ending(TransactionId, Decision),
@@ -95,9 +95,9 @@ pub enum TransactionEvent {
     ClientKilled(TransactionId),
     /// A node is being killed. Both lists are empty if the node's roles are unknown.
     NodeKilled {
-        /// The clients that it coordinates.
+        /// The clients whose transaction coordinator is on the node.
         coordinates: Vec<u16>,
-        /// The partitions that it leads.
+        /// The partitions that the node leads.
         leads: Vec<u32>,
     },
     /// A client received a record with read_committed.
@@ -115,8 +115,8 @@ pub enum TransactionEvent {
     Foreign(String),
     /// This copy job has reached the end of its input.
     CopiedAll(u16),
-    /// A final reader received a record at this offset.
+    /// The consumer that reads the log back at the end of the run received a record at this offset.
     ReadBack(Isolation, u64, RecordId),
-    /// A final reader has stopped. It didn't reach the end of these partitions.
+    /// The consumer that reads the log back has stopped. The list has the partitions whose end it didn't reach.
     ReadBackEnded(Isolation, Vec<u32>),
 }

@@ -3,7 +3,7 @@
 use super::{Decision, Isolation, RecordId, TransactionEvent, TransactionId, Transactions};
 use crate::{Property, TransactionTotals, Violations};
 
-/// A history. The index of each record is also its offset.
+/// A hand-written history of transactions for a test. The index of each record is also its offset.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Script {
     events: Vec<TransactionEvent>,

@@ -16,9 +16,9 @@ pub(crate) struct Transaction {
     pub(crate) offsets: Option<Vec<u64>>,
     pub(crate) requested: Option<Decision>,
     pub(crate) acknowledged: Option<Decision>,
-    /// A newer instance was initialized before the client requested the end.
+    /// Whether a newer instance of the client was initialized before this one requested the commit or abort.
     pub(crate) fenced: bool,
-    /// The highest offset that any client had read when the end was requested, by partition.
+    /// By partition: the highest offset that any client had read when the commit or abort was requested.
     pub(crate) read_while_open: BTreeMap<u32, u64>,
 }
 
@@ -34,7 +34,7 @@ pub(crate) struct Read {
 /// The records that a final reader received.
 #[derive(Debug, Default)]
 pub(crate) struct FinalLog {
-    /// By partition and offset.
+    /// The received records, by partition and offset.
     pub(crate) records: BTreeMap<(u32, u64), RecordId>,
     counts: BTreeMap<RecordId, usize>,
     /// The partitions that weren't read to their end. `None` until the reader has stopped.
@@ -47,7 +47,7 @@ impl FinalLog {
         self.counts.get(record).copied().unwrap_or(0)
     }
 
-    /// Whether the reader reached all ends. Only then is a missing record lost.
+    /// Whether the reader reached the end of every partition. Only then does a missing record count as lost.
     pub(crate) fn is_complete(&self) -> bool {
         self.unfinished.as_ref().is_some_and(Vec::is_empty)
     }
@@ -58,7 +58,7 @@ impl FinalLog {
 pub(crate) struct Transactions {
     pub(crate) all: BTreeMap<TransactionId, Transaction>,
     pub(crate) acked: BTreeSet<RecordId>,
-    /// The input of each copy.
+    /// For each record that a copy job wrote, the input record that it copied.
     pub(crate) inputs: BTreeMap<RecordId, RecordId>,
     pub(crate) reads: Vec<Read>,
     /// The offsets that copy jobs fetched, each with the job's next transaction.
@@ -193,7 +193,7 @@ impl Transactions {
         totals.leader_kills += u64::from(open().any(|record| leads.contains(&record.partition)));
     }
 
-    /// The acknowledged records of a transaction. They prove that the cluster has opened it.
+    /// The acknowledged records of a transaction. Such a record proves that the transaction was open in the cluster.
     fn written(&self, id: TransactionId) -> impl Iterator<Item = &RecordId> {
         let records = self
             .all

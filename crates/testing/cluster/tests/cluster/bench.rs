@@ -21,7 +21,7 @@ fn own_topics(cluster: &Cluster) -> Vec<String> {
     names.filter(|name| name.starts_with(PREFIX)).collect()
 }
 
-/// The response to DeleteTopics can come before all brokers have deleted the topic.
+/// Waits until the benchmark's topics are gone. DeleteTopics can respond before all brokers have deleted a topic.
 fn wait_for_no_topics(cluster: &Cluster) {
     wait_until("no topic of a run's own", 10, || {
         let left = own_topics(cluster);
@@ -83,7 +83,7 @@ fn every_measurement_counts_what_it_did_and_leaves_no_topic_behind() {
         &[&["latency", "--rate", "500", "--count", "250"], short.as_slice()].concat(),
     );
     assert_eq!((&fixed["records"], &fixed["failed"]), (&250.into(), &0.into()));
-    // The records are due within half a second. A busy machine may send late, but never early.
+    // The fixed rate spreads the records over half a second. A busy machine may take longer, but never less.
     assert!(number(&fixed["seconds"]) > 0.49, "{fixed}");
     check_percentiles(&fixed["latencyMs"]);
     check_percentiles(&fixed["clientLateMs"]);
@@ -114,7 +114,7 @@ fn transactions_of_both_protocols_commit_the_records_that_they_count() {
     let builder = ClusterBuilder::new(3).property("transaction.state.log.num.partitions", "3");
     let cluster = builder.start().unwrap();
     cluster.create_topic(&TopicSpec::new("mine", 2, 3)).unwrap();
-    // Each transaction has three batches, so one partition gets two.
+    // Each transaction has three batches and the topic has two partitions, so one partition gets two batches.
     let load = "transactions --topic mine --producers 2 --records 5 --size 40000 --count 20 --offsets";
     for (option, protocol) in [("", "KIP-890"), (" --protocol 1", "KIP-98")] {
         let result = bench(&cluster, &format!("{load}{option}").split(' ').collect::<Vec<_>>());

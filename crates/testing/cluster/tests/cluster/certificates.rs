@@ -94,7 +94,7 @@ fn authority_key_and_password_change_without_a_failed_send() {
     secured.run("topic create load --partitions 1").unwrap();
     let mut producer = secured.command("produce load").stdin(Stdio::piped()).spawn().unwrap();
     let mut sent = 0;
-    // Each round sends on an open connection and on a new one, until both listeners of all nodes have logged the event.
+    // Keeps sending on an old and a new connection, until both listeners of all nodes have logged `event`.
     let mut send_until = |secured: &Secured, event: &str, times: usize| {
         let done = wait_until(event, 60, || {
             writeln!(producer.stdin.as_mut().unwrap(), "open").unwrap();

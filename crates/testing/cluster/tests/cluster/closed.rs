@@ -1,4 +1,4 @@
-//! What a secured node must not serve, tried with plain sockets (LOGIN-1, LOGIN-2, NODE-1).
+//! Uses plain sockets to check that a secured node serves nothing without authentication (LOGIN-1, LOGIN-2, NODE-1).
 
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::net::TcpStream;
@@ -10,7 +10,7 @@ const METADATA: i16 = 3;
 const SASL_HANDSHAKE: i16 = 17;
 const SASL_AUTHENTICATE: i16 = 36;
 const PLAIN: &[u8] = b"\0\x05PLAIN";
-/// The preface of HTTP/2, and empty settings.
+/// The first bytes of a gRPC connection: the HTTP/2 preface and an empty SETTINGS frame.
 const GRPC: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 const JAAS: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required \
                     username=node password=sesame user_node=sesame user_alice=sesame;";
@@ -43,7 +43,7 @@ impl Peer {
         self.call(SASL_AUTHENTICATE, 0, &frame(format!("\0{user}\0{password}").as_bytes()))
     }
 
-    /// The error code of a SASL request.
+    /// Sends a SASL request and returns the error code of its response.
     fn call(&mut self, key: i16, version: i16, body: &[u8]) -> i16 {
         let response = self.exchange(&request(key, version, body));
         i16::from_be_bytes([response[4], response[5]])
@@ -58,7 +58,7 @@ impl Peer {
         response
     }
 
-    /// False if the node closes the connection without another byte.
+    /// Sends `bytes` and returns whether the node responds. False means that it closed the connection instead.
     fn gets_answer(mut self, bytes: &[u8]) -> bool {
         let _ = self.0.write_all(bytes);
         match self.0.read(&mut [0]) {

@@ -15,7 +15,7 @@ const TOPIC: &str = "kept";
 const MIB: u64 = 1 << 20;
 const KEYS: usize = 50;
 
-/// Kafka's smallest segments, and a cleaner without pauses.
+/// Starts a cluster with the smallest segment size that Kafka allows, and a log cleaner that doesn't pause.
 fn busy_cleaner() -> Cluster {
     ClusterBuilder::new(3)
         .property("log.cleaner.backoff.ms", "50")
@@ -106,7 +106,7 @@ fn write(cluster: &Cluster, first: u64, rounds: u64, acknowledged: &Acknowledged
 fn table(cluster: &Cluster) -> (BTreeMap<usize, u64>, usize) {
     let records = read_all(cluster, TOPIC, 60).unwrap();
     let count = records.len();
-    // Values increase with the offsets. The position of a value in its round is its key.
+    // Records are read in offset order, so the table ends up with the last value of each key.
     let mut table = BTreeMap::new();
     let consumer: BaseConsumer = cluster.client().set("group.id", "keys").create().unwrap();
     let mut all = TopicPartitionList::new();

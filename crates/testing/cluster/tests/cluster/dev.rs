@@ -1,4 +1,4 @@
-//! Tests of `klamm dev`, used in the ways of a newcomer and of a test suite.
+//! Tests of `klamm dev`, both as a new user runs it and as a test suite runs it.
 
 use std::fs::{self, File};
 use std::path::Path;
@@ -61,7 +61,7 @@ fn killed_nodes_are_started_again_and_a_closed_input_stops_all() {
     let pids = [2, 3, 4].map(|count| pid(&printed("is ready again, with process id", count)));
     assert_eq!(klamm("consume orders --from-beginning -n 2"), "first\nsecond\n");
 
-    // `wait` closes the input.
+    // `wait` closes the process's stdin, which makes `klamm dev` stop.
     assert!(dev.wait().unwrap().success());
     assert!(pids.iter().all(|pid| test_kill_process(*pid).is_err()));
 }

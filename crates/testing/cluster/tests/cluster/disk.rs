@@ -1,4 +1,4 @@
-//! Promise DISK on real disks: full disks and failing disks.
+//! Tests with real full and failing disks: the data directory goes offline, and its partitions move (promise DISK).
 
 use std::fs;
 use std::path::PathBuf;
@@ -17,7 +17,7 @@ const MIB: u64 = 1 << 20;
 /// The time limit for the first acknowledgement after space was freed.
 const RESUMED: Duration = Duration::from_secs(5);
 
-/// Sends records until `answers` of them have an outcome. Without retries, each outcome comes from the broker.
+/// Sends records until `answers` of them are acknowledged or have failed. Retries are off, so errors are the broker's.
 fn answers_of(cluster: &Cluster, topic: &str, answers: usize) -> History {
     let spec = WorkloadSpec::new(topic, 1).producers(1);
     let spec = spec.setting("enable.idempotence", "false").setting("retries", "0");

@@ -47,7 +47,8 @@ fn three_nodes() -> Cluster {
     cluster
 }
 
-/// Stops the workload and checks ACK-1 to ACK-4 and VIS-1. All replicas must be in sync.
+/// Stops the workload, and checks that no record is lost, duplicated or reordered (ACK-1 to ACK-4) and that the
+/// replicas are identical (VIS-1). All replicas must be in sync.
 fn verify(cluster: &Cluster, load: Workload) -> History {
     let history = load.finish().unwrap();
     cluster.wait_for_isr(TOPIC, 3, 60).unwrap();

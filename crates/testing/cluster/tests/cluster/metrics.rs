@@ -25,7 +25,7 @@ fn samples(cluster: &Cluster, path: &str) -> anyhow::Result<Vec<(String, f64)>> 
     Ok(samples)
 }
 
-/// Waits until the series that contain each text have the given sum. `None` means that there are no such series.
+/// Waits until, for each text in `expected`, the series containing it add up to its number. `None` expects no series.
 fn wait_for_sums(cluster: &Cluster, path: &str, expected: &[(&str, Option<u32>)]) {
     wait_until("the metrics", SECONDS, || {
         let samples = samples(cluster, path)?;
@@ -45,7 +45,8 @@ fn wait_for_sums(cluster: &Cluster, path: &str, expected: &[(&str, Option<u32>)]
 #[test]
 fn sums_over_all_nodes_are_true_and_deleted_series_disappear() {
     let mut cluster = Cluster::start(3).unwrap();
-    // The coordinator has no replica of two partitions of `one`, so it has to ask their leaders.
+    // `one` has a single replica, so the group coordinator must ask other brokers for the end offsets of two
+    // partitions.
     for (topic, replicas) in [("one", 1), ("all", 3)] {
         cluster.create_topic(&TopicSpec::new(topic, 3, replicas)).unwrap();
         let produce = |records| (0..3).for_each(|at| run(&cluster, &format!("produce {topic} -p {at} {records}")));
@@ -136,7 +137,7 @@ fn a_replica_outside_its_isr_fails_only_the_in_sync_probe() {
     let (behind, last) = (replicas[0], replicas[1]);
     cluster.kill9(behind).unwrap();
     cluster.wait_for_isr("t", 1, SECONDS).unwrap();
-    // Without the last member of the ISR, the other replica can't catch up.
+    // Kills the only in-sync replica, so that the other replica has no leader to catch up with.
     cluster.kill9(last).unwrap();
     let wait_for = |cluster: &mut Cluster, path: &str, status: u16, text: &str| {
         wait_until(path, SECONDS, || {

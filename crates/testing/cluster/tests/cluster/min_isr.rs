@@ -6,7 +6,7 @@ use rdkafka::types::RDKafkaErrorCode;
 const STRICT: &str = "all-three";
 const USUAL: &str = "two-of-three";
 
-/// Sends records until `answers` of them have an outcome. Without retries, each outcome comes from the broker.
+/// Sends records until `answers` of them are acknowledged or have failed. Retries are off, so errors are the broker's.
 fn send(cluster: &Cluster, topic: &str, answers: usize) -> History {
     let spec = WorkloadSpec::new(topic, 1).producers(1);
     let spec = spec.setting("enable.idempotence", "false").setting("retries", "0");

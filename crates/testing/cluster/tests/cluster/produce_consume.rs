@@ -62,7 +62,7 @@ fn a_batch_of_70_mb_is_replicated_and_the_partitions_beside_it_go_on() {
     let producer: BaseProducer = client.create().unwrap();
     let value = vec![7_u8; 70_000_000];
     producer.send(BaseRecord::<(), _>::to("large").payload(&value)).unwrap();
-    // A lost record would fail only after two minutes.
+    // The flush has its own timeout, because the producer would report a lost record only after two minutes.
     producer.flush(Duration::from_secs(60)).unwrap();
     cluster.wait_for_isr("large", 3, 30).unwrap();
 

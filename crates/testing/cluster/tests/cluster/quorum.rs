@@ -15,7 +15,7 @@ fn describe(cluster: &Cluster) -> anyhow::Result<Value> {
     cluster.klamm_json(&["quorum", "describe"])
 }
 
-/// Node and directory of all replicas with one of these roles, sorted by node.
+/// The node id and directory id of each quorum member that has one of these roles, sorted by node id.
 fn with_role(quorum: &Value, roles: &[&str]) -> Vec<(i64, String)> {
     let replicas = quorum["replicas"].as_array().unwrap();
     let mut found: Vec<(i64, String)> = replicas
@@ -160,7 +160,7 @@ fn voters_are_removed_and_added_one_by_one_and_the_majority_is_never_given_away(
     add(&cluster, active);
     wait_for_voters(&cluster, &[1, 2, 3]);
 
-    // With one voter down, no other may stop, because a majority needs both that remain.
+    // With one of three voters down, no other voter may stop, because the majority needs both.
     let active = cluster.active_controller().unwrap();
     let others: Vec<i32> = (1..=3).filter(|id| *id != active).collect();
     cluster.kill9(others[0]).unwrap();
@@ -209,7 +209,8 @@ fn adding_a_dead_controller_times_out_and_leaves_the_voters_as_they_were() {
         .1
         .clone();
     run(&cluster, &["quorum", "remove", &victim.to_string()]);
-    // The removed voter becomes an observer and is then frozen. So its port still accepts connections.
+    // The removed voter becomes an observer. It is then frozen (SIGSTOP), so its port accepts connections but is
+    // silent.
     wait_until("the removed voter as a member that can vote again", 60, || {
         let quorum = describe(&cluster)?;
         let observers = with_role(&quorum, &["observer"]);
@@ -271,7 +272,7 @@ fn a_quorum_whose_majority_is_lost_for_good_is_recovered_from_one_survivor() {
     // Recovery must refuse to change a running node.
     refused(&cluster, &accept, &["in use by another process"]);
     cluster.kill9_all().unwrap();
-    // One disk is really lost, the other one only seems to be.
+    // Two nodes lose their disks. Node 3's disk is only hidden, so that it can come back later.
     let old_disk = cluster.node(3).unwrap().log_dir();
     let hidden = old_disk.with_extension("hidden");
     std::fs::rename(&old_disk, &hidden).unwrap();
@@ -334,7 +335,7 @@ fn a_quorum_whose_majority_is_lost_for_good_is_recovered_from_one_survivor() {
     cluster.create_topic(&TopicSpec::new("second", 1, 3)).unwrap();
     let load = Workload::start(&cluster, &WorkloadSpec::new("second", 1)).unwrap();
     load.wait_for_acks(PROGRESS, 60).unwrap();
-    // The new voters must work without the survivor.
+    // The new voters must keep the quorum working without the node from which it was recovered.
     cluster.kill9(survivor).unwrap();
     load.wait_for_acks(PROGRESS, 60).unwrap();
     cluster.restart(survivor).unwrap();

@@ -16,8 +16,8 @@ fn leads(cluster: &Cluster, topic: &str, node: i32) -> bool {
 #[test]
 fn a_broker_with_a_wrong_advertised_port_is_reported_and_leads_nothing_until_it_is_corrected() {
     let mut cluster = ClusterBuilder::new(4).prepare_only().unwrap();
-    // This port is reserved for the node's controller listener. The node has no controller role, so the port refuses
-    // connections.
+    // The wrong port is the one reserved for this node's controller listener. The node has no controller role, so that
+    // port refuses connections.
     let right = cluster.node(WRONG).unwrap().address();
     let wrong = format!("127.0.0.1:{}", cluster.node(WRONG).unwrap().ports().controller);
     let advertise = |cluster: &mut Cluster, address: &str| {

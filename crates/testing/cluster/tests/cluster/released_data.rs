@@ -157,7 +157,8 @@ fn repeat_last_batch(cluster: &Cluster) {
     let mut stream = TcpStream::connect(cluster.bootstrap()).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(SECONDS))).unwrap();
     stream.write_all(&sized(&request)).unwrap();
-    // After the size and the correlation id: the partition, no error, and the offset of the first attempt.
+    // The response must have, after its size and correlation id: the partition, no error, and the batch's original
+    // offset.
     let expected = [events_0, &[0, 0], &batch.base_offset.to_be_bytes()].concat();
     let mut response = vec![0; 8 + expected.len()];
     stream.read_exact(&mut response).unwrap();

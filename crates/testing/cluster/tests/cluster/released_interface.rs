@@ -36,7 +36,7 @@ fn nothing_of_release_0_1_is_gone() {
     }
 }
 
-/// A node of this build, and its answers.
+/// A running node of the current build, with the interface that it reports.
 struct Build {
     cluster: Cluster,
     api_versions: String,
@@ -118,7 +118,8 @@ fn lists(help: &str, word: &str) -> bool {
     })
 }
 
-/// Whether a table of the crate `config` has a key. A node doesn't describe its internal settings.
+/// Whether the source of the crate `config` defines this key. DescribeConfigs can't tell, as it omits internal
+/// settings.
 fn is_defined(key: &str) -> bool {
     let tables = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../logic/config/src");
     let row = format!("\"{key}\":");

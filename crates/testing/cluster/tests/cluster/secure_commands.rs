@@ -11,7 +11,7 @@ use serde_json::Value;
 
 const ADMIN: &str = "klamm-data/security/client.properties";
 const MODULE: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required";
-/// Every password of this test begins like this.
+/// The prefix of every password in this test.
 const PASSWORD: &str = "open-sesame";
 
 /// A running `klamm dev --secure`. It stops when this is dropped.
@@ -115,7 +115,7 @@ impl<'a> Dev<'a> {
 
 impl Drop for Dev<'_> {
     fn drop(&mut self) {
-        // `wait` closes the input.
+        // `wait` closes the process's stdin, which makes `klamm dev` stop.
         let _ = self.process.wait();
     }
 }

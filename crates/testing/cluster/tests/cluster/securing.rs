@@ -70,7 +70,7 @@ fn secure(builder: ClusterBuilder, by_bootstrap_servers: bool) {
     roll(&mut cluster, &load);
     layout.wait_until_described(&cluster, &[NEW]);
 
-    // The cluster's ACL comes last, because it ends this client's permission to create ACLs.
+    // The ACL on the cluster resource is created last, because this client can't create ACLs once it exists.
     for rule in [
         format!("--operation All --topic {TOPIC} --group *"),
         "--operation Describe --cluster".to_owned(),

@@ -37,7 +37,7 @@ fn upgrade(builder: ClusterBuilder, returning: &[i32]) {
     let mut ids: Vec<i32> = cluster.nodes().iter().map(Node::id).collect();
     wait_until_whole(&cluster, &load);
 
-    // With isolated roles, the brokers go first.
+    // If brokers and controllers are separate nodes, this first upgrade restarts the brokers first.
     roll_up(&mut cluster, &load, &ids, &new);
     let declined = finish(&cluster, "no").unwrap_err();
     for words in ["closes the way back to release 0.1", "[yes/no]", "nothing was changed"] {
@@ -67,7 +67,7 @@ fn upgrade(builder: ClusterBuilder, returning: &[i32]) {
     }
 }
 
-/// Upgrades all nodes. Before the last one, the upgrade can't be finished.
+/// Upgrades the nodes one by one. Checks that the upgrade can't be finished while one node has the old release.
 fn roll_up(cluster: &mut Cluster, load: &Workload, ids: &[i32], new: &Path) {
     let (last, others) = ids.split_last().unwrap();
     roll(cluster, load, others, new);
@@ -116,7 +116,7 @@ fn wait_until_whole(cluster: &Cluster, load: &Workload) {
     load.wait_for_acks(200, SECONDS).unwrap();
 }
 
-/// Restarts a node with the old binary, which must exit with the reason.
+/// Restarts a node with the old binary. The node must exit with an error that says why.
 fn assert_refused(cluster: &mut Cluster, id: i32, old: &Path) {
     stop(cluster, id);
     let before = cluster.node(id).unwrap().log().len();
@@ -124,7 +124,7 @@ fn assert_refused(cluster: &mut Cluster, id: i32, old: &Path) {
     let node = cluster.node(id).unwrap();
     assert!(!node.wait_for_exit(SECONDS).unwrap().success());
     let log = node.log().split_off(before);
-    // A controller finds the record of the new level on its own disk, before it asks another node.
+    // A controller learns from its own metadata log that the upgrade is finished, before it contacts another node.
     let reason = if node.is_controller() {
         "unknown kind"
     } else {

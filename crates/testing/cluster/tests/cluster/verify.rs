@@ -15,7 +15,7 @@ fn text(output: &Output) -> String {
     String::from_utf8_lossy(&[output.stdout.as_slice(), output.stderr.as_slice()].concat()).into_owned()
 }
 
-/// Changes the last event of a history that `change` accepts.
+/// Falsifies a history: applies `change` to the last event for which it returns true.
 fn falsify(history: &Path, change: impl Fn(&mut Event) -> bool) -> String {
     let lines = Command::new("gzip").arg("-dc").arg(history).output().unwrap().stdout;
     let lines = String::from_utf8(lines).unwrap();
@@ -151,7 +151,7 @@ fn a_power_cut_of_all_nodes_costs_what_was_not_synced_and_nothing_that_was() {
     }
     let _turn = cluster::ClusterLock::take();
     let folder = tempfile::tempdir().unwrap();
-    // By default, the topic has `flush.messages=1` for this fault.
+    // For power cuts, `klamm verify` gives its topic `flush.messages=1` by default, so no record may be lost.
     let (run, summary) = power_cut_of_all(&folder.path().join("synced"), &[]);
     assert!(run.status.success(), "{}", text(&run));
     assert_eq!(summary["kinds"][0]["kind"], "power-all");

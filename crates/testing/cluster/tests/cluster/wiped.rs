@@ -219,7 +219,7 @@ fn blank_nodes_wait_for_every_listed_voter_and_name_whom_they_wait_for() {
     }
 }
 
-/// A data directory is also empty if its disk isn't mounted.
+/// An empty data directory needn't mean a wiped disk: the disk may just not be mounted.
 #[test]
 fn an_empty_directory_is_refused_where_the_operator_says_so_and_else_what_is_copied_again_is_named() {
     let mut cluster = three_nodes();

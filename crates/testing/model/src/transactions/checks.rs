@@ -34,7 +34,7 @@ pub(super) struct History {
 }
 
 impl Run {
-    /// The properties of every state.
+    /// Checks the properties that must hold after every event.
     pub(super) fn check(&mut self) -> Result<(), Violation> {
         let (live, mut replayed) = (self.coordinator.live()?, self.coordinator.replayed()?);
         if matches!(live.state, PrepareCommit | PrepareAbort) {
@@ -69,7 +69,7 @@ impl Run {
         Ok(())
     }
 
-    /// The properties after the last message and the last timeout.
+    /// Checks the properties that must hold at the end of a run, after the last message and the last timeout.
     pub(super) fn check_end(&mut self) -> Result<(), Violation> {
         let live = self.coordinator.live()?;
         if matches!(live.state, Ongoing | PrepareCommit | PrepareAbort) {

@@ -1,4 +1,4 @@
-//! The real shard of the transaction coordinator, with a log and a simplified form of the broker's runtime.
+//! The product's transaction coordinator for one partition of `__transaction_state`, with a simulated log and broker.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,11 +15,11 @@ use super::events::{Caller, Event, Events};
 use crate::Violation;
 
 const ID: &str = "id";
-/// The transactional id never expires, because no run lasts that long.
+/// The coordinator's settings. The transactional id's expiration time is longer than any run.
 const CONFIG: TransactionConfig = TransactionConfig {
     id_expiration_ms: 1_000_000,
 };
-/// The token of requests whose response isn't sent.
+/// The reply token for internal requests whose response is discarded.
 const UNANSWERED: ReplyToken = ReplyToken(0);
 
 /// The level of `transaction.version`.
@@ -41,7 +41,7 @@ pub(super) struct CoordinatorLog {
     committed: usize,
     requests: u32,
     callers: BTreeMap<ReplyToken, Caller>,
-    /// Replies, each with the number of records that must be committed first.
+    /// Replies that wait for the coordinator's log, each with the number of records that must be committed first.
     held: Vec<(usize, Reply<TransactionResponse>)>,
 }
 
@@ -144,7 +144,8 @@ impl CoordinatorLog {
             replay(&mut self.shard, &record, self.records.len())?;
             self.records.push(record);
             if events.dice.random_ratio(1, 20) {
-                // The coordinator is cut off from its followers.
+                // Simulates a coordinator that is cut off from its followers: the record isn't committed, and a
+                // failover follows.
                 events.within(300, Event::Failover);
             } else {
                 events.send(Event::Replicated);

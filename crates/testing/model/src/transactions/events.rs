@@ -12,15 +12,15 @@ use types::{ErrorCode, ProducerIdAndEpoch, TimestampMs, TopicPartition, Transact
 /// The messages that may arrive a second time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LateCopies {
-    /// None.
+    /// No message arrives twice.
     None,
-    /// EndTxn.
+    /// Only EndTxn requests may arrive twice.
     EndTxn,
     /// All requests, responses and markers.
     All,
 }
 
-/// One request of one instance.
+/// Identifies one request of one producer instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Call {
     pub(super) instance: usize,
@@ -42,7 +42,7 @@ pub(super) struct Batch {
 #[derive(Debug, Clone)]
 pub(super) enum Caller {
     Producer(Call),
-    /// A partition's leader, for the first batch of a transaction.
+    /// A partition's leader, which asks the coordinator to verify the first batch of a transaction.
     Leader(Batch, VerificationGuard),
 }
 
@@ -63,7 +63,7 @@ pub(super) enum Event {
     Failover,
     /// The partitions get new leaders.
     Election,
-    /// A new instance starts. The older ones continue as zombies.
+    /// A new instance of the producer starts. The older instances continue as zombies.
     Start,
 }
 
@@ -88,7 +88,7 @@ impl Events {
         }
     }
 
-    /// Sends a message. Some take longer than a whole transaction.
+    /// Sends a message with a random delay. Some delays are longer than a whole transaction.
     pub(super) fn send(&mut self, event: Event) {
         let may_copy = match self.copies {
             LateCopies::None => false,

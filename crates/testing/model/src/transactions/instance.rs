@@ -67,7 +67,8 @@ impl Instance {
             ) => self.steps.push_front(step),
             (Step::Init | Step::Commit | Step::Abort, Err(_)) => return false,
             _ if self.version == V2 => self.steps = [Step::Abort].into(),
-            // The batch may still arrive. Only a new epoch keeps it out of the next transaction (KIP-360).
+            // The timed-out batch may still arrive. Only a new producer epoch keeps it out of the next transaction
+            // (KIP-360).
             (_, Err(ErrorCode::RequestTimedOut)) => self.steps = [Step::Abort, Step::Init].into(),
             _ => self.steps = [Step::Init].into(),
         }

@@ -9,7 +9,7 @@ use types::{ErrorCode, LeaderEpoch, Offset, ProducerId, ProducerIdAndEpoch, Time
 
 use super::events::{Batch, Caller, Event};
 
-/// No producer expires, so the partition's time stands still.
+/// The partition's constant time. No clock is needed, because producers never expire in this model.
 const NOW: TimestampMs = TimestampMs(0);
 
 #[derive(Debug)]
@@ -17,7 +17,7 @@ pub(super) struct Record {
     pub(super) offset: Offset,
     pub(super) producer_id: ProducerId,
     pub(super) transaction: usize,
-    /// The next marker of its producer id: the offset, and whether it is a commit.
+    /// The marker that ended this record's transaction: its offset, and whether it is a commit.
     pub(super) marker: Option<(Offset, bool)>,
 }
 
@@ -31,7 +31,7 @@ pub(super) struct PartitionLog {
 }
 
 impl PartitionLog {
-    /// Returns the response, or the leader's request to the coordinator.
+    /// Handles a produced batch. Returns the response, or the leader's request to the coordinator to verify the batch.
     pub(super) fn on_produce(&mut self, batch: Batch) -> Event {
         let Batch { producer, version, .. } = batch;
         match self
@@ -55,7 +55,7 @@ impl PartitionLog {
         }
     }
 
-    /// Returns the response.
+    /// Appends a batch that needs no further verification, if it is still valid. Returns the produce response.
     pub(super) fn on_verified(&mut self, batch: &Batch, guard: Option<VerificationGuard>) -> Event {
         let result = match self.append(batch, guard) {
             Ok(()) => Ok(batch.producer),
@@ -82,7 +82,7 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Returns whether the coordinator counts the marker as written.
+    /// Handles a transaction marker. Returns whether the coordinator counts the marker as written.
     pub(super) fn on_marker(&mut self, marker: &TransactionMarker) -> bool {
         let header = self.next_header(marker.producer, NO_SEQUENCE);
         let control = EndTransactionMarker {

@@ -1,4 +1,4 @@
-//! One run from a seed to a verdict.
+//! Runs the transaction model with one seed, and checks the result.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use super::instance::Instance;
 use super::partition_log::PartitionLog;
 use crate::Violation;
 
-/// At this time all instances die.
+/// At this time all producer instances die, so they handle no later response.
 const LAST_RESPONSE: TimestampMs = TimestampMs(4_000);
 /// The time until which timers fire: long after the last transaction timeout, and before the transactional id expires.
 const LAST_TIMER: TimestampMs = TimestampMs(60_000);
@@ -27,14 +27,14 @@ pub struct Plan {
     pub copies: LateCopies,
 }
 
-/// The counts of a run that kept the promises.
+/// Statistics of a run without violations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Totals {
     /// Confirmed commits.
     pub commits: usize,
     /// Commits that fenced instances requested.
     pub fenced_commits: usize,
-    /// Whether the epochs were exhausted.
+    /// Whether the producer epochs ran out, so that the coordinator assigned a new producer id.
     pub has_new_producer_id: bool,
 }
 

@@ -9,9 +9,9 @@ use wire::protocol::{Decodable, Encodable, StrBytes};
 
 use super::TOPIC;
 
-/// The protocol's name.
+/// The name of the assignment strategy in JoinGroup.
 pub(super) const ROUND_ROBIN: &str = "roundrobin";
-/// The version of both messages.
+/// The version of the encoded subscription and assignment.
 const VERSION: i16 = 0;
 
 fn versioned<T: Encodable>(message: &T) -> Bytes {

@@ -16,7 +16,7 @@ use super::connection::{Connection, Gone};
 use super::{Clients, TOPIC};
 use crate::fabric::NodeId;
 
-/// A connection attempt fails after this.
+/// The timeout of a connection attempt.
 const CONNECT: Duration = Duration::from_millis(1_000);
 /// Timeout of requests that the broker answers at once.
 const ANSWER: Duration = Duration::from_millis(1_500);
@@ -129,7 +129,8 @@ impl Client {
 
     fn learn(&mut self, node: NodeId, answer: &MetadataResponse) {
         if answer.brokers.is_empty() {
-            // librdkafka forgets every broker after such a response and never reconnects (LISTEN-1).
+            // A response without brokers is a violation: librdkafka would forget all brokers and never reconnect
+            // (LISTEN-1).
             self.clients
                 .history
                 .odd("LISTEN-1", format!("node {node}'s metadata names no broker"));

@@ -25,7 +25,7 @@ pub(crate) struct Gone;
 #[derive(Debug, Default)]
 struct Pending {
     next: i32,
-    /// Correlation ids in the order in which the requests were sent.
+    /// The requests that await a response, oldest first: the correlation id, and the channel for the response.
     waiting: VecDeque<(i32, oneshot::Sender<Bytes>)>,
     closed: bool,
 }
@@ -48,7 +48,7 @@ pub(crate) struct Due<R> {
 }
 
 impl Connection {
-    /// Uses a connected link; a task of its own reads the responses.
+    /// Wraps an established network link, and spawns a task that reads the responses.
     pub(crate) fn new(link: Link<Bytes, Bytes>, wire: Arc<dyn Breakable>, node: NodeId, history: History) -> Self {
         let Link { tx, mut rx } = link;
         let pending = Arc::new(Mutex::new(Pending::default()));
@@ -76,7 +76,7 @@ impl Connection {
         Self { tx, pending, wire }
     }
 
-    /// Whether the broker closed it.
+    /// Whether the broker has closed the connection.
     pub(crate) fn is_closed(&self) -> bool {
         self.pending.lock().closed
     }

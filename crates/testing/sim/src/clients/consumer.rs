@@ -16,7 +16,7 @@ use crate::history::{Claim, Consumed};
 
 /// Timeout of a fetch.
 const ANSWER: Duration = Duration::from_millis(FETCH_WAIT_MS.unsigned_abs() as u64 + 1_500);
-/// Most bytes of one fetch.
+/// The most bytes that one fetch requests.
 const READ_BYTES: i32 = 4 << 10;
 /// The Fetch versions that consumers use: the newest with topic names, and one with topic ids.
 const FETCH_VERSIONS: [i16; 2] = [12, 16];
@@ -43,7 +43,7 @@ struct Session {
     node: NodeId,
     id: i32,
     epoch: i32,
-    /// The position that the fetch session knows.
+    /// The fetch offset that the broker has stored in this fetch session.
     position: Offset,
     leader_epoch: i32,
 }
@@ -123,7 +123,7 @@ impl Cursor {
         ];
         let session = self.session.filter(|session| session.node == leader.node);
         let (id, epoch, topics) = match session {
-            // The session already knows the position.
+            // The broker's fetch session already has this offset and epoch, so the request can omit the partition.
             Some(known) if known.position == self.position && known.leader_epoch == leader.epoch => {
                 (known.id, known.epoch, Vec::new())
             }

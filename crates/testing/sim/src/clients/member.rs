@@ -58,7 +58,7 @@ struct Generation {
     protocol: Option<StrBytes>,
 }
 
-/// One member; see the module's documentation.
+/// A simulated member of the consumer group.
 #[derive(Debug)]
 struct Member {
     name: i64,
@@ -103,7 +103,7 @@ impl Member {
         }
     }
 
-    /// One generation, from joining to its end.
+    /// Joins the group and consumes until that generation ends.
     async fn take_part(&mut self) {
         let Some(joined) = self.join().await else { return };
         let generation = Generation {
@@ -223,7 +223,8 @@ impl Member {
         }
     }
 
-    /// Handles an error code (MEMBER-1). Returns whether the member stays in the generation. `None`: no response came.
+    /// Handles the coordinator's error code, which is `None` if no response came (MEMBER-1). Returns whether the member
+    /// stays in the generation.
     async fn goes_on(&mut self, api: &str, code: Option<ErrorCode>) -> bool {
         let Some(code) = code else {
             self.coordinator = None;
@@ -378,7 +379,7 @@ impl Member {
         let answer = self
             .ask(COMMIT_VERSION, &request, ANSWER, |answer| {
                 let parts = answer.topics.iter().flat_map(|topic| &topic.partitions);
-                // Errors of the group are the same for all partitions.
+                // A group-level error is repeated for every partition, so the first error code is enough.
                 parts.map(|part| part.error_code).find(|code| *code != 0).unwrap_or(0)
             })
             .await;

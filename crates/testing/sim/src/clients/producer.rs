@@ -39,7 +39,7 @@ const BURST_MAX: usize = 5;
 /// A producer's settings.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Writer {
-    /// Prefix of its values, and its id in the history.
+    /// The producer's number in the history. Its record values begin with this number.
     pub(crate) id: i64,
     pub(crate) partition: i32,
     pub(crate) idempotent: bool,
@@ -70,7 +70,7 @@ enum Outcome {
 }
 
 impl Clients {
-    /// Writes to one partition until the producers must end.
+    /// Writes to one partition until the run tells the producers to stop.
     pub(crate) async fn write(self, writer: Writer) {
         self.writing.fetch_add(1, Ordering::Relaxed);
         let client = Client::new(self.clone(), writer.seed);
@@ -216,7 +216,8 @@ impl Producer {
             if let Outcome::OutOfOrder(why) = &outcome
                 && !failed
             {
-                // The producer has left no gap in its sequences, because all earlier batches were acknowledged.
+                // The out-of-order error is suspicious, because all earlier batches were acknowledged. It is recorded
+                // for the checks.
                 self.refused(leader, &batch, why);
             }
             failed |= !matches!(outcome, Outcome::Acked(_));

@@ -16,7 +16,7 @@ use super::{CREATE_MS, Clients};
 const ANSWER: Duration = Duration::from_millis(CREATE_MS.unsigned_abs() as u64 + 1_500);
 const CREATE_VERSION: i16 = 7;
 const DELETE_VERSION: i16 = 6;
-/// Most attempts to create a topic: together they take longer than a cluster needs to form.
+/// The most attempts to create a topic. Together they take longer than a new cluster needs to start.
 const ATTEMPTS: usize = 400;
 
 fn text(value: &str) -> StrBytes {

@@ -37,7 +37,7 @@ pub(crate) struct Clients {
     pub(crate) ledger: Arc<Mutex<Ledger>>,
     /// Set when the producers must end.
     pub(crate) stop: Arc<AtomicBool>,
-    /// Producers that still run.
+    /// The number of producers that are still running.
     pub(crate) writing: Arc<AtomicUsize>,
 }
 

@@ -101,7 +101,7 @@ impl Invariants {
         self.high_watermark.on_power_cut(node);
     }
 
-    /// The node is in sync everywhere again.
+    /// Notes that a node which lost data is back in all its ISRs.
     pub(crate) fn on_cleaned(&mut self, node: NodeId) {
         self.high_watermark.on_cleaned(node);
     }

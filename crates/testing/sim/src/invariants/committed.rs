@@ -37,7 +37,7 @@ const LOOKS_PER_WHOLE_LOG: u64 = 256;
 #[derive(Debug, Default)]
 pub(crate) struct CommittedLog {
     fixed: BTreeMap<TopicIdPartition, Fixed>,
-    /// A replica on a failing disk couldn't be read in this check. It is compared later.
+    /// Whether this check couldn't read a replica because of a failing disk. That replica is compared later.
     blind: bool,
     /// The offset up to which each process's replica was compared.
     compared: BTreeMap<(TopicIdPartition, NodeId, u64), Offset>,
@@ -82,7 +82,7 @@ impl CommittedLog {
         self.fixed.get(&id).map_or(Offset::ZERO, |fixed| fixed.end)
     }
 
-    /// Records that compaction has removed.
+    /// The number of records that compaction has removed.
     pub(crate) fn removed(&self) -> usize {
         self.fixed.values().map(|fixed| fixed.compacted.removed()).sum()
     }
@@ -194,7 +194,7 @@ impl CommittedLog {
         fixed.compacted.check_removed(from, *compared, &offsets).map_err(broken)
     }
 
-    /// The leader of the newest committed epoch has every record that was ever visible.
+    /// Checks that the leader of the newest leader epoch has every record that was ever below a high watermark.
     fn check_leaders(&self, views: &[NodeView], image: Option<&Arc<MetadataImage>>) -> Result<(), Violation> {
         let Some(image) = image else {
             return Ok(());

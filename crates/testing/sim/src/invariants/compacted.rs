@@ -37,7 +37,8 @@ impl CompactedLog {
             let record = record.map_err(|error| error.to_string())?;
             let key = record.key.clone().unwrap_or_default();
             let found = (key.clone(), record.value.clone());
-            // A record that every replica had removed before the first check isn't known.
+            // Stores the record when it is first seen. A record that all replicas removed before any check is never
+            // stored.
             let known = self.records.entry(record.offset).or_insert_with(|| found.clone());
             if *known != found {
                 return Err(format!(
@@ -83,7 +84,7 @@ impl CompactedLog {
         (*owner == producer).then_some((*at, *committed))
     }
 
-    /// Records that compaction has removed on any replica.
+    /// The number of records that compaction has removed on at least one replica.
     pub(super) fn removed(&self) -> usize {
         self.removed.len()
     }

@@ -16,14 +16,15 @@ const MIN_ISR: usize = 2;
 #[derive(Debug, Default)]
 pub(crate) struct HighWatermarks {
     led: BTreeMap<(TopicIdPartition, NodeId, LeaderEpoch), Offset>,
-    /// Log ends, including those of dead nodes, whose disks keep their data.
+    /// The log end offset of each replica. Dead nodes are included, because their disks keep the data.
     log_ends: BTreeMap<(TopicIdPartition, NodeId), Offset>,
-    /// Log ends before a power cut. The lost records may have been acknowledged, and the acknowledgement may still arrive.
+    /// The log end offsets before a power cut. A follower's acknowledgement of the lost records may still reach the
+    /// leader.
     before_cut: BTreeMap<(TopicIdPartition, NodeId), Offset>,
-    /// Replicas in the last check.
+    /// The replicas that were online at the last check.
     seen: BTreeSet<(TopicIdPartition, NodeId)>,
-    /// Replicas that went offline with their directory. Between the last check and the fault they may have written, led and
-    /// acknowledged.
+    /// Replicas whose log directory went offline. Between the last check and the fault, they may have led the partition
+    /// and acknowledged records that no check has seen.
     unseen: BTreeSet<(TopicIdPartition, NodeId)>,
 }
 
@@ -58,7 +59,7 @@ impl HighWatermarks {
         self.seen = seen;
     }
 
-    /// Whether the node may have led and acknowledged since the last check without being seen.
+    /// Whether the replica went offline after the last check, so that it may have acknowledged records unobserved.
     pub(super) fn is_unseen(&self, id: TopicIdPartition, node: NodeId) -> bool {
         self.unseen.contains(&(id, node))
     }
@@ -102,7 +103,7 @@ impl HighWatermarks {
         }
     }
 
-    /// The node is in sync everywhere again.
+    /// Notes that a node which lost data is back in all its ISRs.
     pub(super) fn on_cleaned(&mut self, node: NodeId) {
         self.before_cut.retain(|(_, of), _| *of != node);
     }

@@ -21,7 +21,7 @@ pub(super) struct StableOffsets {
 }
 
 impl StableOffsets {
-    /// Takes the next committed batch.
+    /// Updates the open and ended transactions with the next committed batch.
     pub(super) fn on_batch(&mut self, header: &BatchHeader) {
         if header.is_control() {
             let first = self.open.remove(&header.producer_id);
@@ -31,7 +31,7 @@ impl StableOffsets {
         }
     }
 
-    /// Checks a replica whose committed batches are all known.
+    /// Checks a replica's last stable offset. `on_batch` must have seen all the replica's committed batches.
     pub(super) fn check(&mut self, replica: &ReplicaView) -> Result<(), Violation> {
         let stable = replica.last_stable_offset;
         let broken = |what: String| {

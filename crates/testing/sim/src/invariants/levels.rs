@@ -16,7 +16,7 @@ fn broken(why: String) -> Violation {
     Violation::new("UPGRADE", why)
 }
 
-/// Checks a record against the level of the image that contains it.
+/// Checks that the format of a metadata record is allowed at the image's upgrade level.
 pub(super) fn check_record(record: &MetadataRecord, image: &MetadataImage) -> Result<(), Violation> {
     if record.allowed_at(image.level()) {
         return Ok(());

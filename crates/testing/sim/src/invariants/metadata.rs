@@ -16,7 +16,7 @@ use crate::view::NodeView;
 pub(super) struct Metadata {
     /// By base offset: the batch's end offset and its bytes.
     batches: BTreeMap<MetadataOffset, (MetadataOffset, bytes::Bytes)>,
-    /// The image that the batches replay into.
+    /// The metadata image that results from replaying all `batches`.
     image: MetadataImage,
     /// Images at the end of each batch, for comparison with images from snapshots.
     images: BTreeMap<MetadataOffset, Arc<MetadataImage>>,

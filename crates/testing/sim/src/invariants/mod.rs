@@ -1,4 +1,4 @@
-//! The promises as code, one property in a file, checked throughout the run.
+//! The checks of the cluster's guarantees, one in each file. They run throughout a simulation.
 
 mod answers;
 mod checker;

@@ -1,4 +1,4 @@
-//! The programs behind the transactional ids, with their own faults.
+//! The simulated applications that run transactions. They sometimes abandon a transaction or become zombies.
 
 use std::sync::atomic::Ordering;
 
@@ -14,7 +14,7 @@ const COPY_JOB: &str = "copy-job";
 /// The transactional ids.
 pub(super) const IDS: [&str; 3] = ["writer-1", "writer-2", COPY_JOB];
 
-/// Runs one instance after the other, until the clients stop.
+/// Runs one producer instance of this transactional id after the other, until the clients stop.
 pub(super) async fn run(router: Router, id: &'static str) {
     let clients = router.client.clients.clone();
     clients.writing.fetch_add(1, Ordering::Relaxed);
@@ -23,7 +23,7 @@ pub(super) async fn run(router: Router, id: &'static str) {
         if transact(&mut producer, id).await.is_err() {
             producer = producer.successor();
         }
-        // Without a pause, the next transaction races the markers.
+        // Pauses only half of the time, so that the next transaction often races with the previous one's markers.
         if producer.router.one_in(2) {
             producer.router.client.rest(1..100).await;
         }
@@ -67,7 +67,7 @@ async fn write(producer: &mut Producer) -> Result<(), ErrorCode> {
     Ok(())
 }
 
-/// Writes one record for each record of the next input. False if there is no input.
+/// Copies the next fetched input records to the output partition. Returns false if there is no input.
 async fn copy(producer: &mut Producer) -> Result<bool, ErrorCode> {
     let from = producer.router.stable_offset().await;
     let node = producer.router.client.any_broker();
@@ -105,7 +105,7 @@ async fn finish(producer: &mut Producer) -> Result<(), ErrorCode> {
             }
             producer.end(true).await
         }
-        // At the end of a run no successor starts, so only the timeout ends the transaction.
+        // At the end of a run no new instance starts, so only the transaction timeout ends an abandoned transaction.
         drawn if drawn < 6 || (drawn < 16 && producer.router.client.clients.stopping()) => {
             count(producer, "abandoned transaction");
             *producer = producer.successor();
@@ -121,7 +121,8 @@ async fn continue_as_zombie(mut producer: Producer) {
     writing.fetch_add(1, Ordering::Relaxed);
     producer.router.client.rest(0..80).await;
     if producer.router.one_in(2) || producer.send(Place::Output, 1).await.is_ok() {
-        // The ledger knows whether this commit may succeed.
+        // The result is ignored here. The final check of the history decides whether this commit was allowed to
+        // succeed.
         let _ = producer.end(true).await;
     }
     writing.fetch_sub(1, Ordering::Relaxed);

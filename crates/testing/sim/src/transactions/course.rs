@@ -1,4 +1,4 @@
-//! The course of a run with transactions.
+//! The phases of a simulation with transactions: start, faults, recovery and final read.
 
 use std::sync::atomic::Ordering;
 
@@ -135,7 +135,7 @@ pub(crate) fn chaos(world: &mut World) -> Result<(), Violation> {
                 world.draw_fault()?;
             }
         }
-        // A long burst outlasts the session of a broker.
+        // A few bursts of faults last longer than a broker's session timeout.
         let lasts = if world.dice.random_ratio(1, 16) {
             3_000..4_000
         } else {

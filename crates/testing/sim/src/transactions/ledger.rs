@@ -14,11 +14,11 @@ pub(crate) const TABLE: &str = "table";
 /// A partition of the workload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Place {
-    /// The copy job reads it.
+    /// The partition that the copy job (a consume-transform-produce client) reads.
     Input,
-    /// The copy job writes it.
+    /// The partition to which the copy job writes its copies.
     Output,
-    /// It is compacted.
+    /// The partition of the compacted topic.
     Table,
 }
 
@@ -56,7 +56,7 @@ pub(super) struct Transaction {
     pub(super) producer: ProducerIdAndEpoch,
     pub(super) version: TransactionVersion,
     pub(super) stage: Stage,
-    /// The offsets of the input that it copies.
+    /// The range of input offsets that this transaction copies, if it belongs to the copy job.
     pub(super) copies: Option<Range<Offset>>,
 }
 
@@ -78,7 +78,7 @@ pub(super) struct Fetched {
     pub(super) records: BTreeMap<Offset, Number>,
 }
 
-/// The history. It stays empty in runs with the ordinary clients.
+/// The history of the transactional clients. It stays empty in runs without transactions.
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
     pub(super) transactions: Vec<Transaction>,
@@ -87,9 +87,10 @@ pub(crate) struct Ledger {
     /// The transactions that became visible, through a read_committed fetch or OffsetFetch. Each has the stage that it
     /// had when it was first seen.
     pub(super) seen: BTreeMap<Number, Stage>,
-    /// The highest response to InitProducerId for each transactional id. No run is long enough to exhaust the epochs.
+    /// The highest producer id and epoch that InitProducerId returned for each transactional id. Epochs never run out
+    /// here.
     pub(super) newest: BTreeMap<&'static str, ProducerIdAndEpoch>,
-    /// The copy job's offset, once all replicas are read at the end.
+    /// The copy job's committed offset. It is set at the end of the run, after all replicas were read.
     pub(super) final_offset: Option<Offset>,
     /// Faults of the clients, by kind.
     pub(crate) faults: BTreeMap<&'static str, u64>,
@@ -126,7 +127,7 @@ impl Ledger {
         self.seen.len()
     }
 
-    /// All other transactions.
+    /// The number of transactions that never became visible to a read_committed client.
     pub(crate) fn aborts(&self) -> usize {
         self.transactions.len().saturating_sub(self.commits())
     }

@@ -26,7 +26,7 @@ use crate::clients::{COMMIT_MS, GROUP};
 pub(super) const TIMEOUT_MS: u16 = 600;
 const INIT_VERSION: i16 = 4;
 const ADD_VERSION: i16 = 3;
-/// Versions in the first and in the second protocol.
+/// The API versions for the KIP-98 protocol and for the KIP-890 protocol.
 const PRODUCE_VERSIONS: [i16; 2] = [9, 12];
 const OFFSETS_VERSIONS: [i16; 2] = [3, 5];
 const END_VERSIONS: [i16; 2] = [3, 5];
@@ -45,7 +45,7 @@ pub(super) struct Producer {
 }
 
 impl Producer {
-    /// An instance with a random protocol.
+    /// Creates a producer instance that uses KIP-98 or KIP-890, chosen at random.
     pub(super) fn new(mut router: Router, id: &'static str) -> Self {
         Self {
             version: TransactionVersion::v2_if(router.one_in(2)),
@@ -63,7 +63,7 @@ impl Producer {
         Self::new(self.router.another(), self.id)
     }
 
-    /// Calls InitProducerId if the instance has no epoch yet, or has repeated a request in the first protocol.
+    /// Calls InitProducerId if the instance has no epoch yet, or has retried a request under the KIP-98 protocol.
     pub(super) async fn prepare(&mut self) -> Result<(), ErrorCode> {
         if self.identity == ProducerIdAndEpoch::NONE || (self.version == V1 && self.router.has_repeated) {
             self.init().await?;

@@ -113,7 +113,7 @@ impl Router {
         }
     }
 
-    /// The copy job's offset. `None` if it isn't stable.
+    /// Fetches the copy job's committed offset. `None` if it isn't stable, because a transaction has a pending offset.
     pub(super) async fn fetch_offset(&mut self, require_stable: bool) -> Option<Offset> {
         let topic = OffsetFetchRequestTopic::default()
             .with_name(TopicName(Place::Input.topic().into()))
@@ -162,7 +162,7 @@ fn without_aborted(data: &PartitionData, from: Offset) -> (BTreeMap<Offset, Numb
     (records, end)
 }
 
-/// The transaction that wrote a value. A damaged value gives the number of a transaction that doesn't exist.
+/// The number of the transaction that wrote a value. A damaged value gives a number that no transaction has.
 fn number_of(value: &str) -> Number {
     value.parse().unwrap_or(Number::MAX)
 }

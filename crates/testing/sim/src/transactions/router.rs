@@ -1,4 +1,4 @@
-//! Sends a request to its leader or coordinator, and repeats it after errors that Kafka's clients repeat.
+//! Sends a request to its leader or coordinator, and retries after the errors that Kafka's clients retry.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

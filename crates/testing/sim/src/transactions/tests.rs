@@ -86,7 +86,8 @@ fn deliberate_bugs_of_logs_and_offsets_are_found() {
             chaos
         };
         let finds = |seed: &u64| {
-            // Only synced segments are compacted, and only their snapshots are loaded.
+            // Syncs are needed here, because only synced segments are compacted and have their producer snapshots
+            // loaded.
             let clean = Scenario {
                 synced: true,
                 ..Scenario::with_transactions(*seed)

@@ -1,4 +1,4 @@
-//! Judges the ledger at the end of a run, after every replica was read.
+//! Checks the history of the transactional clients at the end of a run, after every replica was read.
 //!
 //! A transaction counts as committed if its commit was confirmed, or any part of it was visible. Every fetch must agree with that.
 
@@ -66,7 +66,8 @@ impl Ledger {
         Ok(())
     }
 
-    /// The committed copies cover the input up to the job's offset, without gap or overlap.
+    /// Checks that the copy job's committed transactions cover its input up to its committed offset, without gap or
+    /// overlap.
     fn judge_copies(&self) -> Result<(), Violation> {
         let mut end = Offset::ZERO;
         for number in self.seen.keys() {
