@@ -21,7 +21,7 @@ pub struct ControllerConfig {
     pub session_timeout: Duration,
     /// `broker.heartbeat.interval.ms`, at most 250 ms and at most an eighth of the session timeout.
     pub heartbeat_interval: Duration,
-    /// This node's `inter.broker.listener.name`, for brokers of release 0.1, which don't register theirs.
+    /// This node's `inter.broker.listener.name`. It stands in for that of release 0.1 brokers, which register none.
     pub inter_broker_listener: String,
     /// Static defaults that decisions use, such as `num.partitions`.
     pub defaults: ControlDefaults,
@@ -51,7 +51,7 @@ impl fmt::Debug for ControllerConfig {
 
 /// Maximum number of leaderships moved by one decision. It bounds the number of clients that must reconnect at once.
 const REBALANCE_MOVES: u32 = 500;
-/// Pause before the bootstrap records are written again.
+/// Pause before a failed write of a new cluster's first records is retried.
 const BOOTSTRAP_RETRY: Duration = Duration::from_millis(50);
 
 impl Controller {
@@ -72,8 +72,8 @@ impl Controller {
                 }
                 if let Some(term) = term {
                     tracing::info!(term, "this node is the active controller");
-                    // Only the immediately preceding controller is suspected: its silence suggests that the broker on
-                    // its node is dead.
+                    // Only the previous active controller is passed on. Its silence suggests that the broker on the
+                    // same node is dead.
                     let deposed = before.take();
                     acting = Some((term, tokio::spawn(Arc::clone(&self).act(term, deposed))));
                 }
@@ -92,8 +92,7 @@ impl Controller {
         self.bootstrap().await;
         let image = self.image();
         for broker in image.brokers().filter(|broker| !broker.fenced) {
-            // A broker without a session at the beginning of a term is dialled. It is fenced at once when its port
-            // refuses.
+            // No broker has a session yet, so connect to each broker's port. A refusal fences the broker at once.
             self.spawn_watch(broker.id, broker.epoch, term);
         }
         self.config().first_users.report_missing(&image);

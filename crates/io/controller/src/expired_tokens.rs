@@ -7,11 +7,11 @@ use metadata::proto::control_request::Request;
 
 use crate::service::Controller;
 
-/// Kafka's default. A controller may have no token settings, because only brokers need the secret key.
+/// Kafka's default check interval. A controller may lack token settings, because only brokers need the secret key.
 const DEFAULT_INTERVAL: Duration = Duration::from_secs(3_600);
 
 impl Controller {
-    /// Runs while this controller is active. The next round repeats a failed write.
+    /// Removes expired tokens periodically while this controller is active. The next round retries a failed write.
     pub(crate) async fn remove_expired_tokens(&self) {
         loop {
             let now = self.config().clock.now();

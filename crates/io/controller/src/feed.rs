@@ -10,7 +10,7 @@ use crate::raft::{AppliedImage, MetadataQuorum};
 /// Records in one snapshot chunk. It stays far below the message size limit.
 const SNAPSHOT_CHUNK_RECORDS: usize = 2_000;
 
-/// The chunks from offset `sent` to this controller's applied offset. Also returns the applied offset.
+/// The metadata to send to a broker that has everything up to `sent`. Also returns this controller's applied offset.
 pub(crate) fn chunks_after(quorum: &MetadataQuorum, sent: MetadataOffset) -> (Vec<MetadataChunk>, MetadataOffset) {
     // A broker without metadata always gets a snapshot. Replaying the history would make it act on outdated leaderships
     // and deletions.

@@ -31,7 +31,7 @@ impl FirstUsers {
         }
     }
 
-    /// Derives the keys, which takes milliseconds for each user.
+    /// Derives each user's SCRAM keys from the password, which takes milliseconds per user.
     pub(crate) fn to_records(&self) -> Vec<UserScramCredential> {
         let records = self.with_salts.iter().map(|(user, salt)| {
             UserScramCredential::new(
@@ -43,7 +43,7 @@ impl FirstUsers {
         records.collect()
     }
 
-    /// Warns once if the cluster lacks some of the users.
+    /// Warns once if some of the configured users don't exist in the cluster.
     pub(crate) fn report_missing(&self, image: &MetadataImage) {
         let users: Vec<_> = self
             .with_salts

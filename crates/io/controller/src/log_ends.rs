@@ -12,12 +12,12 @@ use metadata::proto::{ElectLastKnownRequest, LastKnownItem, LogEndReport, Replic
 use parking_lot::Mutex;
 use types::{BrokerEpoch, BrokerId, TopicIdPartition};
 
-/// The reports by partition and broker.
+/// The log end offsets that brokers have reported, by partition and broker.
 #[derive(Debug, Default)]
 pub(crate) struct LogEnds(Mutex<BTreeMap<TopicIdPartition, BTreeMap<BrokerId, LogEndReport>>>);
 
 impl LogEnds {
-    /// Stores a broker's reports. Returns the partitions whose last known ISR has reported completely.
+    /// Stores a broker's log end offsets. Returns the partitions for which the whole last known ISR has now reported.
     pub(crate) fn gather(
         &self,
         image: &MetadataImage,

@@ -21,7 +21,7 @@ use types::{BrokerEpoch, BrokerId};
 
 use crate::service::Controller;
 
-/// Timeout of one attempt. It delays the start of a broker whose network drops the controller's packets.
+/// Timeout for connecting to a broker's address. A broker whose network drops the packets starts this much later.
 const TRY_TIMEOUT: Duration = Duration::from_millis(200);
 /// Pause between two attempts at an address that refuses. It doubles up to `RETRY_MAX`.
 const RETRY: Duration = Duration::from_secs(1);
@@ -57,7 +57,8 @@ impl RefusedAddresses {
 }
 
 impl Controller {
-    /// Connects to the inter-broker address of a broker before it is unfenced, and updates its mark (REACH-1).
+    /// Connects to a broker's inter-broker address before unfencing. A refusal marks the broker as unreachable
+    /// (REACH-1).
     pub(crate) async fn try_inter_broker_address(&self, broker: &BrokerRegistration) {
         let Some(address) = self.addresses(broker).into_iter().find(|address| address.inter_broker) else {
             return;
@@ -73,8 +74,8 @@ impl Controller {
         }
     }
 
-    /// Tries all addresses of an unfenced broker until each accepts. Never returns, because the session that polls it
-    /// decides when it ends.
+    /// Connects to all addresses of an unfenced broker until each accepts. Never returns: the broker's session drops
+    /// this future when the session ends.
     pub(crate) async fn watch_addresses(&self, id: BrokerId, epoch: BrokerEpoch) {
         let mut images = self.quorum.images();
         let unfenced = |registration: &BrokerRegistration| registration.epoch != epoch || !registration.fenced;

@@ -1,4 +1,5 @@
-//! The controller's part in upgrades: it refuses nodes that lack the cluster's level, and compares metadata images.
+//! The controller's part in upgrades. It refuses nodes whose release doesn't support the cluster's level (the set of
+//! formats that all nodes write), and compares the metadata images of controllers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,14 +13,14 @@ use types::{BrokerEpoch, BrokerId};
 use crate::raft::VoterAddress;
 use crate::service::Controller;
 
-/// Timeout of the request for the active controller's digest.
+/// Timeout for asking the active controller for the digest (checksum) of its metadata image.
 const DIGEST_DEADLINE: Duration = Duration::from_secs(5);
-/// Timeout of a request for another controller's level.
+/// Timeout for asking another controller for the cluster's format level.
 const LEVEL_DEADLINE: Duration = Duration::from_secs(1);
-/// Pause before the controllers are asked for the level again.
+/// Pause before the controllers are asked again for the cluster's format level.
 const LEVEL_RETRY: Duration = Duration::from_millis(250);
 
-/// The level that a controller reports. Release 0.1 reports neither a level nor its release.
+/// The cluster's format level according to a controller. Release 0.1 reports neither a level nor its release.
 fn level_of(status: &QuorumStatusReply) -> Option<Level> {
     let first = status.release.is_none().then_some(Level::FIRST);
     status.level.map(Level).or(first)
@@ -43,7 +44,7 @@ impl Controller {
                 let address = PeerAddress::new(&voter.host, voter.port);
                 statuses.extend(self.network.quorum_status(&address, call, LEVEL_DEADLINE).await.ok());
             }
-            // A standby's image may be behind, so its level is only a lower bound.
+            // A standby controller's metadata may be behind, so the level that it reports is only a lower bound.
             let level = statuses
                 .iter()
                 .filter_map(level_of)
@@ -83,13 +84,13 @@ impl Controller {
         .await
     }
 
-    /// The digest of the image, if the image has this offset.
+    /// The checksum of the metadata image, or `None` if the image isn't at `offset`.
     pub(crate) async fn digest_at(&self, offset: Option<i64>) -> Option<u32> {
         let image = Some(self.image()).filter(|image| Some(image.offset().0) == offset)?;
         Some(self.image_check.digest(&image).await)
     }
 
-    /// Runs until the node stops.
+    /// Compares this controller's metadata image with the active controller's, until the node stops.
     pub(crate) async fn compare_images(self: Arc<Self>) {
         let this = &*self;
         let ask = |offset| async move { this.status_of_active(Some(offset), DIGEST_DEADLINE).await.ok()?.digest };

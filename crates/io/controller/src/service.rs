@@ -127,8 +127,8 @@ impl Controller {
     }
 
     /// Waits up to [`APPLIED_EVERYWHERE`] until every unfenced broker has applied `offset`. Only the response waits,
-    /// not the writer. Returns the unused time. The requesting broker may be fenced, and so not be covered here. It
-    /// waits up to the unused time for its own image.
+    /// not the writer. Returns the time that is left. The requesting broker may be fenced, so it waits up to that long
+    /// for its own metadata to catch up.
     async fn applied_everywhere(&self, offset: MetadataOffset) -> Duration {
         let deadline = Instant::now() + APPLIED_EVERYWHERE;
         let mut progress = self.sessions.progress();

@@ -30,11 +30,11 @@ use crate::service::Controller;
 const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 /// Pause before the controller submits a failed fencing request again.
 const FENCE_RETRY: Duration = Duration::from_millis(50);
-/// Pause between two dials of a broker whose stream is closed. A killed process closes its listener within
-/// milliseconds. The pause doubles up to `REDIAL_MAX`, to spare a process that is still alive.
+/// Pause between two attempts to connect to a broker whose stream is closed. A killed process closes its listener
+/// within milliseconds. The pause doubles up to `REDIAL_MAX`, to spare a process that is still alive.
 const REDIAL: Duration = Duration::from_millis(2);
 const REDIAL_MAX: Duration = Duration::from_millis(50);
-/// Timeout of a dial. An address that doesn't answer by then counts as silent.
+/// Timeout for connecting to a broker's port. A timeout, unlike a refusal, doesn't prove that the broker is dead.
 const DIAL_TIMEOUT: Duration = Duration::from_millis(200);
 
 impl Controller {
@@ -45,8 +45,8 @@ impl Controller {
     }
 
     /// Watches a broker without a stream until it opens one. The broker is fenced as soon as its port refuses, or when
-    /// its session times out. The timeout starts with the last contact, or now if this term had none. A killed process
-    /// closes its connections before its listener, so one accepted dial proves nothing.
+    /// its session times out. The timeout starts with the last contact, or now if this term had none. The port is tried
+    /// repeatedly, because a killed process closes its connections before its listener.
     async fn watch(&self, broker: BrokerId, epoch: BrokerEpoch, term: u64) {
         let image = self.image();
         if image
@@ -87,7 +87,7 @@ impl Controller {
         }
     }
 
-    /// Whether this incarnation is registered, unfenced, and without an open stream.
+    /// Whether the broker is registered with this epoch and unfenced, but has no open stream to this controller.
     fn is_silent(&self, broker: BrokerId, epoch: BrokerEpoch) -> bool {
         let image = self.image();
         let unfenced = image
@@ -96,8 +96,8 @@ impl Controller {
         unfenced && self.sessions.of(broker, epoch).is_none_or(|session| !session.open)
     }
 
-    /// Whether the broker was silent for a whole session timeout. An older watcher must not fence it for a shorter
-    /// pause.
+    /// Whether the broker was silent for a whole session timeout. A watch task left from an earlier disconnect must not
+    /// fence the broker sooner.
     fn is_overdue(&self, broker: BrokerId, epoch: BrokerEpoch) -> bool {
         let session = self.sessions.of(broker, epoch);
         session.is_none_or(|session| session.last_seen.elapsed() >= self.config.session_timeout)
@@ -142,7 +142,8 @@ impl Controller {
         };
         // Every controller checks the cluster id, active or not. A broker of another cluster needs to see how many
         // controllers refuse it.
-        // The broker's release is compared only with the cluster's level. This controller's own release may be wrong.
+        // Compare the broker's release with the cluster's level, not with this controller's release, which may be
+        // wrong.
         let checked = self.identity.check_cluster(hello.header.as_ref());
         let header = match checked.and_then(|header| self.check_level(header)) {
             Ok(header) => header.clone(),
@@ -170,7 +171,7 @@ impl Controller {
         }
     }
 
-    /// Registers a new incarnation, or resumes the session of a registered one.
+    /// Registers a newly started broker process, or resumes the session of one that is already registered.
     async fn admit(&self, header: &PeerHeader, hello: SessionHello) -> Result<(BrokerEpoch, MetadataOffset), ToBroker> {
         let broker = BrokerId(header.node_id);
         let applied = MetadataOffset(hello.metadata_offset);
@@ -179,7 +180,7 @@ impl Controller {
             let epoch = BrokerEpoch(header.broker_epoch);
             return match image.broker(broker) {
                 Some(registration) if registration.epoch == epoch => Ok((epoch, applied)),
-                // A deposed controller doesn't know the newest registration. It must not stop a healthy broker.
+                // A deposed controller may lack the newest registration. Its refusal would stop a healthy broker.
                 _ if self.quorum.read_barrier().await.is_err() => Err(ToBroker::NotActive(self.not_active())),
                 _ => Err(refused(
                     ErrorCode::StaleBrokerEpoch,
@@ -213,9 +214,9 @@ impl Controller {
         }
     }
 
-    /// Whether the registered incarnation may be alive although it has no session in this term yet. That is possible if
-    /// it advertised another address that doesn't refuse. Otherwise a second process with the same broker id could take
-    /// over right after an election.
+    /// Whether the process registered under this broker id may be alive, although it has no session in this term yet.
+    /// It may be if it advertised another address that doesn't refuse connections. Without this check, a second process
+    /// with the same id could take over right after an election.
     async fn may_live_elsewhere(
         &self,
         image: &MetadataImage,

@@ -16,7 +16,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use types::{BrokerEpoch, BrokerId, MetadataOffset};
 
-/// After a false refusal, a broker isn't fenced early for this time (SESS-2).
+/// After a live broker was fenced for a refused connection, only a session timeout fences it for this long (SESS-2).
 const EARLY_PATH_PAUSE: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone)]
@@ -34,7 +34,7 @@ struct State {
     sessions: HashMap<BrokerId, Session>,
     next_stream: u64,
     term_began: Option<Instant>,
-    /// The previous active controller's broker, and when that controller was last heard over Raft.
+    /// The broker on the previous active controller's node, and when that node was last heard over Raft.
     deposed: Option<(BrokerId, Instant)>,
     fenced_early: HashMap<BrokerId, (BrokerEpoch, Instant)>,
 }
@@ -143,8 +143,8 @@ impl Sessions {
         self.progress.send_modify(|count| *count += 1);
     }
 
-    /// Begins a term as the active controller. No broker has a session yet. Only the previous controller's broker has a
-    /// known last contact, over Raft.
+    /// Begins a term as the active controller, without sessions. `deposed` is the broker on the previous active
+    /// controller's node, with the last contact over Raft.
     pub(crate) fn begin_term(&self, deposed: Option<(BrokerId, Instant)>) {
         let mut state = self.state.lock();
         state.term_began = Some(Instant::now());

@@ -11,7 +11,7 @@ use types::BrokerEpoch;
 
 use crate::raft::{RaftTransport, TransportError, VoterAddress};
 
-/// Timeout of a dial. An address that doesn't answer by then counts as silent.
+/// Timeout for connecting to a controller's port. A timeout, unlike a refusal, doesn't prove that it is dead.
 const DIAL_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Sends Raft payloads with a header that identifies this node.
@@ -22,7 +22,7 @@ pub struct RpcRaftTransport {
 }
 
 impl RpcRaftTransport {
-    /// Sends over `network` as `identity`.
+    /// Creates a transport that sends over `network` and names this node as `identity`.
     #[must_use]
     pub fn new(network: Arc<dyn Network>, identity: PeerIdentity) -> Self {
         Self { network, identity }

@@ -16,7 +16,7 @@ use crate::service::Controller;
 
 /// Longest time for adding a voter, which first has to copy a snapshot.
 const DEADLINE_MAX: Duration = Duration::from_secs(300);
-/// The longest name that DNS allows. The log stores the name.
+/// Maximum length of a voter's host name, as in DNS. It is limited because the metadata log stores the name.
 const MAX_HOST_BYTES: usize = 255;
 
 impl Controller {

@@ -12,7 +12,7 @@ pub struct WriteTotals {
     pub entries: u64,
     /// Metadata records in these entries.
     pub records: u64,
-    /// The time that their commits took.
+    /// The total time that committing these entries took.
     pub commit_time: Duration,
     /// Elections that put a partition into the recovering state (KIP-704).
     pub unclean_elections: u64,

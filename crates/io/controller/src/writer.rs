@@ -28,7 +28,7 @@ use crate::mutation_quotas::MutationQuotas;
 use crate::raft::{MetadataQuorum, ReadError, WriteError, WriteOutcome, run_blocking};
 use crate::write_totals::WriteTotals;
 
-/// Maximum number of requests in one entry. Their records stay far below the size limit of an entry.
+/// Maximum number of requests decided in one Raft entry. Their records stay far below the size limit of an entry.
 const BATCH_REQUESTS: usize = 256;
 
 /// Why a request has no response.
@@ -95,8 +95,8 @@ impl Waiting {
         }
     }
 
-    /// Answers a batch whose single entry was in flight when leadership was lost. The next active controller can decide
-    /// a discarded batch again.
+    /// Answers the requests of a batch that was being committed when leadership was lost, once the outcome is known. If
+    /// the batch was discarded, the requests can be retried on the next active controller.
     async fn answer_by_outcome(self, quorum: MetadataQuorum, term: u64, decided_on: MetadataOffset) {
         let fate = quorum.write_outcome(term, decided_on, &self.decision.records).await;
         tracing::info!(term, %decided_on, ?fate, "leadership was lost while a batch was in flight");
@@ -178,7 +178,7 @@ impl Writer {
                 decision,
             };
             if outcome == Err(WriteFailure::Unknown) && waiting.decision.entries().len() == 1 {
-                // In a task of its own, so that the writer can go on.
+                // Wait for the outcome in a separate task, so that the writer can handle the next requests.
                 let quorum = self.quorum.clone();
                 tokio::spawn(waiting.answer_by_outcome(quorum, leadership.term, applied.offset));
             } else {
@@ -188,8 +188,8 @@ impl Writer {
         }
     }
 
-    /// Commits the entries in order. Each is decided on the offset after the previous one, so the first failure ends
-    /// the batch.
+    /// Commits the entries of a batch in order. Each entry builds on the previous one, so the first failure ends the
+    /// batch.
     async fn commit(
         &self,
         term: u64,
@@ -201,7 +201,8 @@ impl Writer {
             let began = Instant::now();
             offset = self.quorum.write(term, offset, entry).await.map_err(|error| {
                 let failure = failure(&error);
-                // Earlier entries of the batch are committed.
+                // If earlier entries of the batch are committed, the request was partly applied: its outcome is
+                // unknown.
                 if offset > decided_on {
                     WriteFailure::Unknown
                 } else {
@@ -242,7 +243,7 @@ fn log_changes(report: &ChangeReport) {
 
 fn failure(error: &WriteError) -> WriteFailure {
     match error {
-        // An election, or this node is stopping. The caller retries.
+        // Leadership has changed, or this node is stopping. The caller retries.
         WriteError::NotLeader => WriteFailure::NotActive,
         WriteError::Unknown => WriteFailure::Unknown,
         // Another controller has written in between. The caller retries, and the request is decided on the new image.
@@ -251,7 +252,7 @@ fn failure(error: &WriteError) -> WriteFailure {
             tracing::warn!(%error, "failed to write a batch");
             WriteFailure::NotActive
         }
-        // The quorum reports the reason by itself, unless the node is stopping.
+        // The quorum itself reports the fatal error (unless the node is stopping), so it isn't logged here.
         WriteError::Fatal(_) => WriteFailure::Unknown,
     }
 }

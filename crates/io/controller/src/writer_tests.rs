@@ -100,7 +100,7 @@ async fn ask(writer: &WriterHandle, request: Request) -> Answer {
     answer
 }
 
-/// Three brokers, and 100,000 partitions on each.
+/// Creates three brokers with 100,000 partitions on each.
 async fn crowd(quorum: &MetadataQuorum, writer: &WriterHandle) {
     let bootstrap = BootstrapRequest {
         cluster_id: "castle".to_owned(),
@@ -184,7 +184,7 @@ async fn a_controller_that_dies_between_two_entries_says_so_and_its_successor_go
     let writer = start_writer(&first);
     crowd(&first, &writer).await;
     let before = led(&first);
-    // Enough disk calls to commit one entry, but not all entries of the decision.
+    // Allow enough disk calls to commit one Raft entry, but not all entries of the request.
     disk.stop_after(6);
     assert_eq!(ask(&writer, fence(&first)).await.err(), Some(WriteFailure::Unknown));
     disk.power_cut(1);

@@ -111,7 +111,7 @@ fn is_foreign(error: &io::Error) -> bool {
     )
 }
 
-/// Treats a missing file as removed.
+/// Turns a `NotFound` error into success, for removing a file that may already be gone.
 pub(crate) fn ignore_not_found(result: io::Result<()>) -> io::Result<()> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

@@ -23,7 +23,7 @@ use crate::directory::Incarnation;
 use crate::file_system::FileSystem;
 use crate::room::Reserve;
 
-/// The reserve of a data directory, for checkpoints, markers, indexes and new file names.
+/// Disk space set aside in a data directory, so that checkpoints, markers, indexes and new files fit on a full disk.
 pub const DATA_RESERVE_BYTES: u64 = 2 << 20;
 /// Free bytes, beyond the reserve, that a full directory needs to accept records again. With less it would be full
 /// again at once.
@@ -35,11 +35,11 @@ const ONLINE: u8 = 0;
 const FULL: u8 = 1;
 const OFFLINE: u8 = 2;
 
-/// The incarnation file is right: no writes are lost.
+/// No writes are lost, so the incarnation file (`klamm.incarnation`) may stay.
 const MARK_RIGHT: u8 = 0;
-/// Writes are lost, but the incarnation file may still exist.
+/// Writes are lost, but the incarnation file may still exist. The next start might not notice the loss.
 const MARK_WRONG: u8 = 1;
-/// Writes are lost, and the incarnation file is removed.
+/// Writes are lost, and the incarnation file is removed, so the next start counts as unclean.
 const MARK_GONE: u8 = 2;
 
 /// The state of a data directory. The module's documentation shows the transitions.
@@ -60,12 +60,12 @@ pub struct DirectoryHealth {
     slow: AtomicBool,
     reason: OnceLock<String>,
     file_system: Arc<dyn FileSystem>,
-    /// The state of the incarnation file.
+    /// Whether writes are lost and the incarnation file is removed: one of the `MARK_` constants.
     mark: AtomicU8,
     reserve: Reserve,
     listener: OnceLock<Box<dyn Fn() + Send + Sync>>,
     next_ticket: AtomicU64,
-    /// Tickets of running calls. Zero is a free slot.
+    /// The sequence numbers (tickets) of the running disk calls, to detect one that hangs. Zero is a free slot.
     tickets: [AtomicU64; TICKETS],
 }
 
@@ -91,7 +91,7 @@ impl Drop for PendingCall<'_> {
 }
 
 impl DirectoryHealth {
-    /// An online directory, whose reserve isn't allocated yet.
+    /// Creates the state of an online directory. Its reserved disk space isn't allocated yet.
     pub(crate) fn new(file_system: Arc<dyn FileSystem>, path: &Path) -> Arc<Self> {
         Arc::new(Self {
             path: path.to_owned(),
@@ -149,7 +149,7 @@ impl DirectoryHealth {
         self.reason.get().map_or("", String::as_str)
     }
 
-    /// Sets the listener, once. The thread that changes the state calls the listener, so the listener must not block.
+    /// Sets the callback for state changes, once. It runs on the thread that changes the state, so it must not block.
     pub fn on_change(&self, listener: impl Fn() + Send + Sync + 'static) {
         let _ = self.listener.set(Box::new(listener));
     }
@@ -213,7 +213,7 @@ impl DirectoryHealth {
         true
     }
 
-    /// Makes the removal durable. Otherwise the file could return when the disk is mounted again in the same boot.
+    /// Syncs the removal of the incarnation file. Otherwise a remount in the same boot could bring the file back.
     fn sync_names(&self) -> bool {
         let synced = self.file_system.sync_dir(&self.path);
         if let Err(error) = &synced {
@@ -232,7 +232,7 @@ impl DirectoryHealth {
         first
     }
 
-    /// Makes an online directory full.
+    /// Marks the directory as full, if it is online.
     pub fn note_full(&self) {
         if self
             .status
@@ -244,13 +244,13 @@ impl DirectoryHealth {
         }
     }
 
-    /// Releases the reserve for a small write (HEALTH-2). Returns false when there is none.
+    /// Frees the reserved disk space for a small write (HEALTH-2). Returns false when none is reserved.
     pub fn release_reserve(&self) -> bool {
         self.note_full();
         self.reserve.release()
     }
 
-    /// Allocates the reserve. Without room for it the directory is full.
+    /// Allocates the reserved disk space. If that doesn't fit, the directory is marked as full.
     pub(crate) fn hold_reserve(&self) {
         match self.reserve.hold() {
             Ok(()) => {}
@@ -295,7 +295,7 @@ impl DirectoryHealth {
         }
     }
 
-    /// Registers a call that changes the disk. Without a free slot the call isn't registered.
+    /// Registers a disk write, so that a hang is detected. If too many are running, this one isn't tracked.
     pub fn begin(&self) -> PendingCall<'_> {
         let ticket = self.next_ticket.fetch_add(1, Ordering::Relaxed);
         let start = usize::try_from(ticket).unwrap_or(0) % TICKETS;
@@ -307,7 +307,7 @@ impl DirectoryHealth {
         PendingCall(free)
     }
 
-    /// The ticket of the oldest running call. If a later check returns the same ticket, that call is still running.
+    /// The sequence number of the oldest running disk call. If a later check returns the same, that call still runs.
     #[must_use]
     pub fn oldest_pending(&self) -> Option<u64> {
         self.tickets

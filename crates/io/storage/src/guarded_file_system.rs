@@ -19,7 +19,7 @@ use crate::file_names::{CLEANED, LOG};
 use crate::file_system::{File, FileLock, FileStat, FileSystem, OpenMode};
 use crate::room::is_full;
 
-/// See the module.
+/// A file system that refuses calls in an offline directory, and reports disk faults and a full disk.
 #[derive(Debug)]
 pub(crate) struct GuardedFileSystem {
     inner: Arc<dyn FileSystem>,
@@ -30,7 +30,7 @@ pub(crate) struct GuardedFileSystem {
 struct GuardedFile {
     inner: Arc<dyn File>,
     health: Arc<DirectoryHealth>,
-    /// Whether the file has records, which must not use the reserve.
+    /// Whether the file holds records. Such a file must not use the disk space reserved for small writes.
     records: bool,
 }
 
@@ -73,14 +73,14 @@ impl DirectoryHealth {
         self.observe(what, path, call(), Self::fail)
     }
 
-    /// A change that must not use the reserve.
+    /// Runs a call that changes the disk. On a full disk it fails, without using the reserved space.
     fn change<T>(&self, what: &str, path: Option<&Path>, call: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
         self.check()?;
         let _pending = self.begin();
         self.observe(what, path, call(), Self::fail_change)
     }
 
-    /// A change that may use the reserve (GUARD-3).
+    /// Runs a small write. On a full disk it frees the reserved space and retries once (GUARD-3).
     fn small_change<T>(&self, what: &str, path: Option<&Path>, call: impl Fn() -> io::Result<T>) -> io::Result<T> {
         self.check()?;
         let _pending = self.begin();

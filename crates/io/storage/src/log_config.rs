@@ -30,9 +30,9 @@ pub struct LogConfig {
     pub segment_index_bytes: u32,
     /// `index.interval.bytes`: log bytes between two index entries.
     pub index_interval_bytes: u32,
-    /// `retention.ms`. `None` is no limit. Ignored unless `delete`.
+    /// `retention.ms`. `None` is no limit. It applies only if `cleanup.policy` contains `delete`.
     pub retention_ms: Option<i64>,
-    /// `retention.bytes`. `None` is no limit. Ignored unless `delete`.
+    /// `retention.bytes`. `None` is no limit. It applies only if `cleanup.policy` contains `delete`.
     pub retention_bytes: Option<u64>,
     /// Whether `cleanup.policy` contains `delete`.
     pub delete: bool,

@@ -34,7 +34,7 @@ pub enum LogError {
         /// The partition's directory.
         path: PathBuf,
     },
-    /// Below the log start, or above the log end.
+    /// The requested offset is below the log start or above the log end.
     #[error("offset {requested} is outside {log_start_offset}..={log_end_offset}")]
     OffsetOutOfRange {
         /// The requested offset.
@@ -49,7 +49,7 @@ pub enum LogError {
     OutOfOrder {
         /// The batch's base offset.
         base_offset: Offset,
-        /// Its lowest valid base offset.
+        /// The log end offset, which is the lowest valid base offset.
         log_end_offset: Offset,
     },
     /// An appended batch is invalid.
@@ -81,12 +81,12 @@ pub enum LogError {
         /// The reason.
         reason: String,
     },
-    /// The directory belongs to another incarnation of the topic.
+    /// The directory belongs to another topic of the same name.
     #[error("{path} holds topic id {found}, not {expected}")]
     InconsistentTopicId {
         /// The partition's directory.
         path: PathBuf,
-        /// The id in the metadata.
+        /// The topic id in the cluster metadata.
         expected: TopicId,
         /// The id in `partition.metadata`.
         found: TopicId,

@@ -130,7 +130,7 @@ fn fill(file: &fs::File, length: u64) -> io::Result<()> {
     Ok(())
 }
 
-/// SplitMix64: its output doesn't compress.
+/// Fills `bytes` with pseudo-random data (SplitMix64), which a file system can't compress.
 fn make_noise(bytes: &mut [u8], seed: u64) {
     let mut state = seed;
     for word in bytes.chunks_exact_mut(8) {
@@ -187,7 +187,7 @@ impl FileSystem for RealFileSystem {
     }
 
     fn make_private(&self, path: &Path) -> io::Result<()> {
-        // The group keeps its access, which backups and the fsGroup of Kubernetes rely on.
+        // Only other users lose access. The group keeps it, because backups and Kubernetes' fsGroup rely on that.
         const OTHERS: u32 = 0o007;
         let mode = fs::metadata(path)?.permissions().mode();
         if mode & OTHERS == 0 {

@@ -38,7 +38,7 @@ pub struct Reserve {
 }
 
 impl Reserve {
-    /// Kafka's tools and Klamm's ignore a file of this name.
+    /// The name of the reserve file. Kafka's tools and Klamm's ignore a file of this name.
     pub const FILE_NAME: &'static str = "klamm.reserve";
 
     /// A reserve of `bytes` in a directory. It holds no room yet.
@@ -52,7 +52,7 @@ impl Reserve {
         }
     }
 
-    /// Reserves the room, unless it is reserved.
+    /// Allocates the reserved disk space, unless it is already allocated.
     ///
     /// # Errors
     /// The disk's error, mostly lack of room. Nothing is reserved then.

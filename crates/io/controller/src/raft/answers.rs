@@ -20,7 +20,7 @@ pub(super) struct Matched {
     reverted: Mutex<BTreeMap<u64, Instant>>,
 }
 
-/// The meaning of a valid response.
+/// The meaning of a member's valid response to a replication request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum AppendOutcome {
     /// The member has all entries up to this one.
@@ -109,7 +109,7 @@ pub(super) struct Resumption {
     reached: u64,
 }
 
-/// Maximum number of consecutive chunks without progress.
+/// A snapshot transfer is given up after this many consecutive chunks without progress.
 const MAX_IDLE: u32 = 8;
 
 impl Resumption {

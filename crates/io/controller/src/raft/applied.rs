@@ -17,7 +17,7 @@ use types::MetadataOffset;
 pub struct AppliedImage {
     /// The image after the last applied entry.
     pub image: Arc<MetadataImage>,
-    /// Its offset.
+    /// The metadata offset of `image`.
     pub offset: MetadataOffset,
     /// Term of the last applied Raft entry; 0 before the first.
     pub term: u64,
@@ -34,7 +34,7 @@ pub struct AppliedBatch {
     pub end_offset: MetadataOffset,
     /// Term of the entry, which is the controller epoch.
     pub term: u64,
-    /// Index of that entry.
+    /// Index of the Raft entry.
     pub index: u64,
     /// The records as stored in the log, each with its length as a varint. [`AppliedBatch::decode`] decodes them.
     pub records: Bytes,
@@ -121,7 +121,7 @@ impl RecentBatches {
         };
     }
 
-    /// Index of the latest entry with an end offset of at most `offset`. 0 when no such entry is in memory.
+    /// Raft index of the latest entry that ends at or below the metadata `offset`. 0 if no such entry is in memory.
     pub(super) fn index_at(&self, offset: MetadataOffset) -> u64 {
         let state = self.state.lock();
         let after = state.batches.partition_point(|batch| batch.end_offset <= offset);

@@ -10,7 +10,7 @@ use types::{BrokerId, DirectoryId, MetadataOffset, Uuid};
 use super::type_config::{Entry, LogId, Member, Membership, Proposal, SnapshotMeta, StoredMembership, Vote, log_id};
 use super::{MemberListener, proto};
 
-/// Maximum number of a member's controller listeners. The log stores them, and no real node has this many.
+/// Maximum number of controller listeners per member. It is limited because the Raft log stores them.
 const MAX_LISTENERS: usize = 64;
 
 /// A message with a missing or invalid field.
@@ -79,7 +79,7 @@ fn listener_from(listener: proto::MemberListener) -> Result<MemberListener, Malf
     })
 }
 
-/// Decodes a member that identifies itself. Its Raft id must match its node id and directory id.
+/// Decodes a member's description of itself. Its Raft id must match its node id and directory id.
 pub(super) fn member_from(member: proto::Member) -> Result<Member, Malformed> {
     if member.listeners.len() > MAX_LISTENERS {
         return Err(Malformed("too many controller listeners"));

@@ -11,11 +11,11 @@ use types::{BrokerId, ClusterId, DirectoryId};
 /// The address of a controller.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct VoterAddress {
-    /// Its `node.id`. `None` for an entry of `controller.quorum.bootstrap.servers`, which has no node id.
+    /// The controller's `node.id`. `None` for an entry of `controller.quorum.bootstrap.servers`, which has no node id.
     pub node_id: Option<BrokerId>,
     /// Host name or IP address. It is resolved for each connection.
     pub host: String,
-    /// Port of its controller listener.
+    /// Port of the controller listener.
     pub port: u16,
 }
 
@@ -31,7 +31,7 @@ impl std::fmt::Display for VoterAddress {
 /// One of a member's controller listeners.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberListener {
-    /// Its name, in upper case.
+    /// The listener's name, in upper case.
     pub name: String,
     /// The advertised host.
     pub host: String,
@@ -54,7 +54,7 @@ pub enum RaftThreads {
     /// A runtime with a thread of its own, so that a busy broker causes no election. Long or blocking work runs on
     /// other threads.
     Own,
-    /// The runtime that calls [`MetadataQuorum::start`](super::MetadataQuorum::start): for the simulator and tests.
+    /// The runtime that calls [`MetadataQuorum::start`](super::MetadataQuorum::start). The simulator and tests use it.
     Current,
 }
 
@@ -73,19 +73,19 @@ pub struct QuorumConfig {
     pub listener_name: String,
     /// The metadata log directory. It is created if it doesn't exist.
     pub directory: PathBuf,
-    /// The directory id in `meta.properties`. `None`: the id stored in `directory`, or a new one.
+    /// The directory id in `meta.properties`. With `None`, the id stored in `directory` is used, or a new one is made.
     pub directory_id: Option<DirectoryId>,
     /// The configured cluster id. A new cluster gets this id, and the node refuses any other cluster.
     pub cluster_id: Option<ClusterId>,
     /// The cluster that the node's log directories belong to. The node neither joins another cluster nor founds a new
     /// one over that data.
     pub registered_in: Option<ClusterId>,
-    /// The cluster id that `kafka-storage.sh format` wrote into the node's directories, if no broker has used them yet. A
-    /// blank node founds this cluster, and joins no other.
+    /// The cluster id that `kafka-storage.sh format` wrote into the node's directories, if no broker has used them yet.
+    /// A node with an empty metadata log creates the cluster with this id, and joins no other.
     pub formatted_for: Option<ClusterId>,
     /// `controller.quorum.voters`, or `controller.quorum.bootstrap.servers` (without node ids). May include this node.
     pub voters: Vec<VoterAddress>,
-    /// Whether the node asks to become a voter of an existing cluster. Otherwise it stays a learner.
+    /// Whether the node asks to become a voter of an existing cluster. Otherwise it stays a learner (an observer).
     pub wants_vote: bool,
     /// `controller.quorum.auto.join.enable`: whether a new controller asks to become a voter by itself.
     pub auto_join: bool,
@@ -105,7 +105,7 @@ pub struct QuorumConfig {
     pub segment_bytes: u64,
     /// Maximum size of the records of one [`write`](super::MetadataQuorum::write).
     pub max_entry_bytes: usize,
-    /// Bytes of memory for the newest log entries. The applied batches get the same amount.
+    /// Bytes of memory for caching the newest log entries. The cache of applied batches has a budget of the same size.
     pub recent_bytes: usize,
     /// The thread that syncs the log.
     pub log_io: LogIo,

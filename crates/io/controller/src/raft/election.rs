@@ -23,11 +23,11 @@ use super::proto::raft_request::Call;
 use super::proto::raft_response::Reply;
 use super::type_config::{LogId, Member, Vote};
 
-/// Precision of timers.
+/// Resolution of the async runtime's timers.
 const TIMER_STEP: Duration = Duration::from_millis(1);
-/// Pause before the second dial. It doubles after each dial.
+/// Pause before the second attempt to connect to a silent leader. It doubles after each attempt.
 const REDIAL: Duration = Duration::from_millis(2);
-/// How long the dials are repeated.
+/// How long a follower keeps trying to connect to a silent leader.
 const REDIAL_FOR: Duration = Duration::from_millis(100);
 
 /// Watches the leader until the node stops. If this node leads, it sends the heartbeats.
@@ -55,7 +55,7 @@ pub(super) async fn watch_leader(node: Arc<Node>) {
         }
         hears_leader = false;
         let clock = node.raft.runtime_config();
-        // A restored voter could win although its log lacks promised entries (RAFT-8).
+        // A voter that lost acknowledged entries in a disk restore must not stand, because it could win (RAFT-8).
         clock.elect(node.wire.owed().is_none());
         let Some((leader, member)) = node.leader() else {
             clock.tick(true);
@@ -93,7 +93,7 @@ impl Node {
             .any(|voter| voter == self.raft_id())
     }
 
-    /// Dials the leader at once, because its connections have closed.
+    /// Checks at once whether the leader's port refuses connections. Called when the leader's connections have closed.
     pub(super) async fn suspect_leader(&self) {
         if let Some((leader, member)) = self.leader().filter(|(leader, _)| *leader != self.raft_id())
             && self.is_voter()
@@ -114,8 +114,8 @@ impl Node {
         self.elect_survivor(leader, vote).await;
     }
 
-    /// Dials the leader of `vote` for a moment. Returns why it is gone. `None` if it may be alive, or if this node has
-    /// a newer vote.
+    /// Tries to connect to the leader of `vote` for a moment. Returns the reason why the leader counts as dead. `None`
+    /// if it may be alive, or if this node has a newer vote.
     async fn why_dead(&self, leader: u64, member: &Member, vote: Vote) -> Option<&'static str> {
         let address = self.wire.address_of(member);
         // The leader has announced another address, so a refusal at the old port proves nothing (RAFT-10).
@@ -140,7 +140,7 @@ impl Node {
         }
     }
 
-    /// Whether the process at the leader's address says that it doesn't lead, or has another directory id.
+    /// Whether the leader was restarted: the process at its address says it doesn't lead, or has another directory id.
     async fn was_restarted(&self, leader: u64, member: &Member) -> bool {
         let address = self.wire.address_of(member);
         let asked = self.wire.call(
@@ -196,12 +196,12 @@ impl Node {
         }
     }
 
-    /// Handles another survivor's request to stand for election. Refuses if the leader seems alive to this node, or if
-    /// this node's log is shorter than the other's.
+    /// Handles another voter's request that this node stands for election. Refuses if the leader seems alive to this
+    /// node, or if this node's log is shorter than the requester's.
     pub(super) async fn stand_for(&self, vote: Vote, last_log_id: Option<LogId>, from: &Member) -> bool {
         let metrics = self.metrics();
         if metrics.vote.leader_id.term > vote.leader_id.term {
-            // An election is under way or already won, so the other node has nothing left to do.
+            // An election is under way or already won, so the requester needn't ask any other voter.
             return true;
         }
         let leader = vote.leader_id.voted_for;

@@ -62,7 +62,7 @@ pub enum WriteError {
     /// The entry was committed, but the image had another offset by then. No node applied it.
     #[error("decided on offset {decided_on}, but the image was at {actual}")]
     Refused {
-        /// The offset that the records were decided on.
+        /// The offset of the metadata image from which the records were computed.
         decided_on: MetadataOffset,
         /// The image's offset when the entry was replayed.
         actual: MetadataOffset,
@@ -104,14 +104,14 @@ pub enum MembershipError {
     /// Another change isn't committed yet.
     #[error("another change of the voters is in progress")]
     InProgress,
-    /// The node's previous directory still answers.
+    /// The node asks to join with a new directory id, but a process with its previous directory id still answers.
     #[error(
         "node {node} has the new directory id {new}, but a process with directory id {live} was alive a moment ago. \
          The node joins when that process is gone. If this message stays, two processes run with node.id={node}: \
          stop one of them"
     )]
     StillAlive {
-        /// The node in question.
+        /// The node that asks to join.
         node: BrokerId,
         /// The directory id of the process that still answers.
         live: DirectoryId,
@@ -137,7 +137,7 @@ pub enum MembershipError {
     Unreachable {
         /// The node.
         node: BrokerId,
-        /// The reason, or what the node answered.
+        /// Why the node counts as unreachable, or what it answered.
         why: String,
     },
     /// The node didn't catch up before the deadline. The voters are unchanged.
@@ -148,7 +148,7 @@ pub enum MembershipError {
     TooSlow {
         /// The node.
         node: BrokerId,
-        /// The deadline.
+        /// The time that the node had to catch up, in seconds.
         seconds: u64,
     },
     /// The change would leave the quorum without a majority that answers.
@@ -159,7 +159,7 @@ pub enum MembershipError {
     WouldLoseMajority {
         /// Number of voters after the change.
         voters: usize,
-        /// Their majority.
+        /// Number of voters that a majority needs after the change.
         needed: usize,
         /// Voters that answer.
         alive: usize,

@@ -22,8 +22,8 @@ pub struct Leadership {
     pub listeners: Vec<MemberListener>,
     /// The current term, which is the controller epoch.
     pub term: u64,
-    /// Whether this node is the active controller. It is when it leads, a majority answered it recently, and the first
-    /// entry of its term is applied. Then its image contains all committed records.
+    /// Whether this node is the active controller: it leads, a majority answered it recently, and it has applied the
+    /// first entry of its term. Then its image contains all committed records.
     pub active: bool,
 }
 
@@ -31,7 +31,7 @@ pub struct Leadership {
 pub(super) const MAJORITY_REMEDY: &str = "start the voters that don't answer; if their disks are lost for good, \
     `klamm quorum recover` makes a survivor the only voter";
 
-/// Interval between two checks of a follower's metrics, if nothing changes.
+/// How often a follower rereads openraft's metrics while they don't change.
 const FOLLOWER_LOOK: Duration = Duration::from_secs(1);
 
 /// Follows Raft's metrics until the node stops. It publishes the leadership, detects a stopped Raft core, and purges
@@ -105,9 +105,9 @@ impl Node {
         }
     }
 
-    /// How long no other controller can become active. After a majority has answered this leader, it doesn't elect
-    /// another one within the leader's lease (`election_max`). The fast election ignores the lease, but it happens only
-    /// after the leader's process has ended.
+    /// The time during which no other controller can become active. A majority that has answered this leader elects no
+    /// other within the leader's lease (`election_max`). The fast election (see `election`) ignores the lease, but it
+    /// happens only after the leader's process has ended.
     pub(super) fn undisputed_for(&self) -> Duration {
         let metrics = self.metrics();
         let membership = metrics.membership_config.membership();
@@ -137,7 +137,8 @@ impl Node {
         }
     }
 
-    /// Stores at once that this node is a voter. After a removal, it must not become a voter again by itself.
+    /// Records durably that this node is a voter. If it is removed later, the record keeps it from asking to vote
+    /// again.
     fn remember_vote(&self, metrics: &Metrics) {
         let membership = &metrics.membership_config;
         let is_voter = membership.voter_ids().any(|voter| voter == self.raft_id());

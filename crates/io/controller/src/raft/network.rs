@@ -41,7 +41,7 @@ type Request<T> = Result<T, RPCError<TypeConfig>>;
 
 /// Size of a snapshot chunk.
 const CHUNK_BYTES: usize = 1 << 20;
-/// Timeout of one chunk, and the number of attempts.
+/// Timeout for sending one snapshot chunk. The next constant is the number of attempts.
 const CHUNK_DEADLINE: Duration = Duration::from_secs(10);
 const CHUNK_ATTEMPTS: u32 = 5;
 
@@ -63,7 +63,7 @@ pub(super) struct Wire {
     pub(super) votes: Votes,
     pub(super) matched: Matched,
     pub(super) learner_terms: LearnerTerms,
-    /// This node's log, and the promises between members.
+    /// This node's Raft log. It also stores what each member has voted and acknowledged (RAFT-8).
     pub(super) log: LogStore,
 }
 
@@ -147,7 +147,7 @@ impl Wire {
         }
     }
 
-    /// Checks this member's log against a promise that another voter repeats (RAFT-8).
+    /// Checks that this member's log still has what another voter says it once voted or acknowledged (RAFT-8).
     pub(super) fn hear_promise(&self, promise: Option<proto::Promise>, voter: &Member) {
         if self.log.promises().hear(promise, |promise| self.log.keeps(promise)) {
             tracing::warn!(
@@ -158,12 +158,13 @@ impl Wire {
         }
     }
 
-    /// This member's promise that its log lacks, if any.
+    /// This member's earlier vote or acknowledgement that its log lacks after a disk restore, if any.
     pub(super) fn owed(&self) -> Option<Promise> {
         self.log.promises().owed(self.log.vote_term(), self.log.last_log_id())
     }
 
-    /// Whether a response from `from` comes from the voter `to` of this cluster.
+    /// Whether the sender of a response (`from`, `cluster_id`) is the addressed member `to`, and a voter of this
+    /// cluster.
     pub(super) fn is_voter(&self, to: u64, from: &Member, cluster_id: &str) -> bool {
         let of_this_cluster = self.identity.cluster_id().is_some_and(|own| own.0 == cluster_id);
         of_this_cluster
@@ -235,7 +236,7 @@ impl Peer {
         RPCError::Network(NetworkError::from_string(format!("malformed response: {what}")))
     }
 
-    /// Reports the member as unreachable, because openraft waits before it retries then.
+    /// The error for an impossible response. It calls the member unreachable, so that openraft pauses before a retry.
     fn implausible(what: &str) -> RPCError<TypeConfig> {
         RPCError::Unreachable(Unreachable::new(&TransportError::Refused(what.to_owned())))
     }

@@ -16,7 +16,7 @@ use super::state_machine::Applied;
 use super::type_config::{Member, Metrics, Raft};
 use super::{FatalError, Leadership, QuorumConfig};
 
-/// A running quorum member. Its tasks hold it until [`Node::stopping`] is set.
+/// A running quorum member. Its tasks keep a reference to it until [`Node::stopping`] is set.
 #[derive(Debug)]
 pub(super) struct Node {
     pub(super) config: QuorumConfig,
@@ -35,10 +35,10 @@ pub(super) struct Node {
     pub(super) admissions: tokio::sync::Mutex<()>,
     /// Limits the number of join requests handled at once, see `JOINS_MAX`.
     pub(super) joins: tokio::sync::Semaphore,
-    /// Locked while an operator's change runs, which may take minutes.
+    /// Locked while an operator adds or removes a voter, which may take minutes.
     pub(super) operator: tokio::sync::Mutex<()>,
-    /// Another member claims that the quorum was recovered without this node. `bootstrap` then asks the trusted
-    /// members.
+    /// Set when another member claims that the quorum was recovered by force without this node. `bootstrap` then checks
+    /// the claim with the voters and the configured addresses.
     pub(super) heard_of_recovery: AtomicBool,
     /// See [`super::MetadataQuorum::committed_elsewhere`].
     pub(super) committed_elsewhere: AtomicU64,

@@ -44,7 +44,7 @@ impl Peers {
         addresses.insert(raft_id, address);
     }
 
-    /// Whether the member's last message named another address than this one.
+    /// Whether the member has moved: its last message advertised an address other than `address`.
     pub(super) fn has_left(&self, raft_id: u64, address: &VoterAddress) -> bool {
         self.addresses
             .lock()

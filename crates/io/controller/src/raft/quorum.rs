@@ -25,13 +25,14 @@ use super::status::QuorumStatus;
 use super::type_config::{Outcome, Proposal};
 use super::{Leadership, QuorumConfig, RaftThreads, RaftTransport, VoterAddress, start};
 
-/// Number of Raft's threads. More threads would wake each other for each message. Blocking work runs elsewhere.
+/// Number of worker threads of Raft's runtime. More would wake each other for each message. Blocking work runs
+/// elsewhere.
 const THREADS: usize = 1;
 /// Number of threads for blocking or long work, such as snapshots.
 const BLOCKING_THREADS: usize = 8;
 
-/// Timeout for learning the outcome of a write. A controller that was stalled learns it within milliseconds, an
-/// isolated one may never.
+/// How long a controller that lost leadership waits to learn whether its write was committed. After a short stall it
+/// learns that within milliseconds. An isolated controller may never learn it.
 const OUTCOME_DEADLINE: Duration = Duration::from_secs(5);
 
 /// The outcome of a write.
@@ -275,8 +276,8 @@ impl MetadataQuorum {
         let _ = self.on_raft(async move { node.resign().await }).await;
     }
 
-    /// How long no other controller can become active. Zero if this node isn't the active controller, or if no majority
-    /// answered it recently.
+    /// The time during which no other controller can become active. Zero if this node isn't the active controller, or
+    /// if no majority answered it recently.
     #[must_use]
     pub fn undisputed_for(&self) -> Duration {
         self.inner.node.undisputed_for()

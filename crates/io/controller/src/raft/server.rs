@@ -200,13 +200,13 @@ impl Node {
         }))
     }
 
-    /// Stands for the vote that this member cast before its disk was restored. The real candidate is unknown, so the
-    /// vote names this member itself. Every other candidate of that term is then refused.
+    /// A substitute for the vote that this member lost when its disk was restored. The real candidate is unknown, so
+    /// the vote names this member itself. Every other candidate of that term is then refused.
     fn vote_of(&self, owed: Promise) -> Vote {
         Vote::new(owed.term, self.raft_id())
     }
 
-    /// A vote in a later term than `vote`, if this member promised that term before its disk was restored (RAFT-8).
+    /// The vote with which to refuse `vote`, if this member was in a later term before its disk was restored (RAFT-8).
     fn deposed_by(&self, vote: &Vote) -> Option<Vote> {
         let owed = self.wire.owed().filter(|owed| owed.term > vote.leader_id.term)?;
         Some(self.vote_of(owed))

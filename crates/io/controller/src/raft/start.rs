@@ -34,7 +34,7 @@ pub(super) async fn start(
     let identity = Identity::open(&config, &file_system)?;
     let mut node = open(&config, &file_system, &transport, identity).await?;
     if node.is_to_join_anew().await {
-        // The core must stop before the directory is emptied.
+        // Raft must stop before the metadata log directory is emptied.
         let _ = node.raft.shutdown().await;
         let identity = node.wire.identity.begin_anew(file_system.as_ref())?;
         tracing::warn!(former = %node.wire.member, directory_id = %identity.directory_id, "joining the metadata quorum again");
@@ -55,7 +55,7 @@ pub(super) async fn start(
     Ok(node)
 }
 
-/// Starts a member that doesn't stand for election yet.
+/// Opens the stored state and starts Raft, with elections still disabled.
 async fn open(
     config: &QuorumConfig,
     file_system: &Arc<dyn FileSystem>,
@@ -129,7 +129,7 @@ async fn open(
     }))
 }
 
-/// Spawns a task of this member. If it panics, the process must exit, as for Raft's core.
+/// Spawns a background task of this member. A panic in the task is fatal for the process, like one in Raft itself.
 fn companion(node: &Arc<Node>, task: impl Future<Output = ()> + Send + 'static) {
     let node = Arc::clone(node);
     let running = tokio::spawn(task);
@@ -159,9 +159,10 @@ fn raft_config(config: &QuorumConfig) -> Result<Config, QuorumError> {
         max_in_snapshot_log_to_keep: u64::MAX,
         replication_lag_threshold: config.snapshot_entries.saturating_mul(2),
         enable_pre_vote: Some(true),
-        // A restored member receives the log again (RAFT-8). `answers` limits how often.
+        // A member whose disk was restored from an older copy gets the lost entries again (RAFT-8). `answers` limits
+        // how often.
         allow_log_reversion: Some(true),
-        // A restarted leader must win an election first. Its memory may differ from that of its old term.
+        // A restarted leader must win a new election, because it has lost the in-memory state of its old term.
         enable_leader_restore: Some(false),
         backoff: "50ms 100ms 200ms ...500ms".to_owned(),
         ..Config::default()
@@ -169,7 +170,7 @@ fn raft_config(config: &QuorumConfig) -> Result<Config, QuorumError> {
     raft.validate().map_err(|error| QuorumError::Config(error.to_string()))
 }
 
-/// Refuses a log whose first entries are in no snapshot.
+/// Refuses a log whose purged entries aren't covered by any snapshot.
 pub(super) fn check_history(log: &LogStore, snapshots: &Snapshots) -> Result<(), QuorumError> {
     let Some(purged) = log.purged() else { return Ok(()) };
     let newest = snapshots

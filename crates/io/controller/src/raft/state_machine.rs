@@ -60,7 +60,7 @@ pub(super) struct StateMachine {
     image: Arc<MetadataImage>,
     last_applied: Option<LogId>,
     membership: StoredMembership,
-    /// Runs long work on the calling task, for the simulator.
+    /// Whether long work runs on the calling task instead of a blocking thread. The simulator needs that.
     inline: bool,
 }
 
@@ -141,7 +141,7 @@ impl StateMachine {
             end_offset,
             term: log_id.leader_id.term,
             index: log_id.index,
-            // A copy, because a slice would keep the whole network message in memory.
+            // Copy the records, because a slice would keep the whole network message in memory.
             records: bytes::Bytes::copy_from_slice(&proposal.records),
         }));
         Ok(Outcome::Applied(end_offset))
@@ -225,8 +225,8 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
         loop {
             let (snapshots, image, meta) = (Arc::clone(&self.snapshots), Arc::clone(&self.image), self.meta.clone());
             match blocking(self.inline, move || snapshots.build(&meta, &image)?.to_raft()).await {
-                // An error would stop this node. A full disk isn't a reason for that, because the log still contains
-                // all entries.
+                // Returning an error would stop this node. On a full disk it can wait instead, because the log still
+                // contains all entries.
                 Err(error) if storage::is_full(&error) => {
                     if !std::mem::replace(&mut told, true) {
                         tracing::warn!(%error, "the disk is full: the snapshot of the metadata waits for room");

@@ -36,17 +36,17 @@ pub struct QuorumStatus {
 /// One member of the quorum.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReplicaStatus {
-    /// The address at which this node reaches it.
+    /// The address at which this node reaches the member.
     pub address: VoterAddress,
-    /// Its controller listeners. Empty if it has only one.
+    /// The member's controller listeners. Empty if it has only one.
     pub listeners: Vec<MemberListener>,
-    /// Its `node.id`.
+    /// The member's `node.id`.
     pub node_id: BrokerId,
-    /// The id of its metadata log directory.
+    /// The id of the member's metadata log directory.
     pub directory_id: DirectoryId,
-    /// Index up to which its log equals the leader's. Only the leader knows it.
+    /// Index up to which the member's log equals the leader's. `None` unless this node is the leader.
     pub matched_index: Option<u64>,
-    /// Number of missing entries. Only the leader knows it.
+    /// Number of the leader's entries that the member lacks. `None` unless this node is the leader.
     pub lag: Option<u64>,
     /// Time since the member was last caught up. Only the leader knows it. `None` if it never was under this leader.
     /// Zero for the leader.

@@ -39,9 +39,9 @@ pub(super) fn log_id(term: u64, index: u64) -> LogId {
 /// The records that the active controller proposes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Proposal {
-    /// Offset of the image that the records were decided on.
+    /// Offset of the metadata image from which the records were computed.
     pub(super) decided_on: MetadataOffset,
-    /// The records, each with its length.
+    /// The encoded metadata records, each prefixed by its length.
     pub(super) records: Bytes,
 }
 
@@ -67,7 +67,7 @@ pub(super) struct Member {
     pub(super) directory_id: DirectoryId,
     pub(super) host: String,
     pub(super) port: u16,
-    /// Empty if it has only one controller listener.
+    /// The member's controller listeners. Empty if it has only one.
     pub(super) listeners: Vec<MemberListener>,
 }
 
@@ -80,7 +80,7 @@ impl Member {
         (u64::from(self.node_id.0.cast_unsigned()) << 32) | u64::try_from(folded).unwrap_or_default()
     }
 
-    /// The address of this listener. Without such a listener, the address of the member's first one.
+    /// The member's address on `listener`. If the member has no such listener, the address of its first listener.
     pub(super) fn address_on(&self, listener: &str) -> VoterAddress {
         let named = self.listeners.iter().find(|own| own.name == listener);
         let (host, port) = named.map_or((&self.host, self.port), |own| (&own.host, own.port));

@@ -14,7 +14,7 @@ use crate::directory::{DirectoryError, LogDirectory};
 /// A checkpoint file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Checkpoint {
-    /// Recovery points: everything below was synced.
+    /// The recovery point of each partition. All records below it were synced.
     RecoveryPoint,
     /// High watermarks.
     HighWatermark,

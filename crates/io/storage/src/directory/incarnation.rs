@@ -17,7 +17,7 @@ use crate::directory::{DirectoryError, LogDirectory};
 use crate::file_system::{FileSystem, OpenMode};
 
 const FILE_NAME: &str = "klamm.incarnation";
-/// The key of the file's creation time, in nanoseconds.
+/// The property under which the incarnation file stores its own creation time, in nanoseconds.
 const CREATED: &str = "file.created";
 
 /// The last broker process that wrote to a directory.
@@ -58,12 +58,12 @@ impl Incarnation {
 }
 
 impl Incarnation {
-    /// Removes the file: the next start counts as unclean. The caller syncs the directory.
+    /// Removes the incarnation file, so that the next start counts as unclean. The caller syncs the directory.
     pub(crate) fn remove(file_system: &dyn FileSystem, directory: &Path) -> std::io::Result<()> {
         ignore_not_found(file_system.remove_file(&directory.join(FILE_NAME)))
     }
 
-    /// The last incarnation of a directory that isn't opened. `None` when the file is missing or invalid.
+    /// Reads `klamm.incarnation` without opening the log directory. `None` when the file is missing or invalid.
     ///
     /// # Errors
     /// `Storage`.
@@ -77,7 +77,7 @@ impl Incarnation {
 }
 
 impl LogDirectory {
-    /// The last incarnation. `None` when the file is missing or invalid, which counts as unclean.
+    /// Reads which broker process last wrote here. `None` if the file is missing or invalid, which counts as unclean.
     ///
     /// # Errors
     /// `Storage`.
@@ -99,7 +99,7 @@ impl LogDirectory {
         Ok(found.is_some() && written.is_some() && found != written)
     }
 
-    /// Removes the incarnation, durably: the next start counts as unclean.
+    /// Durably removes `klamm.incarnation`, so that the next start counts as unclean.
     ///
     /// # Errors
     /// `Storage`.
@@ -109,7 +109,7 @@ impl LogDirectory {
         self.sync_names()
     }
 
-    /// Replaces the incarnation, durably.
+    /// Durably records which broker process writes to this directory (`klamm.incarnation`).
     ///
     /// # Errors
     /// `Storage`.

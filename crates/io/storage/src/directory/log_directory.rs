@@ -34,7 +34,7 @@ pub struct DirectoryRemoval {
     path: PathBuf,
 }
 
-/// The removal of one partition's directory. `None` when the directory is missing.
+/// The pending removal of one partition's renamed directory. `None` when the partition had no directory.
 pub type RetiredPartition = Result<Option<DirectoryRemoval>, DirectoryError>;
 
 impl DirectoryRemoval {
@@ -102,7 +102,7 @@ impl LogDirectory {
         self.path.join(partition.to_string())
     }
 
-    /// An unused directory name, to copy a partition's log to from another log directory (MOVE-2).
+    /// An unused directory name for the future replica of a partition that moves to this log directory (MOVE-2).
     ///
     /// # Errors
     /// `Storage`.
@@ -128,7 +128,7 @@ impl LogDirectory {
         self.file_system.sync_dir(&self.path).during("sync", &self.path)
     }
 
-    /// Whether the partition's log has the mark of a move to another log directory (MOVE-3).
+    /// Whether the partition's log here is marked as moved to another log directory (MOVE-3).
     ///
     /// # Errors
     /// `Storage`.
@@ -137,7 +137,8 @@ impl LogDirectory {
         self.file_system.exists(&mark).during("stat", &mark)
     }
 
-    /// Removes the mark of a move (MOVE-3). Call it when no other log directory has a log of the partition.
+    /// Removes the mark that says the log has moved away (MOVE-3). Call it when no other log directory has the
+    /// partition.
     ///
     /// # Errors
     /// `Storage`.

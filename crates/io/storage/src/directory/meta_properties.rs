@@ -64,7 +64,7 @@ impl MetaProperties {
 }
 
 impl MetaProperties {
-    /// The identity of a directory that isn't opened. `None` when it is new.
+    /// Reads `meta.properties` without opening the log directory. `None` when the directory is new.
     ///
     /// # Errors
     /// `Invalid` for an invalid file: an identity must not be guessed. `Storage`.
@@ -96,7 +96,7 @@ impl MetaProperties {
 }
 
 impl LogDirectory {
-    /// The identity. `None` when the directory is new.
+    /// Reads `meta.properties`. `None` when the directory is new.
     ///
     /// # Errors
     /// `Invalid` for an invalid file: an identity must not be guessed. `Storage`.
@@ -104,7 +104,7 @@ impl LogDirectory {
         MetaProperties::read(self.file_system(), self.path())
     }
 
-    /// Replaces the identity, durably.
+    /// Replaces `meta.properties`, durably.
     ///
     /// # Errors
     /// `Storage`.

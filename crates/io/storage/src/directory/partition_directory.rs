@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use types::{PartitionIndex, TopicId, TopicName, TopicPartition, Uuid};
 
-/// A file name holds 255 bytes on every file system that matters.
+/// Maximum length of a file name on all common file systems.
 const MAX_NAME_BYTES: usize = 255;
 const DELETE_SUFFIX: &str = "-delete";
 const FUTURE_SUFFIX: &str = "-future";

@@ -52,7 +52,8 @@ impl Log {
                 found.push(*entry);
             }
             if entry.last_stable_offset >= up_to {
-                // All transactions that began below `up_to` had ended at this marker, so no later entry overlaps.
+                // Every transaction that began below `up_to` had ended by this marker, so no later entry overlaps the
+                // range.
                 break;
             }
         }
@@ -66,7 +67,7 @@ impl Log {
         (!self.aborted.since(from).is_empty()).then_some(self.aborted.version)
     }
 
-    /// Reads the indexes of all segments.
+    /// Reads the `.txnindex` files of all segments.
     pub(super) fn load_aborted(&mut self) -> Result<(), LogError> {
         let active = self.segments.active();
         let mut entries = Vec::new();

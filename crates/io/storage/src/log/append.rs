@@ -33,7 +33,7 @@ pub struct AppendOutcome {
     pub log_end_offset: Offset,
     /// Bytes of the batches.
     pub size_bytes: u64,
-    /// Whether a segment was rolled: a good moment for a flush.
+    /// Whether a segment was rolled. The caller should then schedule a flush.
     pub rolled: bool,
     /// Transactions whose markers were appended. They hold the last stable offset back until the high watermark has passed their
     /// `last_offset`.
@@ -60,7 +60,7 @@ impl AppendOutcome {
 #[must_use = "nothing is appended before it is finished"]
 pub struct PendingAppend {
     file_system: Arc<dyn FileSystem>,
-    /// Opened by [`PendingAppend::write`] for the first append after a start: opening may take as long as the write.
+    /// The segment's file. If it isn't open yet, [`PendingAppend::write`] opens it, because opening may block as well.
     file: OnceLock<Arc<dyn File>>,
     path: PathBuf,
     position: u64,
@@ -90,9 +90,9 @@ impl PendingAppend {
 /// The result of [`Log::begin_append`].
 #[derive(Debug)]
 pub enum BegunAppend {
-    /// The append needed a new segment, or had no batches: it is finished.
+    /// The append is already finished, because it rolled a segment or had no batches.
     Done(AppendOutcome),
-    /// The bytes have to be written.
+    /// The caller still has to write the bytes, outside the log's lock.
     Pending(PendingAppend),
 }
 
@@ -143,7 +143,7 @@ impl Log {
         Ok(outcome)
     }
 
-    /// Gives up an append, written or not, because another leadership has begun.
+    /// Gives up an append, written or not, because the partition's leader has changed.
     ///
     /// # Errors
     /// `Storage` when the written bytes can't be cut off. The log is poisoned then.
@@ -275,7 +275,7 @@ impl Log {
         Ok(())
     }
 
-    /// Written batches become visible, and everything that is derived from them is updated.
+    /// Makes written batches visible to reads, and updates the indexes, epochs and producer states.
     fn note_batches(
         &mut self,
         headers: &[BatchHeader],
@@ -304,7 +304,8 @@ impl Log {
         let completed = self.producers.on_append(header, bytes, now);
         if let Some(aborted) = completed.and_then(|ended| self.producers.index_entry(&ended)) {
             if active.aborted.is_empty() {
-                // The next flush creates the index file. Its name must be durable before the recovery point passes the marker.
+                // The next flush creates `.txnindex`. It must sync the directory before the recovery point passes the
+                // marker.
                 self.durability.on_names_changed();
             }
             self.aborted.push(aborted);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::file_system::File;
 use crate::log::read_only_file::ReadAt;
 
-/// See the module.
+/// A file whose reads fail with `WouldBlock` unless the bytes are in the page cache.
 #[derive(Debug)]
 pub(crate) struct CachedFile(pub(crate) Arc<dyn File>);
 

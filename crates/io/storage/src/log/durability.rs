@@ -24,7 +24,7 @@ pub(crate) struct FlushState {
 #[derive(Debug, Default)]
 pub(crate) struct FlushProgress {
     truncations: u64,
-    /// The newest version of the epochs that is in the file.
+    /// The newest version of the leader epoch cache that a flush has written to `leader-epoch-checkpoint`.
     pub(crate) epochs_written: u64,
     /// Flushes have written the aborted transactions below this offset.
     pub(crate) aborted_written: Offset,
@@ -53,7 +53,7 @@ impl FlushState {
         self.exclusive.lock()
     }
 
-    /// [`FlushProgress::epochs_written`], or 0 while a flush runs: that flush compares versions itself.
+    /// [`FlushProgress::epochs_written`]. While a flush holds the lock it returns 0, and the next flush checks again.
     pub(crate) fn epochs_written(&self) -> u64 {
         self.exclusive.try_lock().map_or(0, |progress| progress.epochs_written)
     }
@@ -86,11 +86,11 @@ impl PartialEq for LogVersion {
     }
 }
 
-/// See the module.
+/// The log's recovery point, and what the next flush has to sync.
 #[derive(Debug)]
 pub(crate) struct Durability {
     recovery_point: Offset,
-    /// Counts changes of file names. `names_synced` is the newest version that is durable.
+    /// Counts changes of file names in the log's directory. `names_synced` is the count at the last directory sync.
     names_version: u64,
     names_synced: u64,
     /// Whether the name of the partition's directory is durable in its log directory.
@@ -149,7 +149,7 @@ impl Durability {
         self.names_version
     }
 
-    /// Whether the names of this version are durable.
+    /// Whether the directory was synced after the file name change with the number `names_version`.
     pub(crate) fn are_names_synced(&self, names_version: u64) -> bool {
         self.names_synced >= names_version
     }

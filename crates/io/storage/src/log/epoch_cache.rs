@@ -130,7 +130,7 @@ impl EpochCache {
         checkpoint_file::encode(self.entries.iter())
     }
 
-    /// `None` when the text is invalid or breaks EPOCH-1.
+    /// Parses `leader-epoch-checkpoint`. `None` when the text is invalid or its entries are out of order (EPOCH-1).
     pub(crate) fn decode(text: &str) -> Option<Self> {
         let entries = checkpoint_file::decode(text, |line| {
             let (epoch, start_offset) = line.trim().split_once(' ')?;

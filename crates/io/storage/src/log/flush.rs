@@ -110,7 +110,8 @@ impl FlushTask {
         for (path, file) in &self.segments {
             file.sync_data().during("sync", path)?;
         }
-        // Skip the write if a later flush has already run, because compaction may have replaced the file since.
+        // Skip `.txnindex` if a later flush has already written it, because compaction may have replaced the file
+        // since.
         if let Some((path, existing, entries)) = &self.aborted
             && self.up_to > progress.aborted_written
         {

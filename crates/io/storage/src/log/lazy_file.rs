@@ -13,7 +13,7 @@ use crate::log::read_cache::ReadCache;
 use crate::log::read_only_file::ReadAt;
 use crate::log_files::LogFiles;
 
-/// See the module.
+/// A segment's file that is opened only by its first read.
 #[derive(Debug)]
 pub(crate) struct LazyFile {
     files: LogFiles,

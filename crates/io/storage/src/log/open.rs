@@ -140,7 +140,7 @@ impl Log {
             .last()
             .is_some_and(|last| last.last_offset >= self.log_end_offset)
         {
-            // Damage or an interrupted truncation has removed these markers.
+            // The `.txnindex` lists markers beyond the log end, lost to damage or an interrupted truncation. Drop them.
             active.reopen_aborted(self.files.fs(), Some(self.log_end_offset))?;
         }
         self.on_high_watermark(input.high_watermark);

@@ -64,8 +64,8 @@ pub struct Log {
     pub(super) cleaner: CleanerProgress,
 }
 
-/// Changes with every truncation and every compacted segment. Between two equal versions, there were only appends and
-/// retention.
+/// A version of the log that changes with every truncation and every compacted segment. If it is unchanged, only
+/// appends and retention have happened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct ContentVersion {
     truncations: u64,
@@ -112,7 +112,8 @@ impl Log {
         self.log_end_offset
     }
 
-    /// Everything below survives a power cut (LOG-2). The owner checkpoints it. Topics with `flush.messages=1` acknowledge up to it.
+    /// The offset below which records survive a power cut (LOG-2). With `flush.messages=1`, acknowledgements wait for
+    /// it. The caller checkpoints it.
     #[must_use]
     pub fn recovery_point(&self) -> Offset {
         self.durability.recovery_point()
@@ -194,7 +195,7 @@ impl Log {
         self.tail.size_bytes()
     }
 
-    /// Counts the batches in memory against this budget, too.
+    /// Makes this log's cached batches count against a memory budget that it shares with other logs.
     pub fn share_tail_budget(&mut self, budget: &TailBudget) {
         self.tail = TailCache::new(self.config.tail_cache_bytes, budget.clone(), self.log_end_offset);
     }
@@ -210,7 +211,7 @@ impl Log {
         self.tail.release_below(offset);
     }
 
-    /// Releases what an idle partition doesn't need: batches in memory, open files of closed segments, positions of reads.
+    /// Frees what an idle partition doesn't need: cached batches, open files of closed segments, cached read positions.
     pub fn release_idle(&mut self) {
         self.tail.clear(self.log_end_offset);
         self.reads.clear();
@@ -231,7 +232,7 @@ impl Log {
         Ok(())
     }
 
-    /// LOG-3: poisons the log when a change has failed.
+    /// Passes `result` on. If it is an error, the log accepts no more changes (LOG-3).
     pub(super) fn poisoning<T>(&self, result: Result<T, LogError>) -> Result<T, LogError> {
         if result.is_err() {
             self.durability.flushes().poison();

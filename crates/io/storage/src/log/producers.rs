@@ -26,12 +26,12 @@ const SNAPSHOTS_KEPT: usize = 3;
 /// A flush writes a snapshot when this much was appended since the last one. It bounds the replay after `kill -9`.
 const SNAPSHOT_INTERVAL_BYTES: u64 = 16 << 20;
 
-/// See the module.
+/// The producer states of one log, and the bookkeeping for their snapshots.
 #[derive(Debug, Default)]
 pub(crate) struct LogProducers {
     states: ProducerStates,
     unreplicated: UnreplicatedTransactions,
-    /// The owner's high watermark, or an earlier one.
+    /// The partition's high watermark, as last reported to the log. It may lag.
     high_watermark: Offset,
     bytes_since_snapshot: u64,
 }
@@ -99,7 +99,8 @@ impl LogProducers {
         (self.bytes_since_snapshot >= SNAPSHOT_INTERVAL_BYTES).then(|| encode_snapshot(&self.states))
     }
 
-    /// The flush has written its snapshot, if one was due. The next interval begins here, though more was appended meanwhile.
+    /// Restarts the byte count for the next snapshot if the flush wrote one. Bytes appended during the flush aren't
+    /// counted.
     pub(crate) fn on_flushed(&mut self) {
         if self.bytes_since_snapshot >= SNAPSHOT_INTERVAL_BYTES {
             self.bytes_since_snapshot = 0;
@@ -172,7 +173,7 @@ fn snapshot_offsets(names: &[String]) -> Vec<Offset> {
     offsets
 }
 
-/// Removes all snapshots but the newest few and the newest committed one.
+/// Removes all producer snapshots but the newest few, and the newest one at or below the high watermark.
 pub(crate) fn prune_snapshots(files: &LogFiles, high_watermark: Offset) -> Result<(), LogError> {
     let offsets = snapshot_offsets(&files.names()?);
     let committed = offsets.iter().rfind(|offset| **offset <= high_watermark);
@@ -221,7 +222,7 @@ impl Log {
         self.producers.unreplicated.on_high_watermark(high_watermark);
     }
 
-    /// Writes the snapshot of the log end.
+    /// Writes a snapshot of the producer states at the log end offset.
     pub(super) fn write_producer_snapshot(&mut self) -> Result<(), LogError> {
         self.producers.write(&self.files, self.log_end_offset)
     }

@@ -68,9 +68,10 @@ pub struct FileRead {
     file: Arc<dyn File>,
     segment: Offset,
     size_bytes: u64,
-    /// The index entry for the offset, when it is in memory: the active segment writes its newest entries later.
+    /// The offset index entry to start from, if it is only in memory. The active segment writes its newest entries
+    /// later.
     known: Option<OffsetEntry>,
-    /// Valid entries of the index file. `None` for all, as in a closed segment.
+    /// Number of valid entries in the index file. `None` means all, as in a closed segment.
     index_entries: Option<u64>,
     next_segment: Option<Offset>,
     request: ReadRequest,
@@ -108,7 +109,8 @@ impl FileRead {
         }
         match read.read() {
             Err(LogError::Storage { path, source, .. }) if source.kind() == io::ErrorKind::NotFound => {
-                // This isn't a fault of the disk. The client's next read uses the log's current segments.
+                // The segment was removed, which is no disk fault. The client's next read uses the log's current
+                // segments.
                 let reason = "the segment was removed before it was read".to_owned();
                 Err(LogError::Corrupt {
                     path,
@@ -242,7 +244,7 @@ impl FileRead {
             .map(BatchHeader::parse)
         {
             let next = end.saturating_add(header.size_bytes());
-            // The order is checked only when `end > 0`, because `locate` has checked the first batch.
+            // Check the offset order from the second batch on (`end > 0`), because `locate` has checked the first.
             if next > buffer.len()
                 || header.next_offset() > request.up_to
                 || (end > 0 && header.base_offset < outcome.next_offset)

@@ -10,10 +10,10 @@ use types::Offset;
 
 use crate::file_system::File;
 
-/// Enough for the few consumers that read one log at a time.
+/// Maximum number of cached read positions. It is enough for the few consumers that read one log at a time.
 const MAX_POSITIONS: usize = 8;
 
-/// "The batch after offset `next_offset - 1` starts at `position`." A read checks it before it relies on it.
+/// The file position of the batch that follows offset `next_offset - 1`. A read verifies it before relying on it.
 #[derive(Debug, Clone, Copy)]
 struct BatchPosition {
     segment: Offset,
@@ -29,7 +29,7 @@ struct Content {
     is_outdated: bool,
 }
 
-/// See the module. Clones share the content.
+/// Cached read positions and one open segment file of a log. Clones share the content.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ReadCache(Arc<Mutex<Content>>);
 

@@ -12,7 +12,7 @@ pub(crate) trait ReadAt: Debug + Send + Sync {
     fn len(&self) -> io::Result<u64>;
 }
 
-/// See the module.
+/// A file that serves reads and refuses all other operations.
 #[derive(Debug)]
 pub(crate) struct ReadOnlyFile<R>(pub(crate) R);
 

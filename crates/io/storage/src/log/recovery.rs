@@ -26,9 +26,9 @@ use crate::segment::{ActiveSegment, ClosedSegment};
 /// What a scan checks of each batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Check {
-    /// The header, after a clean shutdown.
+    /// Only the batch header. That is enough after a clean shutdown.
     Headers,
-    /// Header and CRC.
+    /// The batch header and the CRC.
     Everything,
 }
 
@@ -125,7 +125,7 @@ impl Log {
             Err(error) if error.is_passing() => {}
             written => written?,
         }
-        // The caller replaces this segment by the next one at once.
+        // The placeholder is never used: the caller replaces it by the next segment at once.
         let placeholder = ActiveSegment::bare(&self.files, active.base_offset, active.created);
         self.segments.roll(placeholder);
         Ok(())
@@ -156,7 +156,8 @@ impl Log {
                 Ok(Some(located)) if active.reaches(located.header.last_offset()) => {
                     active.note_batch(self.files.fs(), &self.config, &located.header)?;
                     if std::mem::take(&mut first) {
-                        // The scan derives the epochs from here on. A later epoch from the file would contradict them.
+                        // The scan rebuilds the leader epochs from here on, so drop the later ones that the checkpoint
+                        // file listed.
                         self.epochs.truncate_from_end(located.header.base_offset);
                     }
                     let start = if std::mem::replace(&mut joins, true) {
@@ -213,7 +214,7 @@ impl Log {
         Ok(())
     }
 
-    /// Derives epochs from the headers of the closed segments. The scan adds those of the others.
+    /// Rebuilds the leader epochs from the batch headers of the closed segments. The recovery scan adds the later ones.
     fn derive_closed_epochs(&mut self) -> Result<(), LogError> {
         for segment in self.segments.closed() {
             let path = self.files.path(segment.base_offset, LOG);

@@ -40,7 +40,7 @@ pub struct LogContent {
 }
 
 impl LogContent {
-    /// Whether the log was neither truncated nor compacted between the two moments.
+    /// Whether the log was neither truncated nor compacted between the two views of its content.
     #[must_use]
     pub fn is_same_log(&self, other: &Self) -> bool {
         self.version == other.version
@@ -61,7 +61,7 @@ pub struct LogCopy {
 }
 
 impl Log {
-    /// The content that a copy needs at this moment. Cheap.
+    /// The log's current segments and epochs, for a copy to another log directory. It reads no file.
     #[must_use]
     pub fn content(&self) -> LogContent {
         LogContent {
@@ -101,8 +101,8 @@ impl Log {
         })
     }
 
-    /// Continues in `directory`, which has the copy that [`LogCopy::finish`] has finished. The log must not have changed since. Reads that
-    /// were prepared before read the old files.
+    /// Switches the log to `directory`, which has the copy that [`LogCopy::finish`] has finished. The log must not have
+    /// changed since. Reads that were prepared earlier still use the old files.
     pub fn continue_in(&mut self, file_system: Arc<dyn FileSystem>, directory: PathBuf) {
         self.files = LogFiles::new(file_system, &directory);
         self.segments.relocate(&self.files);
@@ -113,7 +113,8 @@ impl Log {
 }
 
 impl LogCopy {
-    /// Copies at most `bytes`, oldest first. Returns how many it has copied, and how many of `content` are left.
+    /// Copies at most `bytes` of the log, oldest segment first. Returns the bytes copied, and the bytes left of
+    /// `content`.
     ///
     /// # Errors
     /// `Storage`, of either disk: see its path.
@@ -183,7 +184,7 @@ impl LogCopy {
             return Err(gone).during("copy", self.from.directory());
         }
         if let Some(last) = content.segments.last() {
-            // An empty segment has a file, too.
+            // Create the last segment's file in the copy, even if the segment is empty.
             self.copy_log(last.base_offset, last.size_bytes, last.size_bytes)?;
             self.complete_segment(last.base_offset)?;
         }
@@ -210,7 +211,7 @@ impl LogCopy {
         content.version == self.version && left.sum::<u64>() <= bytes
     }
 
-    /// Marks the old log durably (MOVE-3).
+    /// Durably marks the old log as moved, so that a start prefers the copy (MOVE-3).
     ///
     /// # Errors
     /// `Storage`, of the old log's disk.

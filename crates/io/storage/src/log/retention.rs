@@ -55,11 +55,11 @@ impl DeletionTask {
 #[derive(Debug, Default)]
 #[must_use = "the task removes the files"]
 pub struct Retired {
-    /// How many.
+    /// Number of deleted segments.
     pub segments: usize,
-    /// Their bytes.
+    /// Total size of the deleted segments.
     pub size_bytes: u64,
-    /// Removes their files. `None` when there are none.
+    /// The task that removes their files. `None` when no segment was deleted.
     pub deletion: Option<DeletionTask>,
 }
 
@@ -141,7 +141,8 @@ impl Log {
         })
     }
 
-    /// Renames the files of segments, in the order given (RET-2). The `.log` is first: a start removes indexes without a `.log`.
+    /// Renames the segments' files to `.deleted`, in the given order (RET-2). The `.log` goes first, because a start
+    /// removes indexes without a `.log`.
     pub(super) fn retire_files(&mut self, segments: &[Offset]) -> Result<Option<DeletionTask>, LogError> {
         let mut renamed = Vec::new();
         for base_offset in segments {

@@ -16,7 +16,7 @@ pub struct AgeCheck {
     /// The segments, oldest first. Reading stops at the first segment that isn't older than `time`.
     segments: Vec<ClosedSegment>,
     time: TimestampMs,
-    /// The segment whose first timestamp is needed, too.
+    /// The first uncompacted segment, if its first timestamp is needed for `max.compaction.lag.ms`.
     first_dirty: Option<ClosedSegment>,
 }
 
@@ -48,13 +48,13 @@ impl AgeCheck {
 }
 
 impl Log {
-    /// The ages that [`Log::delete_retired_segments`] needs. `None` when they are known.
+    /// A task that reads the segment ages that [`Log::delete_retired_segments`] needs. `None` when they are known.
     #[must_use]
     pub fn ages_for_retention(&self, now: TimestampMs) -> Option<AgeCheck> {
         self.age_check(self.retired_before(now), None)
     }
 
-    /// The ages that [`Log::plan_cleaning`] needs. `None` when they are known.
+    /// A task that reads the segment ages that [`Log::plan_cleaning`] needs. `None` when they are known.
     #[must_use]
     pub fn ages_for_cleaning(&self, now: TimestampMs) -> Option<AgeCheck> {
         let rules = self.config.compaction.as_ref()?;

@@ -16,7 +16,7 @@ use crate::segment::{ActiveSegment, ClosedSegment};
 /// Size and place of one segment, for metrics and tools.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SegmentInfo {
-    /// The first offset that may be in it.
+    /// The segment's base offset. No record in the segment has a lower offset.
     pub base_offset: Offset,
     /// Bytes of its `.log`.
     pub size_bytes: u64,
@@ -24,7 +24,7 @@ pub struct SegmentInfo {
     pub active: bool,
 }
 
-/// See the module.
+/// The closed segments of one log, oldest first, and its active segment.
 #[derive(Debug)]
 pub(crate) struct Segments {
     closed: Vec<ClosedSegment>,
@@ -160,7 +160,7 @@ impl Segments {
             .filter_map(|segment| Some((segment.base_offset, segment.unsynced.as_ref()?)))
     }
 
-    /// Everything below `synced_end` is durable: the handles of segments that end there or below are closed.
+    /// Closes the write handles of the segments that end at or below `synced_end`, because they are now durable.
     pub(crate) fn on_synced(&mut self, synced_end: Offset) {
         for at in 0..self.closed.len() {
             let is_synced = self.end_of_closed(at) <= synced_end;
@@ -170,7 +170,7 @@ impl Segments {
         }
     }
 
-    /// The log continues in these files, which are synced.
+    /// Points the segments at their synced copies in another log directory.
     pub(crate) fn relocate(&mut self, files: &LogFiles) {
         self.active.relocate(files);
         for segment in &mut self.closed {

@@ -21,7 +21,7 @@ impl TailBudget {
         }
     }
 
-    /// Bytes of all tails.
+    /// Bytes of the batches that all logs with this budget keep in memory.
     #[must_use]
     pub fn used_bytes(&self) -> usize {
         self.used.load(Ordering::Relaxed)

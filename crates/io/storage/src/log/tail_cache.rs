@@ -20,7 +20,7 @@ use types::Offset;
 use crate::log::TailBudget;
 use crate::log::read_outcome::{ReadOutcome, ReadRequest};
 
-/// A tail with unsent batches may have this many times its usual bytes (TAIL-3).
+/// The cache may grow to this many times its usual size to keep batches that a follower hasn't been sent (TAIL-3).
 const UNSENT_TIMES: usize = 4;
 
 #[derive(Debug)]
@@ -30,7 +30,7 @@ struct TailBatch {
     bytes: Bytes,
 }
 
-/// See the module.
+/// The newest batches of a log, in memory.
 #[derive(Debug)]
 pub(crate) struct TailCache {
     max_bytes: usize,
@@ -91,7 +91,7 @@ impl TailCache {
         self.size_bytes > max_bytes || self.budget.is_exceeded()
     }
 
-    /// Returns false when there was no batch.
+    /// Drops the oldest cached batch. Returns false when the cache was empty.
     fn drop_oldest(&mut self) -> bool {
         let Some(oldest) = self.batches.pop_front() else {
             return false;
@@ -204,7 +204,7 @@ mod tests {
             push(&mut tail, at, 200);
         }
         assert_eq!((tail.size_bytes(), budget.used_bytes()), (1_200, 1_200));
-        // Without an unsent offset the usual limit holds.
+        // Once no follower waits for batches, the usual size limit holds again.
         push(&mut tail, 20, 200);
         assert_eq!((tail.size_bytes(), budget.used_bytes()), (200, 200));
         assert!(tail.read(&request(20)).is_some());

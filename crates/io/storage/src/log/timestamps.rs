@@ -20,7 +20,7 @@ use crate::segment::scan::{Located, SegmentScan};
 use crate::segment::sparse_index::{SparseIndex, lookup_file};
 use crate::segment::{ClosedSegment, MaxTimestamp, OffsetEntry, TimeEntry};
 
-/// See the module.
+/// A search for an offset by timestamp. It runs outside the log's lock, on a copy of the segment list.
 #[derive(Debug)]
 #[must_use = "nothing is looked up until it runs"]
 pub struct TimeLookup {
@@ -113,7 +113,7 @@ impl TimeLookup {
         };
         let found = match self.search(largest)? {
             Some(found) => Some(found),
-            // Compaction has removed the records of that batch, but not its header.
+            // Compaction has removed the records of the batch with the largest timestamp, but kept its header.
             None => match self.largest_of_records()? {
                 Some(largest) => self.search(largest)?,
                 None => None,
@@ -192,7 +192,7 @@ impl TimeLookup {
         if active.size_bytes == 0 || active.newest < timestamp {
             return Ok(None);
         }
-        // The batches up to the last index entry below the timestamp are older.
+        // Skip to the last time index entry below the timestamp. All batches up to that entry are too old.
         let entry = active.time_index.lookup(self.files.fs(), before(timestamp))?;
         let from = self.start(active.base_offset, entry);
         let relative = from.0.saturating_sub(active.base_offset.0);

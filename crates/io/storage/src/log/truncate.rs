@@ -153,7 +153,7 @@ impl Log {
         let mut active = ActiveSegment::reopen(&self.files, base_offset, log_end_offset, created)?;
         active.reopen_aborted(self.files.fs(), Some(log_end_offset))?;
         self.aborted.replace(log_end_offset..Offset(i64::MAX), &[]);
-        // On a full disk the file may lack the newest entries.
+        // Restore the aborted transactions that the `.txnindex` lacks because the disk was full.
         let unwritten = active
             .aborted
             .last()

@@ -55,7 +55,7 @@ impl AbortedTransaction {
             last_offset: Offset(fields.next()?),
             last_stable_offset: Offset(fields.next()?),
         })
-        // A power cut may leave zeros.
+        // Reject an impossible entry, such as the zeros that a power cut may leave.
         .filter(|entry| entry.first_offset < entry.last_offset)
     }
 }
@@ -113,7 +113,7 @@ pub(crate) fn truncate(
     if file_system.exists(path).during("stat", path)? {
         let file = file_system.open(path, OpenMode::READ_WRITE).during("open", path)?;
         file.set_len((kept * ENTRY_BYTES) as u64).during("truncate", path)?;
-        // An entry that a power cut brought back would hide committed records at its offsets.
+        // Sync the truncation. If a power cut restored a removed entry, it would hide committed records at its offsets.
         file.sync_data().during("sync", path)?;
     }
     Ok(entries)

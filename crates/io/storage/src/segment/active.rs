@@ -88,7 +88,7 @@ impl ActiveSegment {
         Ok(segment)
     }
 
-    /// A segment that has touched no file yet.
+    /// Creates the segment in memory only, without creating or opening any file.
     pub(crate) fn bare(files: &LogFiles, base_offset: Offset, created: TimestampMs) -> Self {
         Self::named(base_offset, created, |suffix| files.path(base_offset, suffix))
     }
@@ -218,7 +218,7 @@ impl ActiveSegment {
         self.file.take();
     }
 
-    /// The segment continues in these files, which hold the same bytes.
+    /// Points the segment at its copy in another log directory.
     pub(crate) fn relocate(&mut self, files: &LogFiles) {
         self.path = files.path(self.base_offset, LOG);
         self.txn_index = files.path(self.base_offset, TXN_INDEX);
@@ -235,7 +235,8 @@ impl ActiveSegment {
         self.max_timestamp
     }
 
-    /// `retention.ms` counts from here: the largest timestamp, or the last append when timestamps are missing or too low.
+    /// The time from which `retention.ms` counts: the largest timestamp, or the last append if timestamps are missing
+    /// or too low.
     pub(crate) fn newest(&self) -> TimestampMs {
         match self.max_timestamp {
             Some((timestamp, _)) if self.understates => timestamp.max(self.last_append),
@@ -373,7 +374,7 @@ impl ActiveSegment {
     }
 }
 
-/// Checks SEG-2 for an entry that was read from the disk.
+/// Whether the batch that an index entry from the disk describes really starts at the entry's position (SEG-2).
 fn batch_is_at(
     file: &Arc<dyn File>,
     path: &Path,

@@ -17,12 +17,13 @@ pub(crate) type MaxTimestamp = (TimestampMs, Offset);
 pub(crate) struct ClosedSegment {
     pub(crate) base_offset: Offset,
     pub(crate) size_bytes: u64,
-    /// When this process created or found it.
+    /// When this process created the segment or found it on disk.
     pub(crate) created: TimestampMs,
-    /// When its file changed last: the age of records without timestamps.
+    /// The modification time of the segment's file. It gives the age of records without timestamps.
     pub(crate) last_append: TimestampMs,
     pub(crate) times: Arc<SegmentTimes>,
-    /// The handle that wrote it, kept until the segment is synced. Linux reports a failed write-back to handles that were open then.
+    /// The file handle that wrote the segment, kept until it is synced. Linux reports a failed write-back only to
+    /// handles that were open at that time.
     pub(crate) unsynced: Option<Arc<dyn File>>,
 }
 

@@ -12,18 +12,18 @@ pub(crate) trait IndexEntry: Copy + std::fmt::Debug {
     /// The key by which entries are ordered.
     fn key(self) -> i64;
     fn encode(self, out: &mut Vec<u8>);
-    /// `None` when bytes are missing.
+    /// Decodes one entry. `None` when `bytes` is too short.
     fn decode(bytes: &[u8]) -> Option<Self>;
 }
 
-/// "The batch whose last offset is `base + relative_offset` starts at `position`."
+/// An offset index entry: the batch whose last offset is `base + relative_offset` starts at `position`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct OffsetEntry {
     pub(crate) relative_offset: i32,
     pub(crate) position: u32,
 }
 
-/// "No record up to `base + relative_offset` has a timestamp above `timestamp`."
+/// A time index entry: no record up to `base + relative_offset` has a timestamp above `timestamp`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct TimeEntry {
     pub(crate) timestamp: i64,

@@ -13,9 +13,9 @@ use types::Offset;
 use crate::file_system::File;
 use crate::log_error::{LogError, StorageContext};
 
-/// Enough for the batches between two index entries.
+/// Read size for a scan of headers. It covers the batches between two index entries.
 const HEADER_CHUNK_BYTES: usize = 8 << 10;
-/// Recovery and replay read sequentially.
+/// Read size for recovery and producer state replay, which read a segment sequentially.
 pub(crate) const SEQUENTIAL_CHUNK_BYTES: usize = 256 << 10;
 
 /// A batch's CRC covers everything from its attributes on.
@@ -35,7 +35,7 @@ pub(crate) struct SegmentScan {
     path: PathBuf,
     position: u64,
     end: u64,
-    /// The lowest valid offset of the next batch. One that starts below is corrupt.
+    /// The lowest valid base offset of the next batch. A batch that starts below it is corrupt.
     expected: Offset,
     buffer: Vec<u8>,
     buffer_position: u64,

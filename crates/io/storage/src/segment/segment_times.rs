@@ -15,7 +15,7 @@ use crate::segment::scan::SegmentScan;
 use crate::segment::sparse_index::last_in_file;
 use crate::segment::{OffsetEntry, TimeEntry};
 
-/// See the module.
+/// The timestamps of a closed segment, cached once they are read from the disk.
 #[derive(Debug, Default)]
 pub(crate) struct SegmentTimes {
     indexed: OnceLock<Option<MaxTimestamp>>,
@@ -26,16 +26,16 @@ pub(crate) struct SegmentTimes {
 /// The timestamps of the batches after a segment's last index entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Tail {
-    /// The last offset of the first of these batches.
+    /// The last offset of the first batch after the last index entry.
     pub(crate) from: Offset,
-    /// The largest timestamp in their headers.
+    /// The largest MaxTimestamp of the batches after the last index entry.
     pub(crate) largest: Option<MaxTimestamp>,
     /// Whether some batch has a record that is newer than its header's MaxTimestamp.
     pub(crate) understates: bool,
 }
 
 impl SegmentTimes {
-    /// For a segment that this process has written.
+    /// The timestamps of a segment that this process has written, so that they needn't be read from the disk.
     pub(crate) fn known(tail: Tail, first: Option<TimestampMs>) -> Arc<Self> {
         Arc::new(Self {
             indexed: tail.largest.into(),

@@ -17,7 +17,7 @@ const MAX_PENDING: usize = 64;
 #[derive(Debug, Clone)]
 pub(crate) struct SparseIndex<E> {
     path: PathBuf,
-    /// Entries in the file.
+    /// Number of entries that are written to the index file.
     written: u64,
     pending: Vec<E>,
     last: Option<E>,
@@ -133,7 +133,7 @@ impl<E: IndexEntry> SparseIndex<E> {
         self.pending.get(above.checked_sub(1)?).copied()
     }
 
-    /// Entries in the file.
+    /// Number of entries that are written to the index file.
     pub(crate) fn written(&self) -> u64 {
         self.written
     }

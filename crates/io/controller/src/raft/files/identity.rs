@@ -38,7 +38,7 @@ pub(crate) struct Identity {
     lock: Arc<dyn FileLock>,
 }
 
-/// The open file, and its fields other than the ids.
+/// The open `identity` file, and the values in it other than the ids.
 #[derive(Debug)]
 struct Stored {
     file: SlotFile,
@@ -74,7 +74,8 @@ impl Identity {
         let cluster_id = Some(stored.cluster_id.clone())
             .filter(|id| !id.is_empty())
             .map(ClusterId)
-            // The id is stored at once, because this start replaces the formatted `meta.properties` with Klamm's own.
+            // Store the cluster id from `kafka-storage.sh format` at once, because this start overwrites
+            // `meta.properties`.
             .or_else(|| config.formatted_for.clone().filter(|_| blank));
         let identity = Self {
             node_id: config.node_id,
@@ -128,7 +129,7 @@ impl Identity {
         Ok(anew)
     }
 
-    /// Deletes everything but the identity and the lock.
+    /// Deletes all files of the metadata log directory, except `identity` and the lock file.
     fn empty(&self, files: &dyn FileSystem) -> std::io::Result<()> {
         for name in files.read_dir(&self.directory)? {
             let path = self.directory.join(&name);
@@ -142,17 +143,17 @@ impl Identity {
         self.store(None, |stored| stored.emptying = false)
     }
 
-    /// Whether this directory replaces one of the same node that was a voter.
+    /// Whether this node was a voter with an earlier directory id, which this directory replaces.
     pub(crate) fn replaces_voter(&self) -> bool {
         self.stored.lock().replaces_voter
     }
 
-    /// Whether this directory has ever been a voter.
+    /// Whether this node has ever been a voter with this directory id.
     pub(crate) fn has_voted(&self) -> bool {
         self.stored.lock().voted
     }
 
-    /// Stores that this directory is a voter.
+    /// Records durably that this node is a voter with this directory id.
     pub(crate) fn remember_vote(&self) -> std::io::Result<()> {
         if self.has_voted() {
             return Ok(());
@@ -165,7 +166,7 @@ impl Identity {
         self.stored.lock().recoveries
     }
 
-    /// Counts a forced recovery from this directory.
+    /// Durably increments the number of forced quorum recoveries. Called on the surviving voter.
     pub(crate) fn count_recovery(&self) -> std::io::Result<()> {
         self.store(self.cluster_id().as_ref(), |stored| stored.recoveries += 1)
     }

@@ -91,7 +91,7 @@ fn write(path: &Path, meta: &SnapshotMeta, image: &MetadataImage) -> io::Result<
     let crc = crc32c::crc32c_append(crc, &encoded);
     database.insert(META, encoded)?;
     database.flush()?;
-    // The mark must not become durable before the image.
+    // The mark that declares the cache valid must not become durable before the image.
     database.insert(CLEAN, &crc.to_be_bytes())?;
     database.flush()?;
     Ok(())

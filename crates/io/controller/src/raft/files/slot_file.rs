@@ -48,7 +48,7 @@ impl SlotFile {
                 newest = Some(found);
             }
         }
-        // The second slot is written only after the first is synced. So a file this long has lost a synced value.
+        // The second slot is written only after the first is synced. So a file with two invalid slots has lost a value.
         if newest.is_none() && durable && length > SLOT_BYTES as u64 {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidData,

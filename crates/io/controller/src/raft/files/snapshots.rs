@@ -56,7 +56,7 @@ pub(crate) struct LoadedSnapshot {
 pub(crate) struct Snapshots {
     file_system: Arc<dyn FileSystem>,
     directory: PathBuf,
-    /// Oldest first, at most [`KEPT`].
+    /// The stored snapshots, oldest first. There are at most [`KEPT`].
     kept: Mutex<Vec<SnapshotFile>>,
 }
 
@@ -146,7 +146,7 @@ impl Snapshots {
         Ok(snapshot)
     }
 
-    /// Stores a snapshot in this directory. A received one is renamed. One from another directory is copied.
+    /// Stores a snapshot in this directory: renames a received snapshot, or copies one from another directory.
     pub(crate) fn own(&self, snapshot: &SnapshotFile) -> io::Result<SnapshotFile> {
         if let Some(own) = self.kept.lock().iter().find(|own| own.path == snapshot.path) {
             return Ok(own.clone());

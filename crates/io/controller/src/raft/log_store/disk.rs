@@ -27,7 +27,7 @@ use crate::raft::FatalError;
 use crate::raft::files::slot_file::SlotFile;
 use crate::raft::type_config::TypeConfig;
 
-/// Space reserved for the metadata log. It holds tens of thousands of changes after other data has filled the disk.
+/// Disk space reserved for the metadata log. It holds tens of thousands of changes once other data has filled the disk.
 pub(super) const METADATA_RESERVE_BYTES: u64 = 4 << 20;
 
 /// Receives the result when an operation is durable or has failed.
@@ -71,8 +71,8 @@ pub(super) enum Operation {
         vote: Vec<u8>,
         done: Done,
     },
-    /// Stores the committed log id after a sync of the entries before it. It isn't synced itself, so a power cut may
-    /// restore an older one.
+    /// Stores the committed log id once the entries before it are synced. The id itself isn't synced, so a power cut
+    /// may restore an older id.
     Committed {
         committed: Vec<u8>,
     },
@@ -104,7 +104,7 @@ pub(super) struct Disk {
 /// The state of the reserved space, and the operations that wait for room.
 pub(super) struct Room {
     reserve: Reserve,
-    /// Whether the reserved space is in use.
+    /// Whether the log has begun to use its reserved disk space.
     short: bool,
     /// Whether the log line about the full disk was written.
     is_logged: bool,
@@ -140,8 +140,8 @@ pub(super) fn segment_path(directory: &Path, segment: u64) -> PathBuf {
 }
 
 impl Disk {
-    /// Runs the operations in order, then syncs and acknowledges the appends among them. False when operations wait for
-    /// room. Then the caller must call it again later, also without new operations.
+    /// Runs the operations in order, then syncs and acknowledges the appends among them. Returns false if some wait for
+    /// disk space. The caller must then call `run` again later, even without new operations.
     #[must_use]
     pub(super) fn run(&mut self, operations: Vec<Operation>) -> bool {
         self.room.waiting.extend(operations);
@@ -170,7 +170,7 @@ impl Disk {
         self.room.waiting.is_empty()
     }
 
-    /// Returns the operation if the disk is full.
+    /// Runs one operation. If the disk is full, gives the operation back so that it can be retried.
     fn apply(&mut self, operation: Operation) -> Result<(), Box<Operation>> {
         match operation {
             Operation::Create { segment } => {
@@ -351,7 +351,7 @@ impl Disk {
     }
 
     fn truncate(&mut self, remove: &[u64], cut: Option<(u64, u64)>) -> io::Result<()> {
-        // Removes from the end, each step durably. So a crash leaves a prefix of the log.
+        // Remove the newest segment first, and make each removal durable. Then a crash leaves a prefix of the log.
         for &segment in remove {
             self.remove(segment)?;
         }

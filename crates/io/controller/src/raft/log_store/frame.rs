@@ -108,7 +108,7 @@ pub(super) fn decode_entry(entry: Bytes) -> std::io::Result<Entry> {
 
 /// Whether a later valid frame in `bytes` proves that the entry at `index` had been synced.
 pub(super) fn was_durable(bytes: &Bytes, index: u64) -> bool {
-    // Only a frame with a slightly higher index can prove it. This comparison is cheaper than the checksum.
+    // Only a frame with a slightly higher index is evidence. Check the index first: that is cheaper than the checksum.
     (1..bytes.len().saturating_sub(FRAME_HEADER_BYTES)).any(|at| {
         let mut indexes = bytes.get(at + 8..at + FRAME_HEADER_BYTES).unwrap_or_default();
         let (found, durable) = (indexes.get_u64_le(), indexes.get_u64_le());

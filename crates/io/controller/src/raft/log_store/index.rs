@@ -20,7 +20,7 @@ pub(super) struct LogIndex {
     pub(super) vote: Option<Vote>,
     pub(super) committed: Option<LogId>,
     pub(super) purged: Option<LogId>,
-    /// Index of `slots[0]`.
+    /// The Raft index of the entry in `slots[0]`.
     pub(super) first: u64,
     pub(super) slots: VecDeque<Slot>,
     /// The segment that receives appends, and its length.
@@ -107,7 +107,7 @@ impl LogIndex {
         (remove, cut)
     }
 
-    /// Removes the entries up to `purged`. Returns the segments without any other entry, oldest first.
+    /// Removes the entries up to `purged`. Returns the segments that have no entries left, oldest first.
     pub(super) fn purge(&mut self, purged: LogId) -> Vec<u64> {
         let mut emptied: Vec<u64> = Vec::new();
         while self.first <= purged.index {

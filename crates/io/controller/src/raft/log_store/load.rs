@@ -23,7 +23,7 @@ pub(super) struct Loaded {
     pub(super) files: Vec<(u64, Arc<dyn File>)>,
 }
 
-/// The contents of the slot files that the log is checked against.
+/// The stored values that say which entries the log must contain. Loading checks the segments against them.
 pub(super) struct Evidence {
     pub(super) purged: Option<LogId>,
     /// The log was synced up to this index at least.

@@ -137,12 +137,12 @@ impl LogStore {
         self.submit_and_wait(|done| Operation::Flush { done }).await
     }
 
-    /// What other members have promised, and this member's own promises that its log lacks (RAFT-8).
+    /// The votes and acknowledgements of other members, and those of this member that a disk restore has lost (RAFT-8).
     pub(in crate::raft) fn promises(&self) -> &Promises {
         &self.0.promises
     }
 
-    /// Whether the log still contains what this member promised.
+    /// Whether the log still contains the vote or the entries that this member once acknowledged (RAFT-8).
     pub(in crate::raft) fn keeps(&self, promise: &Promise) -> bool {
         let index = self.0.index.lock();
         let there = promise.log_id.and_then(|promised| index.slot(promised.index));

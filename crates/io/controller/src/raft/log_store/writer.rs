@@ -60,7 +60,7 @@ impl LogWriter {
         }
     }
 
-    /// Queues operations. They stay together.
+    /// Queues operations in one step, so that no other operation comes between them.
     pub(super) fn submit(&self, operations: Vec<Operation>) {
         match self {
             Self::Inline(disk) => {

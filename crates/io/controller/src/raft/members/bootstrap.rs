@@ -29,23 +29,23 @@ use crate::raft::proto::raft_response::Reply;
 use crate::raft::type_config::{Member, Membership};
 use crate::raft::{TransportError, VoterAddress};
 
-/// First pause before the node asks again. It doubles. It is short because nodes that start together miss each other by
-/// milliseconds.
+/// First pause between two attempts to join or found a cluster. It doubles each time. It is short because nodes that
+/// start together miss each other by milliseconds.
 const FIRST_PAUSE: Duration = Duration::from_millis(10);
 const ASK_DEADLINE: Duration = Duration::from_secs(2);
 /// Timeout of a join request. The leader has to commit a membership change.
 pub(super) const JOIN_DEADLINE: Duration = Duration::from_secs(15);
-/// Interval between two log lines about the same wait.
+/// Interval between two log lines while the node waits for a quorum.
 const LOG_INTERVAL: Duration = Duration::from_secs(5);
-/// Interval between two warnings about the same wait.
+/// Interval between two warnings while the node waits for a quorum.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// After this time without a leader or the other voters, the log lines about the wait are warnings.
 const ELECTION_OVERDUE: Duration = Duration::from_secs(10);
-/// The leader forgets a dead process after one link timeout. So if a node is refused for this many link timeouts,
-/// another live process has its node id.
+/// If the leader refuses this node as a duplicate for this many link timeouts, another live process has its node id.
+/// The leader would have forgotten a dead process after one link timeout.
 const DUPLICATE_LINK_TIMEOUTS: u32 = 4;
 
-/// The response of one address.
+/// What the process at a voter's address answered when it was asked for its identity.
 pub(crate) enum Answer {
     /// The address is this node's own.
     ThisNode,
@@ -66,7 +66,7 @@ pub(crate) struct ClusterMember {
 
 type Answers = BTreeMap<VoterAddress, Answer>;
 
-/// Why a node isn't settled in a quorum yet.
+/// Why a node isn't yet a member of a quorum with a leader.
 struct Wait {
     reason: String,
     /// The leader knows a live process with this node's id.
@@ -85,7 +85,7 @@ impl From<String> for Wait {
     }
 }
 
-/// Logs a wait at intervals, and measures how long it lasts.
+/// Logs periodically what the node waits for, and measures how long it has waited.
 #[derive(Default)]
 struct WaitLog {
     last: Option<(String, Instant)>,
@@ -95,7 +95,7 @@ struct WaitLog {
     is_warned: bool,
 }
 
-/// Runs until the node stops.
+/// Joins or founds a cluster, and keeps this node a member of it. Runs until the node stops.
 pub(crate) async fn run(node: Arc<Node>) {
     let mut stop = node.stop_signal();
     let mut wait_log = WaitLog::default();
@@ -197,7 +197,7 @@ impl Node {
         if is_member && leads || in_touch {
             return Ok(());
         }
-        // A leader with a new address commits the address itself.
+        // If this leader's address has changed, it commits the new address itself.
         if leads && is_voter {
             let moved = self.admission_step(&self.wire.member, true).await;
             return moved
@@ -285,9 +285,9 @@ impl Node {
         }))
     }
 
-    /// Stops this node when it is configured for the wrong cluster. That is so when at least half of the listed voters
-    /// belong to another cluster, and at most as many to this one. A single foreign voter must not stop the nodes of a
-    /// healthy quorum.
+    /// Stops this node if it is configured for the wrong cluster: at least half of the listed voters belong to another
+    /// cluster, and no more than that belong to this one. A single foreign voter must not stop the nodes of a healthy
+    /// quorum.
     fn refuse_strangers(&self, listed: &BTreeSet<VoterAddress>, answers: &Answers) -> Result<(), String> {
         let mut ours = usize::from(listed.is_empty());
         let mut strangers = Vec::new();
@@ -353,7 +353,7 @@ impl Node {
             {
                 continue;
             }
-            // A member joins again only when a node with a leader no longer lists it.
+            // A member joins again only if it was removed: a node that is in contact with a leader no longer lists it.
             let is_removed = found.leader.is_some() && found.membership.get_node(&self.raft_id()).is_none();
             if is_member && !is_removed {
                 continue;

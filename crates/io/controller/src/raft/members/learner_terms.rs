@@ -25,10 +25,10 @@ use tokio::sync::Notify;
 use crate::raft::node::{Node, stopped};
 use crate::raft::type_config::{Vote, log_id};
 
-/// Interval between two elections for learners.
+/// Minimum time between two elections that the leader starts to get above a learner's term.
 pub(crate) const ELECTION_INTERVAL: Duration = Duration::from_secs(60);
-/// Terms that a learner may be ahead of the leader. A voter without contact gets ahead by a few, because pre-votes
-/// don't raise the term.
+/// Maximum number of terms by which the leader accepts a learner to be ahead. An isolated voter gets ahead by only a
+/// few terms, because pre-votes don't raise the term.
 pub(crate) const MAX_TERMS_AHEAD: u64 = 1000;
 
 /// Terms that learners have reported to this node as the leader. All are higher than the leader's.
@@ -50,7 +50,7 @@ impl LearnerTerms {
     }
 }
 
-/// Whether the leader may stand for election above a learner's term.
+/// Whether the learner's term is near enough to the leader's own that the leader may stand for election above it.
 fn is_in_reach(own: u64, learner: u64) -> bool {
     learner.saturating_sub(own) <= MAX_TERMS_AHEAD && learner < u64::MAX
 }
@@ -79,7 +79,7 @@ pub(crate) async fn pass_learner_terms(node: Arc<Node>) {
 }
 
 impl Node {
-    /// Handles the reported terms. True when this node stood for election.
+    /// Handles the higher terms that learners have reported. Returns true if this node stood for election.
     async fn pass_reported_terms(&self, out_of_reach: &mut BTreeSet<u64>) -> bool {
         let metrics = self.metrics();
         let own = metrics.current_term;

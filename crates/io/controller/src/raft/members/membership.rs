@@ -26,7 +26,7 @@ use crate::raft::type_config::{Member, Metrics, TypeConfig};
 
 /// Timeout of a membership change. If a change takes longer, the leader has lost its majority.
 const CHANGE_DEADLINE: Duration = Duration::from_secs(10);
-/// A learner with at most this many missing entries counts as caught up. The entries are already being sent.
+/// A learner that lacks at most this many entries counts as caught up, because they are already on their way to it.
 pub(crate) const PROMOTION_LAG: u64 = 16;
 /// Maximum number of learners. The leader sends the whole log to each, and any node may ask to become one.
 const MAX_LEARNERS: usize = 32;
@@ -125,7 +125,8 @@ impl Node {
                 let moved = ChangeMembers::SetNodes(BTreeMap::from([(id, member.clone())]));
                 self.change_on(&metrics, moved).await?;
                 tracing::info!(member = %member, former = %known, "a member of the metadata quorum has a new address");
-                // If the node still wants a vote, its next request is decided on the new membership.
+                // If the node also wants to be a voter, it must ask again. That request is checked against the new
+                // membership.
                 return Ok(!wants_vote || is_voter);
             }
             Some(_) => {}
@@ -187,7 +188,7 @@ impl Node {
         });
     }
 
-    /// Commits a change that was decided on `seen`, unless the membership has changed since then (ADMIT-1).
+    /// Commits a membership change, unless the membership is no longer `seen`, on which the change was based (ADMIT-1).
     pub(crate) async fn change_on(
         &self,
         seen: &Metrics,

@@ -20,7 +20,7 @@ use crate::raft::type_config::{LogId, log_id};
 /// Maximum number of members whose promises are kept. They must fit into one sector on disk.
 const MAX_REMEMBERED: usize = 64;
 
-/// See [`proto::Promise`].
+/// A member's vote in a term, or its acknowledgement of a leader's entries. See [`proto::Promise`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Promise {
     pub(crate) term: u64,
@@ -28,7 +28,7 @@ pub(crate) struct Promise {
 }
 
 impl Promise {
-    /// Orders the promises of one member by time.
+    /// A sort key for the votes and acknowledgements of one member. A later one has a higher key.
     fn order(&self) -> (u64, Option<u64>) {
         (self.term, self.log_id.map(|id| id.index))
     }
@@ -48,7 +48,7 @@ impl Promise {
     }
 }
 
-/// The newest promise of each member, and the promises that this member's log lacks.
+/// The newest vote or acknowledgement (promise) of each member, and this member's own promises that its log lacks.
 #[derive(Debug, Default)]
 pub(crate) struct Promises {
     received: Mutex<BTreeMap<u64, Promise>>,
@@ -77,7 +77,7 @@ impl Promises {
         stored.collect()
     }
 
-    /// Records another member's promise.
+    /// Records another member's vote or acknowledgement.
     pub(crate) fn receive(&self, member: u64, promise: Promise) {
         let mut received = self.received.lock();
         let newest = received.entry(member).or_insert(promise);
@@ -95,13 +95,13 @@ impl Promises {
         }
     }
 
-    /// The newest promise of a member, for the messages to it.
+    /// A member's newest known vote or acknowledgement. Every message to that member repeats it.
     pub(crate) fn of(&self, member: u64) -> Option<proto::Promise> {
         self.received.lock().get(&member).map(|promise| promise.to_proto())
     }
 
-    /// Handles a promise of this member that another member repeats. `keeps` checks the log against it. Returns true
-    /// when the log lacks the promised data and this wasn't known before.
+    /// Handles another member's reminder of what this member has voted or acknowledged. `keeps` checks the log against
+    /// it. Returns true if the log lacks the promised data and this wasn't known before.
     pub(crate) fn hear(&self, promise: Option<proto::Promise>, keeps: impl FnOnce(&Promise) -> bool) -> bool {
         let Some(promise) = promise.map(Promise::from_proto).filter(|promise| !keeps(promise)) else {
             return false;
@@ -116,7 +116,8 @@ impl Promises {
         first
     }
 
-    /// The promise that this member's log lacks, if any. `term` and `last` are the current term and the end of the log.
+    /// This member's vote or acknowledgement that its log lacks, if any. `term` is the current term, `last` the log
+    /// end.
     pub(crate) fn owed(&self, term: u64, last: Option<LogId>) -> Option<Promise> {
         let mut owed = self.owed.lock();
         if owed.is_some_and(|owed| term >= owed.term && last >= owed.log_id) {
@@ -126,12 +127,12 @@ impl Promises {
     }
 }
 
-/// Whether a member that lacks the promise `owed` may vote in `term` for a candidate whose log ends at `last`.
+/// Whether a member that has lost the promised data `owed` may vote in `term` for a candidate whose log ends at `last`.
 pub(crate) fn may_vote(owed: Promise, term: u64, last: Option<LogId>) -> bool {
     term > owed.term && last >= owed.log_id
 }
 
-/// The facts about a log that a promise is checked against.
+/// The state of this member's log, for comparison with an earlier vote or acknowledgement.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Extent {
     /// The term of the last vote.

@@ -29,8 +29,8 @@ use crate::raft::type_config::Member;
 const LEAVE_DEADLINE: Duration = Duration::from_secs(5);
 
 impl Node {
-    /// Whether this voter's log lacks promised data and the leader permits replacing the directory. Waits for the other
-    /// voters' answers for one heartbeat interval at most, because voters that start at the same time don't answer yet.
+    /// Whether this voter must rejoin with an empty directory: its log lacks acknowledged data, and the leader agrees.
+    /// Waits at most one heartbeat interval for the other voters, because those that are also starting don't answer.
     pub(crate) async fn is_to_join_anew(&self) -> bool {
         if !self.wire.identity.has_voted() {
             return false;
@@ -67,7 +67,7 @@ impl Node {
             })
             .collect();
         let mut leader = None;
-        // Each answer repeats this voter's promises.
+        // Each answer says what this voter has voted or acknowledged before, so that lost data is noticed.
         while let Ok(Some(answer)) = timeout_at(until, asked.next()).await {
             if let Ok(Reply::Identify(answer)) = answer {
                 leader = leader.or(answer.leader);
@@ -143,7 +143,7 @@ impl Node {
         if !voters.contains(&voter.raft_id()) {
             return Err(MembershipError::Unknown(voter.node_id));
         }
-        // The old directory stops voting first, so the other voters alone must be a majority to admit the new one.
+        // The restored voter stops voting first, so the other voters alone must form a majority to admit it again.
         let (needed, alive) = (voters.len() / 2 + 1, voters.len() - 1);
         if alive < needed {
             return Err(MembershipError::WouldLoseMajority {

@@ -57,13 +57,13 @@ impl Node {
             return Err(MembershipError::AlreadyVoter(node));
         }
         let answered = self.check_answers(&member).await?;
-        // The given address is only one of the node's listeners.
+        // Prefer the node's own list of listeners, because the operator gave the address of only one.
         let member = if answered.listeners.is_empty() {
             member
         } else {
             answered
         };
-        // The change also removes a dead directory of the same node.
+        // If the node has an unresponsive voter with another directory id, the same change removes that voter.
         let replaced = |voter: &u64| {
             membership
                 .get_node(voter)
@@ -120,7 +120,7 @@ impl Node {
             .await
     }
 
-    /// Checks that the member answers at its address with its own identity. Returns its own description.
+    /// Checks that the process at the member's address is this member. Returns the member as it describes itself.
     pub(crate) async fn check_answers(&self, member: &Member) -> Result<Member, MembershipError> {
         let unreachable = |why: String| MembershipError::Unreachable {
             node: member.node_id,

@@ -57,7 +57,7 @@ async fn writes_go_on_after_the_leader_is_killed_and_at_once() {
         cluster.kill(leader.0).await;
         let killed = tokio::time::Instant::now();
         let offset = cluster.write(&format!("round-{round}")).await;
-        // Without the fast election, the lease alone would take a second.
+        // Without the fast election, the voters would wait a second for the dead leader's lease to expire.
         assert!(
             killed.elapsed() < Duration::from_millis(700),
             "took {:?}",
@@ -151,7 +151,7 @@ async fn a_write_decided_on_another_offset_is_refused() {
         quorum.write(term, MetadataOffset(1), &[empty]).await,
         Err(WriteError::Invalid(_))
     ));
-    // Of two records decided on the same offset, the first is applied and the second refused.
+    // Two writes are based on the same metadata offset. The first is applied, and the second is refused.
     let first = [feature("c", 1)];
     let second = [feature("d", 1)];
     let (first, second) = tokio::join!(

@@ -37,7 +37,7 @@ async fn stand_alone(leader: &MetadataQuorum, follower: &MetadataQuorum) {
     eventually("a higher term", || (follower.status().term > term).then_some(())).await;
 }
 
-/// A voter that stood for election while it was cut off, and was removed then. It is still cut off.
+/// Returns a former voter that stood for election while it was cut off, and was then removed. It is still cut off.
 async fn removed_with_a_higher_term(cluster: &Cluster) -> MetadataQuorum {
     let offset = cluster.write("a").await;
     cluster.agree(offset).await;

@@ -11,7 +11,7 @@ type Kind = (&'static str, u16);
 const OLD: Kind = ("OLD", 0);
 const NEW: Kind = ("NEW", 100);
 
-/// Reaches only the ports of one listener, as if each listener had another security protocol.
+/// A transport that reaches only the ports of one listener, as if each listener had its own security protocol.
 #[derive(Debug)]
 struct OneProtocol(Link, Kind);
 

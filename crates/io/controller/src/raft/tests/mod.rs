@@ -35,7 +35,7 @@ struct Hub {
     strangers: Mutex<BTreeMap<u16, Stranger>>,
 }
 
-/// A fake process. `None` means no response.
+/// A fake process, as a function from request to response. It returns `None` to send no response.
 #[derive(Clone)]
 struct Stranger(Arc<dyn Fn(proto::RaftRequest) -> Option<proto::RaftResponse> + Send + Sync>);
 

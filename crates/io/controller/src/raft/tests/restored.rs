@@ -56,7 +56,7 @@ async fn a_restored_voter_joins_anew_with_another_directory_id() {
     cluster.write("c").await;
 }
 
-/// With another voter down, the majority needs the restored one. So it keeps its directory id and catches up.
+/// While another voter is down, the majority needs the restored voter. So that voter keeps its directory id.
 #[tokio::test(start_paused = true)]
 async fn a_restored_voter_stays_one_while_another_is_down() {
     let mut cluster = Cluster::started(3).await;
@@ -121,7 +121,7 @@ async fn two_restored_voters_of_three_lose_nothing_and_are_replaced_one_after_th
     assert_eq!(cluster.active().await.status().voters.len(), 3);
 }
 
-/// The leader has stored the restored voter's promise, and starts before the voter that is behind.
+/// The leader remembers across a restart what the restored voter acknowledged. It starts before the lagging voter.
 #[tokio::test(start_paused = true)]
 async fn a_voter_restored_while_all_were_down_elects_nobody_who_lacks_what_it_had() {
     for _ in 0..5 {

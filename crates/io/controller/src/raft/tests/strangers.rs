@@ -144,7 +144,7 @@ async fn a_newcomer_that_takes_its_word_back_ends_nobody() {
         Call::Append(_) => Some(append(Outcome::Success, None, None)),
         _ => None,
     });
-    // The process joins as a learner, because the leader would believe a voter.
+    // The fake process joins as a learner, because the leader trusts the responses of voters.
     let join = |leader: MetadataQuorum| async move { leader.handle(join_of(&stranger(), false, &leader)).await };
     join(leader.clone()).await;
     eventually("the stranger as a learner", || {
@@ -257,7 +257,7 @@ async fn a_newcomer_is_not_admitted_by_itself_when_that_loses_the_majority() {
         "{response:?}"
     );
     assert_eq!(leader.status().voters.len(), 3);
-    // It is admitted when it answers again.
+    // The learner becomes a voter when it answers again.
     answers.store(true, Ordering::Relaxed);
     let response = join_outcome(leader.handle(join_of(&stranger(), true, &leader)).await);
     assert_eq!(

@@ -127,7 +127,7 @@ async fn a_dead_or_mistaken_newcomer_changes_nothing() {
     assert!(matches!(dead, Err(MembershipError::Unreachable { .. })), "{dead:?}");
     let unknown = active.add_voter(BrokerId(9), directory, None, DEADLINE).await;
     assert_eq!(unknown, Err(MembershipError::Unknown(BrokerId(9))));
-    // The address of another member.
+    // Adding a voter at the address of another member must fail.
     let other = follower(&cluster).await.node_id();
     let mistaken = active
         .add_voter(BrokerId(9), directory, Some(address(other.0)), DEADLINE)
@@ -154,7 +154,7 @@ async fn a_survivor_is_made_the_only_voter_and_those_left_behind_are_refused() {
     let survivor = open(&cluster).unwrap();
     assert_eq!(survivor.other_voters().len(), 2);
     assert_eq!(Some(survivor.cluster_id().clone()), cluster_id);
-    // The log is locked meanwhile.
+    // While the recovery has the log open, a second attempt to open it fails.
     assert!(matches!(open(&cluster), Err(QuorumError::InUse(_))));
     survivor.recover().await.unwrap();
     assert!(open(&cluster).unwrap().other_voters().is_empty());
@@ -171,7 +171,7 @@ async fn a_survivor_is_made_the_only_voter_and_those_left_behind_are_refused() {
         assert!(fatal.to_string().contains("was recovered without node"), "{fatal}");
         cluster.kill(quorum.node_id().0).await;
     }
-    // With empty directories they are admitted again.
+    // With empty directories, the two lost voters are admitted again.
     for node in [2, 3] {
         cluster.wipe(node);
         cluster.start(node).await.unwrap();
@@ -235,7 +235,7 @@ async fn after_all_were_killed_at_once_a_leader_is_there_within_a_second() {
             cluster.start(node).await.unwrap();
         }
         cluster.write("b").await;
-        // The lease and an election timeout alone would take a second and a half.
+        // Waiting for the leader's lease and an election timeout would take a second and a half.
         assert!(
             began.elapsed() < Duration::from_millis(1_000),
             "took {:?}",

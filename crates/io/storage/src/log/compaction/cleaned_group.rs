@@ -28,7 +28,7 @@ use crate::log_files::LogFiles;
 use crate::segment::scan::SegmentScan;
 use crate::segment::{AbortedTransaction, ActiveSegment, ClosedSegment};
 
-/// A segment that compaction has read.
+/// An old segment that a compacted segment replaces.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Replaced {
     pub(crate) base_offset: Offset,
@@ -41,10 +41,10 @@ pub(crate) struct Replaced {
 pub struct CleanedGroup {
     pub(crate) files: LogFiles,
     pub(crate) version: LogVersion,
-    /// Oldest first; never empty.
+    /// The segments to replace, oldest first. Never empty.
     pub(crate) replaced: Vec<Replaced>,
     pub(crate) closed: ClosedSegment,
-    /// The entries of its `.txnindex`.
+    /// The entries of the compacted segment's `.txnindex`.
     pub(crate) aborted: Vec<AbortedTransaction>,
     pub(crate) removes_markers: bool,
 }
@@ -57,13 +57,13 @@ impl CleanedGroup {
         (before, self.closed.size_bytes)
     }
 
-    /// Removes its files. Those that can't be removed are removed at the next start.
+    /// Removes the compacted segment's files. Files that can't be removed now are removed at the next start.
     pub fn abandon(self) {
         Self::remove_files(&self.files, self.closed.base_offset);
     }
 
     pub(crate) fn remove_files(files: &LogFiles, base_offset: Offset) {
-        // After a failed replacement the next start needs the `.txnindex` (SWAP-2).
+        // If a `.swap` file exists, the next start finishes the replacement and needs the new `.txnindex` (SWAP-2).
         if files.fs().exists(&files.path(base_offset, LOG_SWAP)).unwrap_or(true) {
             return;
         }
@@ -127,7 +127,7 @@ impl Log {
     }
 
     fn swap(&mut self, group: &CleanedGroup, first: usize, end: Offset) -> Result<Option<DeletionTask>, LogError> {
-        // Positions in the old files are invalid in the new one, which running reads may open from here on (READ-3).
+        // Invalidates running reads. They could open the compacted file with a position from the old one (READ-3).
         self.reads.replace();
         let (files, base_offset) = (self.files.clone(), group.closed.base_offset);
         let rename = |from: PathBuf, to: PathBuf| files.fs().rename(&from, &to).during("rename", &from);
@@ -149,7 +149,7 @@ impl Log {
         };
         self.segments.replace_closed(first, group.replaced.len(), installed);
         self.durability.on_names_changed();
-        // The in-memory tail may still have aborted records, which the new `.txnindex` no longer lists.
+        // The batches cached in memory may still have aborted records, which the new `.txnindex` no longer lists.
         self.tail.release_below(end);
         self.aborted.replace(base_offset..end, &group.aborted);
         self.cleaner.on_installed();
@@ -190,7 +190,7 @@ pub(crate) fn finish_swaps(files: &LogFiles) -> Result<Vec<String>, LogError> {
     files.names()
 }
 
-/// Rebuilds the indexes of a `.swap`. Returns the offset after its last batch.
+/// Rebuilds the indexes of a compacted `.log.swap` segment. Returns the offset after its last batch.
 fn rebuild_indexes(files: &LogFiles, base_offset: Offset) -> Result<Offset, LogError> {
     for suffix in [INDEX, TIME_INDEX] {
         files.remove(&files.path(base_offset, suffix))?;

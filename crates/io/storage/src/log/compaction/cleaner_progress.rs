@@ -7,11 +7,11 @@
 
 use types::Offset;
 
-/// See the module.
+/// How far a log is compacted, and whether that progress may be checkpointed.
 #[derive(Debug)]
 pub(crate) struct CleanerProgress {
     first_dirty: Offset,
-    /// This version of the file names has to be durable before `first_dirty` may be checkpointed (CLEAN-6).
+    /// The directory must be synced up to this count of renames before `first_dirty` may be checkpointed (CLEAN-6).
     names_version: u64,
     /// Counts installed compacted segments. Copies and look-ups outside the lock use it to detect a compaction.
     installed: u64,

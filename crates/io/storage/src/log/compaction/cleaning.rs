@@ -31,12 +31,12 @@ use crate::log_files::LogFiles;
 use crate::segment::scan::{Located, SegmentScan};
 use crate::segment::{AbortedTransaction, ActiveSegment, ClosedSegment, aborted_transactions};
 
-/// Bytes of one write.
+/// Size of one write to the compacted segment.
 const WRITE_BYTES: usize = 256 << 10;
 /// Bytes between two syncs. A sync of a whole segment could take so long that the disk seems to hang.
 const SYNC_BYTES: u64 = 8 << 20;
 
-/// A pass over a log. See the module for its invariants.
+/// One compaction pass over a log. See the module for its invariants.
 #[derive(Debug)]
 #[must_use = "call step until the pass is done"]
 pub struct Cleaning {
@@ -57,7 +57,7 @@ pub struct Cleaning {
     pub(crate) stage: Stage,
 }
 
-/// A segment to be read.
+/// A segment that the compaction pass reads.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Source {
     pub(crate) base_offset: Offset,
@@ -75,10 +75,10 @@ pub(crate) enum Stage {
     Write(Option<Box<Writing>>),
 }
 
-/// A group that is being rewritten.
+/// A group of neighbouring segments that is being rewritten into one.
 #[derive(Debug)]
 pub(crate) struct Writing {
-    /// The group's segments: this many from `done` on.
+    /// Number of segments in the group. The group starts at index `done` of the pass's segments.
     count: usize,
     /// The index within the group of the segment that is being read.
     at: usize,
@@ -96,11 +96,11 @@ pub(crate) struct Writing {
 #[derive(Debug)]
 #[must_use = "install the group"]
 pub enum CleaningStep {
-    /// The step has read and written this many bytes. Call the next one.
+    /// The step has read and written this many bytes, and the pass needs more steps.
     More(u64),
     /// A group is rewritten: install it before the next step.
     Group(Box<CleanedGroup>),
-    /// Retention or a truncation has removed segments of the pass, which is over.
+    /// The pass has ended early, because retention or a truncation removed some of its segments.
     Overtaken,
     /// The pass is over. Everything below this offset is compacted.
     Done(Offset),
@@ -198,7 +198,7 @@ impl Cleaning {
         CleaningStep::More(read)
     }
 
-    /// How many segments, from `done` on, fit into one.
+    /// How many of the next unprocessed segments fit into one compacted segment. At least one, if any is left.
     fn group(&self) -> usize {
         let rest = self.segments.get(self.done..).unwrap_or_default();
         let Some(first) = rest.first() else { return 0 };
@@ -227,7 +227,7 @@ impl Cleaning {
         }))
     }
 
-    /// CLEAN-5: the old segments and the new one exist side by side for a while. That must leave room for records.
+    /// Checks that the disk has room for the compacted segment beside the old ones, and for new records (CLEAN-5).
     fn check_room(&self, count: usize) -> Result<(), LogError> {
         let group = self.segments.iter().skip(self.done).take(count);
         let needed = group
@@ -254,7 +254,7 @@ impl Cleaning {
         };
         let written = self.write_group(&mut writing, bytes);
         if !matches!(written, Ok(None)) {
-            // Keep the stage after a failure, too, so that `abandon` can remove the files.
+            // Store the state even after a failure, so that `abandon` can remove the unfinished files.
             self.stage = Stage::Write(Some(writing));
             return written.map(|read| CleaningStep::More(read.unwrap_or(0)));
         }
@@ -282,7 +282,7 @@ impl Cleaning {
         }
     }
 
-    /// Returns the bytes of the compacted batch.
+    /// Writes the records of a batch that compaction keeps. Returns the size of the written batch.
     fn write_batch(&mut self, writing: &mut Writing, batch: &Batch) -> Result<u64, LogError> {
         let header = &batch.header;
         if header.is_control()

@@ -14,12 +14,12 @@ use crate::segment::ClosedSegment;
 
 const MILLION: u128 = 1_000_000;
 
-/// The limits of a pass that the log doesn't know.
+/// The limits for a compaction pass that come from the broker, not from the log itself.
 #[derive(Debug, Clone, Copy)]
 pub struct CleaningInput {
     /// The current time.
     pub now: TimestampMs,
-    /// Records at or above it aren't compacted.
+    /// Records at or above the high watermark aren't compacted.
     pub high_watermark: Offset,
     /// Whether all replicas of the partition are in the ISR. Otherwise transaction markers are kept.
     pub all_in_sync: bool,
@@ -103,7 +103,7 @@ impl Log {
                 delete_retention_ms: rules.delete_retention_ms,
             },
             last_of_producers: last_of_producers.collect(),
-            // The first stage reads only the dirty segments.
+            // Skip the already compacted segments, because keys are collected only from the dirty ones.
             done: clean.len(),
             segments,
             stage: Stage::Note(None),

@@ -415,7 +415,7 @@ fn a_pass_ends_where_its_memory_has_no_room_for_more_keys() {
     let end = log.log_end_offset();
     let mut passes = 0;
     loop {
-        // Room for a dozen keys.
+        // Limit the memory for keys to about a dozen keys.
         let few = CleaningInput {
             key_bytes_max: 640,
             ..input(&log)
@@ -561,7 +561,7 @@ struct Known {
     synced: Offset,
     checkpoint: Offset,
     cleaned: Offset,
-    /// No truncation goes below it.
+    /// The offset below which the test never truncates.
     committed: Offset,
 }
 

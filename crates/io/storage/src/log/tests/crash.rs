@@ -71,7 +71,7 @@ struct Known {
     batches: Vec<(i64, Bytes)>,
     /// The batches if the interrupted step has happened.
     or: Option<Vec<(i64, Bytes)>>,
-    /// All batches below must survive a power cut.
+    /// All batches below this offset must survive a power cut.
     synced: i64,
     /// The recovery-point checkpoint.
     checkpoint: i64,

@@ -58,7 +58,7 @@ pub(super) fn clean() -> OpenInput {
 }
 
 pub(super) fn try_open(disk: &MemoryFileSystem, config: &LogConfig, input: OpenInput) -> Result<Log, LogError> {
-    // A log directory creates it before its partitions.
+    // In production the log directory exists before its partitions are created.
     crate::create_dir_durably(disk, Path::new("/data")).unwrap();
     Log::open(
         Arc::new(disk.clone()),

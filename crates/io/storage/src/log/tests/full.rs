@@ -9,7 +9,7 @@ use super::fixture::{NOW, batch, clean, fill, open, read_all, small_segments, tr
 use crate::testing::{MemoryFileSystem, Operation};
 use crate::{Log, LogError};
 
-/// Growing limits, from the size of an empty log on.
+/// Disk capacities to test, rising from the size of an empty log.
 fn capacities() -> impl Iterator<Item = u64> {
     (200..4000).step_by(37)
 }

@@ -24,7 +24,7 @@ impl MemoryFileSystem {
         self.state.lock().clock = Some(now);
     }
 
-    /// Makes calls hang that open or read files whose path contains `path_part`, until [`MemoryFileSystem::resume`].
+    /// Makes opens and reads hang for files whose path contains `path_part`, until [`MemoryFileSystem::resume`].
     pub fn stall(&self, path_part: &str) {
         self.state.lock().stalled = Some(path_part.to_owned());
     }
@@ -41,7 +41,7 @@ impl MemoryFileSystem {
         self.resumed.notify_all();
     }
 
-    /// Returns when the path isn't stalled.
+    /// Blocks while the test stalls this path.
     pub(super) fn wait_for_disk(&self, path: &Path) {
         let mut state = self.state.lock();
         while state.is_stalled(path) {

@@ -43,11 +43,12 @@ enum FileChange {
 #[derive(Debug, Default)]
 pub(super) struct FileNode {
     pub(super) current: Vec<u8>,
-    /// The length with reserved room. Reserved bytes that weren't written count as used, but can't be read.
+    /// The file's length including preallocated space. That space counts as used, but can't be read until it is
+    /// written.
     pub(super) allocated: u64,
     /// The time of the last write, from the disk's clock.
     pub(super) changed: Option<TimestampMs>,
-    /// Unique for every file, and for every copy.
+    /// A fake creation time that is unique for every file and every copy.
     pub(super) created_ns: u64,
     synced: Vec<u8>,
     unsynced: Vec<FileChange>,

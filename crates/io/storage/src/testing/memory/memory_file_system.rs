@@ -72,7 +72,7 @@ struct Fault {
 #[derive(Debug, Default)]
 pub(super) struct State {
     root: DirectoryNode,
-    /// Counts ends of the process. Handles of an earlier process fail.
+    /// Counts how often the simulated process has ended. Handles of an earlier process fail.
     pub(super) life: u64,
     /// The number of calls that may still change the disk. `None` means no limit.
     pub(super) calls_left: Option<u64>,
@@ -90,7 +90,7 @@ pub(super) struct State {
     pub(super) stalled_calls: usize,
 }
 
-/// See the module. Clones share the same disk.
+/// A simulated disk in memory. Clones share the same disk.
 #[derive(Debug, Clone, Default)]
 pub struct MemoryFileSystem {
     pub(super) state: Arc<Mutex<State>>,
@@ -309,7 +309,7 @@ impl FileSystem for MemoryFileSystem {
             Ok(Node::File(node)) => node,
             Ok(Node::Directory(_)) => return Err(io::ErrorKind::IsADirectory.into()),
             Err(error) if error.kind() == io::ErrorKind::NotFound && mode.create && mode.write => {
-                // Creating a name is a change.
+                // Creating a file counts as a write, so injected write faults apply to it.
                 state.check(Operation::Write, path)?;
                 state.files_made += 1;
                 let node = Arc::new(Mutex::new(FileNode::made(state.files_made)));
