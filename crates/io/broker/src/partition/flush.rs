@@ -88,12 +88,16 @@ impl Partition {
         self.lock().log.recovery_point()
     }
 
-    /// Closes the log for a clean shutdown.
+    /// Retires the replica and closes its log for a clean shutdown.
+    ///
+    /// Coordinators and other brokers may still send markers and records. They must be refused, because the next start
+    /// trusts the indexes of a clean log. A late abort marker would be missing there, and its records would look committed.
     ///
     /// # Errors
     /// A disk error.
     pub fn close(&self) -> Result<(), storage::LogError> {
         let _writer = self.writer_or_offline()?;
+        self.retire();
         self.lock().log.close_clean().map(|_| ())
     }
 }

@@ -44,6 +44,9 @@ impl Partition {
         let now = self.host.clock.now();
         let (wakes, change, flush) = {
             let mut state = self.lock();
+            if state.retired {
+                return RoleChange::Leaderless;
+            }
             if registration.partition_epoch <= state.partition_epoch {
                 return state.current_role(local, registration);
             }
@@ -139,7 +142,7 @@ impl Partition {
         self.run(wakes);
     }
 
-    /// Ends the replica's role, because the topic was deleted or the replica was reassigned.
+    /// Ends the replica's role for good, because the topic was deleted, the replica was reassigned, or the broker stops.
     pub fn retire(&self) {
         let wakes = self.lock().retire();
         self.log_starts.notify_waiters();

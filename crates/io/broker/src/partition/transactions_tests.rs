@@ -204,3 +204,18 @@ async fn a_lost_marker_is_not_replaced_after_another_batch_or_marker() {
     assert_eq!(state().current_txn_first_offset, None);
     leader.partition.append_lost_marker(&current, false).unwrap_err();
 }
+
+#[tokio::test]
+async fn a_closed_log_takes_no_marker_and_no_new_leadership() {
+    let leader = Leader::new(V1).await;
+    leader.send(0, 0).unwrap();
+    leader.partition.close().unwrap();
+    assert_eq!(leader.abort(0), Err(ErrorCode::NotLeaderOrFollower));
+    let image = leader.lone.context().host.image.load();
+    let mut registration = (**image.partition(leader.partition.id()).unwrap()).clone();
+    registration.leader_epoch.0 += 1;
+    registration.partition_epoch.0 += 1;
+    leader.partition.apply_registration(&registration);
+    assert_eq!(leader.abort(0), Err(ErrorCode::NotLeaderOrFollower));
+    assert!(!leader.partition.has_unsynced());
+}

@@ -32,6 +32,12 @@ fn one_transaction_seed_twice_gives_the_same_trace() {
     assert_eq!(kept(seed), kept(seed));
 }
 
+/// In this seed, a transaction times out while its partition's leader closes its logs.
+#[test]
+fn an_abort_during_a_controlled_shutdown_stays_an_abort_on_every_replica() {
+    kept(403_062);
+}
+
 #[test]
 fn transactions_keep_their_promises_under_faults() {
     let reports: Vec<Report> = (1..=40).map(kept).collect();
