@@ -3,7 +3,7 @@
 use crate::fabric::NodeId;
 use crate::faults::{Fault, FaultPlan, crash_kind};
 use crate::invariants::Violation;
-use crate::view::voters;
+use crate::view::{NodeView, voters};
 use crate::world::{End, Host, World};
 
 impl World {
@@ -12,7 +12,7 @@ impl World {
         let allowed = match &fault {
             Fault::PowerCut(cuts) => self.may_cut_power(cuts.iter().map(|(node, _)| *node).collect()),
             Fault::Wipe(..) => self.may_wipe(),
-            Fault::Restore(node, _) => self.hosts.get(node).is_some_and(|host| host.copy.is_some()) && self.may_wipe(),
+            Fault::Restore(node, _) => self.may_restore(*node),
             _ => true,
         };
         if !allowed {
@@ -112,6 +112,17 @@ impl World {
             && self.hosts.values().all(|host| !host.dirty)
             && self.hosts.keys().all(|node| voting.contains(node))
             && self.all_in_sync()
+    }
+
+    /// Whether a node's disk may go back to its copy now. Unlike a wiped voter, a restored one still votes. With a voter
+    /// that lags since its restart, it could elect a leader that lacks committed entries (docs/differences.md).
+    fn may_restore(&self, node: NodeId) -> bool {
+        let views = self.views();
+        let applied = |view: &NodeView| view.applied.as_ref().map(|applied| applied.offset);
+        let newest = views.iter().map(applied).max();
+        self.hosts.get(&node).is_some_and(|host| host.copy.is_some())
+            && self.may_wipe()
+            && views.iter().all(|view| Some(applied(view)) == newest)
     }
 
     fn ail(&mut self, node: NodeId, ms: u64, what: impl FnOnce(&mut Host)) {
