@@ -111,7 +111,7 @@ impl Injector {
             name: fault.name.clone(),
             kinds: fault.kinds.iter().copied().map(FaultKind::name).collect(),
         });
-        let began = Instant::now();
+        let mut began = Instant::now();
         let mut outcome = Ok(());
         for step in &fault.steps {
             let early = wait(step.at.saturating_sub(began.elapsed()), stop);
@@ -132,6 +132,10 @@ impl Injector {
                 Err(_) if early && undoes => {}
                 Err(error) if outcome.is_ok() => outcome = Err(error),
                 Ok(()) | Err(_) => {}
+            }
+            if matches!(step.action, Action::Copy) {
+                // A copy can take many seconds. The node must still run for its planned time before the next stop.
+                began = Instant::now().checked_sub(step.at).unwrap_or(began);
             }
         }
         self.recorder.record(Event::FaultEnded { fault: number });
