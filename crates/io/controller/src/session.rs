@@ -419,7 +419,7 @@ fn refused(code: ErrorCode, message: &str) -> ToBroker {
     })
 }
 
-/// Timeout for sending to a broker that doesn't read. Its session timeout keeps running.
+/// How long a send waits for a broker that has stopped reading its stream. The session timeout keeps running meanwhile.
 const SEND_TIMEOUT: Duration = Duration::from_secs(2);
 
 async fn send(tx: &mpsc::Sender<ControllerToBroker>, message: ToBroker) -> bool {

@@ -46,8 +46,8 @@ const CHECKED_HERE: &[&str] = &[
     "listener.security.protocol.map",
 ];
 
-/// Keys without effect whose name or field the product also uses for another purpose. For example, a secured node reads
-/// the two policy keys only to refuse them.
+/// Keys that have no effect, although this test finds their name or field in the sources. For example, a secured node
+/// reads the two policy keys only to refuse them.
 const SAME_NAME: &[&str] = &[
     "alter.config.policy.class.name",
     "create.topic.policy.class.name",

@@ -1,4 +1,4 @@
-//! The violations of a history: their number for each property, and a description of the first ones.
+//! The promises (such as ACK-1) that a recorded run has violated. Counts the violations of each, and describes the first.
 
 use std::fmt;
 

@@ -26,7 +26,8 @@ struct Verification {
     asked_at: TimestampMs,
 }
 
-/// The producers for which this leader awaits the coordinator's verification (KIP-890).
+/// The leader's verification guards (KIP-890). A guard lasts from the request to the coordinator until the batch is
+/// appended, or the guard is revoked or expires.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct TransactionGuards {
     waiting: BTreeMap<ProducerIdAndEpoch, Verification>,

@@ -5,8 +5,8 @@
 //! - Frames of 1 MiB, and TCP_NODELAY.
 //! - Keep-alive on idle connections. Otherwise a call to a half-open peer would never end.
 //! - Messages as large as the largest batch. tonic's default is 4 MiB.
-//! - Separate connections for control, tail and catch-up. h2 has one lock for each connection, and bulk transfers must
-//!   not delay a vote.
+//! - Separate connections for control messages, replication at the log end, and followers that catch up. h2 has one
+//!   lock for each connection, and bulk transfers must not delay a Raft vote.
 
 mod client;
 mod counted;

@@ -127,7 +127,7 @@ impl Log {
     }
 
     fn swap(&mut self, group: &CleanedGroup, first: usize, end: Offset) -> Result<Option<DeletionTask>, LogError> {
-        // Invalidates running reads. They could open the compacted file with a position from the old one (READ-3).
+        // Drops the cached read positions, which are invalid in the compacted file. Running reads may open it (READ-3).
         self.reads.replace();
         let (files, base_offset) = (self.files.clone(), group.closed.base_offset);
         let rename = |from: PathBuf, to: PathBuf| files.fs().rename(&from, &to).during("rename", &from);

@@ -35,7 +35,7 @@ pub enum RegisterBrokerError {
     /// A negative id, no listeners, or a malformed id or listener.
     #[error("{0}")]
     Invalid(String),
-    /// The broker's release doesn't support the cluster's level.
+    /// The broker's release doesn't support the formats that the cluster writes (its level).
     #[error(transparent)]
     Level(#[from] LevelMismatch),
 }
