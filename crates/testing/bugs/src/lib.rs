@@ -56,22 +56,6 @@ pub enum Bug {
 }
 
 impl Bug {
-    /// The bugs of transactions.
-    pub const OF_TRANSACTIONS: [Self; 12] = [
-        Self::StableAtHighWatermark,
-        Self::NoVerificationGuard,
-        Self::EqualEpochMarker,
-        Self::NoRaiseAtAbort,
-        Self::MarkersBeforeCommit,
-        Self::CompleteWithoutMarker,
-        Self::PrepareNotResumed,
-        Self::NextProducerIdNotStored,
-        Self::PendingOffsetsShown,
-        Self::AbortedKeysCompact,
-        Self::MarkerBeforeItsData,
-        Self::SnapshotAboveHighWatermark,
-    ];
-
     /// All deliberate bugs in replication and in the metadata quorum.
     pub const ALL: [Self; 10] = [
         Self::TruncateByHighWatermark,
