@@ -72,7 +72,7 @@ fn check_doors(packages: &[Package], doors: &[Row]) -> Vec<String> {
             };
             if !door.allowed.iter().any(|folder| is_below(folder, &package.folder)) {
                 violations.push(format!(
-                    "{} may not depend on {}, see the doors",
+                    "{} may not depend on {}, see \"Outside crates\" in ARCHITECTURE.md",
                     package.name, dependency.name
                 ));
             }

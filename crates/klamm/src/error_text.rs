@@ -30,7 +30,8 @@ pub(crate) fn port_error(key: &'static str, error: &anyhow::Error) -> anyhow::Er
     let remedy = match io_kind(error) {
         Some(io::ErrorKind::AddrInUse) => "; another process uses this port: stop it, or change the port",
         Some(io::ErrorKind::AddrNotAvailable) => {
-            "; this machine doesn't have this address: use one of its addresses, or none; the address for clients is advertised.listeners"
+            "; this machine doesn't have this address: use one of its addresses, or leave the host empty. \
+             The address for clients belongs in advertised.listeners"
         }
         Some(io::ErrorKind::PermissionDenied) => "; ports below 1024 need special privileges: use a higher one",
         Some(_) | None => "",

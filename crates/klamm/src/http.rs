@@ -101,9 +101,9 @@ impl NodeHealth {
             .answered
             .is_none_or(|at| at.elapsed() >= self.config.sessions.session_timeout)
         {
-            reasons.push("the session's heartbeats aren't answered".to_owned());
+            reasons.push("the controller doesn't answer heartbeats".to_owned());
         } else if !session.unfenced {
-            reasons.push("fenced: the controller has not let this broker serve yet".to_owned());
+            reasons.push("fenced: the controller has not unfenced this broker yet".to_owned());
         }
         if !reasons.is_empty() {
             return;
@@ -112,7 +112,10 @@ impl NodeHealth {
         let caught_up = applied.wait_for(|applied| *applied >= session.metadata_offset);
         if timeout(CATCH_UP, caught_up).await.is_err() {
             let here = broker.publisher.applied();
-            reasons.push(format!("applied metadata up to {here} of {}", session.metadata_offset));
+            reasons.push(format!(
+                "metadata lags: applied offset {here} of {}",
+                session.metadata_offset
+            ));
         }
         let image = broker.host.image.load();
         if image
@@ -192,7 +195,7 @@ fn controller_not_ready(quorum: &MetadataQuorum, reasons: &mut Vec<String>) {
         Some((leader, _))
             if leader != own && quorum.last_contact(leader).is_none_or(|silence| silence > STATUS_WAIT) =>
         {
-            reasons.push(format!("the metadata quorum's leader, node {leader}, is silent"));
+            reasons.push(format!("no contact with the quorum's leader, node {leader}"));
         }
         Some(_) => {}
         None => reasons.push("the metadata quorum has no leader".to_owned()),
@@ -211,7 +214,7 @@ async fn controller_behind(quorum: &MetadataQuorum) -> Option<String> {
     let behind = timeout(CATCH_UP, caught_up).await.is_err();
     behind.then(|| {
         let applied = quorum.status().applied_index;
-        format!("the controller has the metadata log up to {applied} of {committed}")
+        format!("the controller lags: applied metadata log entry {applied} of {committed}")
     })
 }
 

@@ -153,8 +153,8 @@ fn groups(page: &mut String) {
 /// Lists the configuration keys that Klamm accepts but ignores, grouped by the advice for them.
 fn accepted(page: &mut String) {
     page.push_str(
-        "\n## Accepted without effect\n\nKlamm checks, keeps and shows these keys of Kafka. A start names at WARN those that are set to \
-         another value than the default, with this advice.\n",
+        "\n## Accepted without effect\n\nKlamm checks, keeps and shows these keys of Kafka. If one differs from \
+         its default, the node logs a warning with this advice at startup.\n",
     );
     let keys = BROKER_TABLES.iter().copied().chain([TOPIC_KEYS]).flatten();
     let mut gathered: Vec<(&str, Vec<&str>)> = Vec::new();

@@ -81,9 +81,10 @@ fn warning(report: &Recovered) -> String {
         "WARNING: this makes node {} (directory {}) the only voter of cluster {}.\n\
          The other voters were: {}.\n\
          All metadata that was committed after epoch {}, offset {} of this disk is LOST: created and deleted topics, \
-         configurations, leaders and in-sync replicas. Records are lost if this disk doesn't know the replicas that have them.\n\
-         A former voter with its old disk is refused. But two of them that can't reach this node could form a second \
-         cluster: make sure that they never start with their old disks.",
+         configurations, leaders and in-sync replicas. \
+         Records are lost if the metadata on this disk doesn't list the replicas that have them.\n\
+         A former voter with its old disk is refused. But two former voters that can't reach this node could form a \
+         second cluster: make sure that they never start with their old disks.",
         report.node,
         report.directory_id,
         report.cluster_id,

@@ -79,7 +79,7 @@ pub(crate) fn run(arguments: &ServerArguments) -> ExitCode {
     // A panic in any task ends the process. The node must not run on without that task, for example without Raft.
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
-        tracing::error!(%panic, "a task panicked: the process ends");
+        tracing::error!(%panic, "a task panicked, aborting the process");
         report(panic);
         std::process::abort();
     }));
@@ -129,7 +129,7 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
         tracing::info!("stopping");
         tokio::select! {
             stopped = node.stop() => Ok(stopped?),
-            () = stop.repeated() => bail!("stopped by a second Ctrl-C, not in good order"),
+            () = stop.repeated() => bail!("a second Ctrl-C interrupted the clean shutdown"),
         }
     });
     runtime.shutdown_background();

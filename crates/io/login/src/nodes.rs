@@ -39,7 +39,7 @@ pub(crate) struct NodeRules {
 enum NodeRefusal {
     #[error("User:{0} has no ClusterAction on the cluster; add the principals of all nodes to super.users")]
     NotAllowed(String),
-    #[error("the caller has shown no certificate of a node")]
+    #[error("the caller presented no node certificate")]
     NoCertificate,
     #[error(transparent)]
     Certificate(tls::HandshakeError),

@@ -276,7 +276,7 @@ impl DirectoryHealth {
             .compare_exchange(FULL, ONLINE, Ordering::AcqRel, Ordering::Acquire)
             .is_ok()
         {
-            tracing::info!(path = %self.path.display(), "data directory has room again");
+            tracing::info!(path = %self.path.display(), "data directory has free space again");
             self.changed();
         }
     }

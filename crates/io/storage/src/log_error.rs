@@ -29,7 +29,7 @@ pub enum LogError {
         source: io::Error,
     },
     /// An earlier write or sync failed with `Storage`. It is never retried, because written bytes may be lost.
-    #[error("the log {path} takes no changes: an earlier write or sync failed")]
+    #[error("the log {path} refuses writes: an earlier write or sync failed")]
     Poisoned {
         /// The partition's directory.
         path: PathBuf,

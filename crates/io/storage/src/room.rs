@@ -23,7 +23,7 @@ pub fn is_full(error: &io::Error) -> bool {
 /// ROOM-1: turns lack of room or memory during a sync into a fault, because written bytes are lost.
 pub(crate) fn lost_by_sync(error: io::Error) -> io::Error {
     if is_full(&error) || is_process_limit(&error) {
-        return io::Error::other(format!("the sync found no room for what was written: {error}"));
+        return io::Error::other(format!("sync failed, written data may be lost: {error}"));
     }
     error
 }

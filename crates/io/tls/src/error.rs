@@ -107,7 +107,8 @@ impl HandshakeError {
                 Self::refusal("the peer doesn't use TLS; compare the client's security.protocol with the listener's")
             }
             Error::PeerIncompatible(why) => Self::refusal(format!(
-                "the peer's TLS settings don't fit ({why:?}); compare ssl.enabled.protocols and ssl.cipher.suites"
+                "the peer's TLS settings are incompatible ({why:?}); \
+                 compare ssl.enabled.protocols and ssl.cipher.suites"
             )),
             other => Self::refusal(format!("the TLS handshake failed: {other}")),
         }

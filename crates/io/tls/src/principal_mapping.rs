@@ -79,8 +79,9 @@ fn parse_rule(text: &str) -> Result<(Rule, &str), String> {
     let compile = |pattern: &str| Regex::new(pattern).map_err(|error| error.to_string());
     let pattern = compile(&from_java(pattern))?;
     let whole = compile(&format!(r"\A(?:{pattern})\z"))?;
-    let replacement = parse_replacement(replacement, &pattern)
-        .ok_or_else(|| format!("a `$` in the replacement `{replacement}` names no group; write `\\$` for the sign"))?;
+    let replacement = parse_replacement(replacement, &pattern).ok_or_else(|| {
+        format!("a `$` in the replacement `{replacement}` names no group; write `\\$` for a literal $")
+    })?;
     Ok((
         Rule::Replace {
             whole,

@@ -316,7 +316,7 @@ impl Client {
             )));
         }
         if R::Response::header_version(version) >= 1 {
-            skip_tagged_fields(body).ok_or_else(|| undecodable("the header's tagged fields are cut".to_owned()))?;
+            skip_tagged_fields(body).ok_or_else(|| undecodable("truncated tagged fields in the header".to_owned()))?;
         }
         Ok(())
     }

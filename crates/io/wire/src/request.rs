@@ -63,7 +63,7 @@ pub enum MalformedReason {
     #[error(transparent)]
     Guard(#[from] GuardError),
     /// The guard accepted the request, but the codec didn't.
-    #[error("the codec refuses it: {0}")]
+    #[error("decoding failed: {0}")]
     Codec(String),
 }
 
@@ -130,8 +130,8 @@ pub fn decode_body<T: Request>(version: i16, mut body: Bytes) -> Result<T, Decod
         version,
         reason: MalformedReason::Codec(reason),
     };
-    let mut body =
-        request_for_codec(api_key, version, body).ok_or_else(|| refused("it ends within a field".to_owned()))?;
+    let mut body = request_for_codec(api_key, version, body)
+        .ok_or_else(|| refused("the request ends within a field".to_owned()))?;
     T::decode(&mut body, request_codec_version(api_key, version)).map_err(|error| refused(error.to_string()))
 }
 

@@ -113,7 +113,7 @@ pub fn encode_response<T: Encodable + Message>(
         let header_bytes = SIZE_BYTES + 4 + usize::from(header_version >= 1);
         let body = buffer.split_off(header_bytes).freeze();
         let rewritten = response_from_codec(api_key, version, body);
-        buffer.put(rewritten.ok_or_else(|| codec("the codec's bytes are not understood".to_owned()))?);
+        buffer.put(rewritten.ok_or_else(|| codec("can't convert the codec's output to this version".to_owned()))?);
     }
     let size = frame_size(api_key, buffer.len() - SIZE_BYTES)?;
     if let Some(prefix) = buffer.first_chunk_mut::<SIZE_BYTES>() {

@@ -116,7 +116,7 @@ impl SaslClient {
                     .is_empty()
                 {
                     exchange.authenticate(oauthbearer::ACKNOWLEDGEMENT).await?;
-                    return Err(SaslError::Malformed("success after an error").into());
+                    return Err(SaslError::Malformed("the server reported an OAUTHBEARER error, then success").into());
                 }
             }
         }

@@ -48,7 +48,8 @@ impl ContainerCommand {
         if !node.unused.is_empty() {
             let names = node.unused.join(", ");
             note(&format!(
-                "warning: set without effect: {names} (no TLS or SASL listener uses them, or other settings win)"
+                "warning: set without effect: {names} (no TLS or SASL listener uses them, \
+                 or other settings override them)"
             ));
         }
         match self {

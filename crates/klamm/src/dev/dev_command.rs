@@ -23,8 +23,8 @@ const DEFAULT_PORT: u16 = 9092;
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 const FAILOVER_HELP: &str = "\
-Try a failover: end a node with `kill -9 PID` while a producer runs. The start prints the process ids. The other nodes take over, \
-and `klamm dev` says how long writes stood still. Then it starts the node again.";
+Try a failover: kill a node with `kill -9 PID` while a producer runs. The process ids are printed at startup. \
+The other nodes take over, and `klamm dev` prints how long writes stalled. Then it restarts the node.";
 
 /// The options of `klamm dev`.
 #[derive(Debug, Args)]
@@ -141,7 +141,8 @@ fn note_other_port(arguments: &DevArguments, layout: &Layout, data: &Path) {
     if !arguments.free_ports && first != expected {
         let _ = writeln!(
             io::stderr(),
-            "note: the first port is {first}, not {expected}. The usual ports were in use, or the cluster in {} was created with others.",
+            "note: the first port is {first}, not {expected}. The usual ports were in use, \
+             or the cluster in {} was created with other ports.",
             data.display()
         );
     }

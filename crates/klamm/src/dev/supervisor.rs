@@ -108,7 +108,7 @@ impl Supervisor {
         }
         let seconds = since.elapsed().as_secs_f64();
         Some(match leaderless {
-            0 => format!("writes stood still for {seconds:.2} s, until the other nodes had taken over"),
+            0 => format!("writes stalled for {seconds:.2} s, until the other nodes had taken over"),
             _ => format!(
                 "the other nodes took over after {seconds:.2} s, but {leaderless} partition(s) have no other in-sync replica"
             ),

@@ -64,7 +64,7 @@ impl QuorumGauges {
             ),
             (
                 "klamm_raft_purged_index",
-                "Entries up to this one are gone from the log",
+                "Last entry purged from the metadata log",
                 &self.log_start,
             ),
             ("klamm_controller_active", "1 on the active controller", &self.active),

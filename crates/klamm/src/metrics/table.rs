@@ -206,7 +206,7 @@ const JMX: &[Row] = &[
     Row(
         "kafka_controller_controllerstats_uncleanleaderelections",
         Meter,
-        "Unclean elections by this controller; one for a partition until a leader has recovered it",
+        "Unclean elections by this controller. A partition counts once until its leader has recovered",
         Controller(|scrape, _| scrape.now.writes.unclean_elections as f64),
     ),
     Row(

@@ -174,7 +174,7 @@ fn check_visible(node: &Node, visible: &[Record]) -> Result<(), Violation> {
     Err(Violation::new(
         "VIS-1",
         format!(
-            "below the high watermark {end} stands {:?}, visible is {visible:?}",
+            "the log has {:?} below the high watermark {end}, but {visible:?} is visible",
             node.log.records
         ),
     ))

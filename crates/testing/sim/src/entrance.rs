@@ -191,7 +191,7 @@ impl Entrance {
             (now > first.since_ms + limit).then(|| {
                 let api = ApiKey::try_from(first.api_key);
                 format!(
-                    "{api:?} of connection {id} is unanswered since {} ms, allowed are {limit}",
+                    "{api:?} of connection {id} has had no response for {} ms, the limit is {limit}",
                     now - first.since_ms
                 )
             })

@@ -158,7 +158,7 @@ fn chunk(first: u64, count: u64, sums: &Mutex<Sums>, arguments: &Arguments) -> R
         for line in BufReader::new(out).lines() {
             let line = line.map_err(|error| error.to_string())?;
             let mut sums = sums.lock().map_err(|error| error.to_string())?;
-            sums.add(&line).ok_or_else(|| format!("an odd line: {line}"))?;
+            sums.add(&line).ok_or_else(|| format!("invalid line: {line}"))?;
             lines += 1;
             progress(&sums, arguments.seeds);
         }

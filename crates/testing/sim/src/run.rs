@@ -140,7 +140,7 @@ pub(crate) fn run_with(
         violation: Some(Violation::new(
             "FAULT",
             format!(
-                "the world itself panicked: {:?}",
+                "the simulator itself panicked: {:?}",
                 panic
                     .downcast_ref::<String>()
                     .map(String::as_str)

@@ -345,7 +345,7 @@ impl World {
                         continue;
                     }
                     self.trace
-                        .event(self.now_ms, format_args!("node {node} stopped in good order"));
+                        .event(self.now_ms, format_args!("node {node} stopped cleanly"));
                     self.look()?;
                     self.end(node, End::Kill, again);
                 } else if let Some((since, again)) = host.stopping

@@ -28,7 +28,7 @@ pub enum DirectoryError {
         source: io::Error,
     },
     /// The file is invalid, and only an operator can repair it.
-    #[error("{path} is not as expected: {reason}")]
+    #[error("{path} is invalid: {reason}")]
     Invalid {
         /// The file.
         path: PathBuf,

@@ -41,7 +41,7 @@ impl MetaProperties {
             .filter(|line| !line.is_empty() && !line.starts_with(['#', '!']))
         {
             let Some((key, value)) = line.split_once('=') else {
-                return Err(format!("no key=value: {line:?}"));
+                return Err(format!("expected key=value, found {line:?}"));
             };
             let (key, value) = (key.trim(), value.trim().replace('\\', ""));
             let invalid = || format!("{key} has the invalid value {value:?}");

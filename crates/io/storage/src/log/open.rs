@@ -126,7 +126,7 @@ impl Log {
         if self.log_start_offset > self.log_end_offset {
             tracing::warn!(
                 directory = %self.directory().display(), log_start_offset = %self.log_start_offset,
-                log_end_offset = %self.log_end_offset, "log ends below its log start, starting over"
+                log_end_offset = %self.log_end_offset, "log ends below its start offset, truncating it fully"
             );
             let outcome = self.truncate_fully_and_start_at(self.log_start_offset, input.now)?;
             return outcome.deletion.map_or(Ok(()), crate::DeletionTask::run);

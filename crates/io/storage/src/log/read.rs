@@ -203,7 +203,7 @@ impl FileRead {
                 }
                 Ok(_) | Err(LogError::Corrupt { .. }) => {
                     tracing::warn!(segment = %self.path().display(), position = entry.position,
-                        "no batch where the offset index has one, scanning the segment");
+                        "offset index entry doesn't match the log, scanning the segment");
                 }
                 Err(error) => return Err(error),
             }

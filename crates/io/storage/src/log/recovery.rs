@@ -207,7 +207,7 @@ impl Log {
         for base_offset in bases.iter().rev() {
             tracing::warn!(
                 directory = %self.directory().display(), segment = %base_offset, log_end_offset = %self.log_end_offset,
-                "segment after the damaged log end removed"
+                "removing a segment after the damaged end of the log"
             );
             self.files.remove_segment(*base_offset)?;
         }

@@ -92,7 +92,7 @@ impl SegmentScan {
         }
         if header.base_offset < self.expected {
             return Err(self.corrupt(format!(
-                "offset {} below the expected {}",
+                "a batch starts at offset {}, expected at least {}",
                 header.base_offset, self.expected
             )));
         }

@@ -112,7 +112,7 @@ fn check_path_length(issuer: &Certificate<'_>, authorities_below: &[&Certificate
         .count();
     match limit {
         Some(limit) if count > limit as usize => Err(format!(
-            "{issuer} allows {limit} authorities below it, but the chain has {count}"
+            "{issuer} has a path length limit of {limit}, but the chain has {count} authorities below it"
         )),
         _ => Ok(()),
     }

@@ -85,11 +85,7 @@ impl Truststore {
     /// Checks a peer's chain. The leaf comes first, the others have any order.
     pub(crate) fn verify(&self, chain: &[CertificateDer<'_>], purpose: Purpose, now: UnixTime) -> Result<(), Distrust> {
         if !(1..=MAX_CHAIN).contains(&chain.len()) {
-            return Err(format!(
-                "the chain has {} certificates, allowed are 1 to {MAX_CHAIN}",
-                chain.len()
-            )
-            .into());
+            return Err(format!("the chain has {} certificates, expected 1 to {MAX_CHAIN}", chain.len()).into());
         }
         if self.certificates.iter().any(|(_, trusted)| *trusted == chain[0]) {
             return Ok(());

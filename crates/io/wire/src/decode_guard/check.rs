@@ -110,7 +110,7 @@ pub enum Violation {
         tag: u32,
     },
     /// The byte before a nullable structure is neither 1 nor negative.
-    #[error("{mark} says neither that a structure follows nor that it is null")]
+    #[error("invalid presence byte {mark} before a nullable structure")]
     PresenceMark {
         /// The byte.
         mark: u8,
@@ -119,7 +119,7 @@ pub enum Violation {
     #[error("more than {DECODED_ELEMENTS_MAX} elements")]
     TooManyElements,
     /// The names exceed [`REPEATED_BYTES_MAX`], when each is counted once for every element below it.
-    #[error("long names apply to too many elements: more than {REPEATED_BYTES_MAX} bytes in all")]
+    #[error("names exceed {REPEATED_BYTES_MAX} bytes when counted once for each element below them")]
     TooManyRepeatedBytes,
     /// More than 16384 unknown tagged fields in all.
     #[error("more than {UNKNOWN_TAGGED_FIELDS_MAX} unknown tagged fields")]

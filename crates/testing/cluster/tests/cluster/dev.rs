@@ -51,7 +51,7 @@ fn killed_nodes_are_started_again_and_a_closed_input_stops_all() {
 
     let mut pids: Vec<Pid> = printed("process ids", 1).split(' ').map(pid).collect();
     kill_process(pids[0], Signal::KILL).unwrap();
-    printed("writes stood still for", 1);
+    printed("writes stalled for", 1);
     pids[0] = pid(&printed("node 1 is ready again, with process id", 1));
     klamm("produce orders second");
 

@@ -63,7 +63,7 @@ impl Connection {
                     other => history.odd(
                         "CONN-2",
                         format!(
-                            "node {node} answered request {correlation}, due was {:?}",
+                            "node {node} answered request {correlation}, expected {:?}",
                             other.map(|(id, _)| id)
                         ),
                     ),

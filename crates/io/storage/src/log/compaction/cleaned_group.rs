@@ -69,7 +69,7 @@ impl CleanedGroup {
         }
         for suffix in [INDEX, TIME_INDEX, TXN_INDEX, LOG] {
             if let Err(error) = files.remove(&files.cleaned_path(base_offset, suffix)) {
-                tracing::debug!(%error, "unfinished compaction output stays until the next start");
+                tracing::debug!(%error, "can't remove unfinished compaction output, the next start removes it");
             }
         }
     }
@@ -184,7 +184,7 @@ pub(crate) fn finish_swaps(files: &LogFiles) -> Result<Vec<String>, LogError> {
         let swap = files.path(base_offset, LOG_SWAP);
         let log = files.path(base_offset, LOG);
         files.fs().rename(&swap, &log).during("rename", &swap)?;
-        tracing::info!(path = %log.display(), "interrupted replacement by a compacted segment finished");
+        tracing::info!(path = %log.display(), "completed the interrupted swap of a compacted segment");
     }
     files.sync_names()?;
     files.names()

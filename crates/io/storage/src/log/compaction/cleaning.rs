@@ -178,7 +178,7 @@ impl Cleaning {
                 return if batch.header.base_offset > self.first_dirty {
                     Ok(false)
                 } else {
-                    Err(self.uncleanable("log.cleaner.dedupe.buffer.size has no room for the keys of one batch"))
+                    Err(self.uncleanable("log.cleaner.dedupe.buffer.size is too small for the keys of one batch"))
                 };
             }
         }
