@@ -254,7 +254,7 @@ const JMX: &[Row] = &[
     Row(
         "kafka_server_brokertopicmetrics_replicationbytesin",
         Meter,
-        "Bytes taken from leaders",
+        "Bytes replicated from leaders",
         Broker(|_, broker| Some(broker.metrics.replicated_bytes.get() as f64)),
     ),
     Row(

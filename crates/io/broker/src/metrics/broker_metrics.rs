@@ -207,7 +207,7 @@ impl BrokerMetrics {
         );
         gauge(
             "klamm_log_cleaner_uncleanable_partitions",
-            "Replicas that compaction has given up until the next start",
+            "Replicas that are no longer compacted after an error",
             &self.uncleanable_partitions,
         );
         for (old, name, gauge) in [
@@ -267,7 +267,7 @@ impl BrokerMetrics {
         );
         counter(
             "klamm_server_replicated_bytes",
-            "Bytes taken from leaders",
+            "Bytes replicated from leaders",
             &self.replicated_bytes,
         );
         counter(
@@ -282,7 +282,7 @@ impl BrokerMetrics {
         );
         counter(
             "klamm_log_cleaner_written_bytes",
-            "Bytes of the segments that took their place",
+            "Bytes of segments that compaction wrote",
             &self.cleaner_written_bytes,
         );
         counter(
@@ -297,7 +297,7 @@ impl BrokerMetrics {
         );
         counter(
             "klamm_server_authorization_refusals",
-            "Operations that the authorizer refused to clients",
+            "Client operations that the authorizer denied",
             &self.authorization_refusals,
         );
         registry.register(

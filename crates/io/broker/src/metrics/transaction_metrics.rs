@@ -55,7 +55,7 @@ impl TransactionMetrics {
         );
         registry.register(
             "load_seconds",
-            "Seconds that loading such a partition took",
+            "Seconds to load a partition of __transaction_state",
             this.load_seconds,
         );
     }
