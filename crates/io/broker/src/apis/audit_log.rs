@@ -51,7 +51,8 @@ impl AuditLog {
                 };
                 tracing::info!(target: TARGET, "{entry}");
                 if lines == LINES_MAX {
-                    tracing::warn!(target: TARGET, lines, "further refusals of this second aren't logged");
+                    tracing::warn!(target: TARGET, lines,
+                        "too many denied operations: no more are logged during this second");
                 }
             }
         }

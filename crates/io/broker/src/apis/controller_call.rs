@@ -131,7 +131,10 @@ pub(super) async fn ask(
 
 /// The error for a controller response of the wrong kind, which would be a bug.
 pub(super) fn mismatched() -> ApiError {
-    ApiError::new(ErrorCode::UnknownServerError, "the controller answered another request")
+    ApiError::new(
+        ErrorCode::UnknownServerError,
+        "the controller's response has the wrong type for this request",
+    )
 }
 
 /// Converts an error code from the controller.

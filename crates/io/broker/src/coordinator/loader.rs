@@ -15,7 +15,7 @@ use super::shard_log::ShardLog;
 #[derive(Debug, Error)]
 pub(super) enum LoadError {
     /// Another broker leads the partition.
-    #[error("the leadership is over")]
+    #[error("this broker no longer leads the partition")]
     LeadershipOver,
     /// The log can't be read.
     #[error("the log cannot be read at offset {at}: {reason}")]

@@ -223,7 +223,8 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         let records = self.shard.on_topics_deleted(&topics);
         if let Err(error) = self.append(&records, None) {
             let partition = self.partition.0;
-            tracing::debug!(topic = Kind::TOPIC, partition, %error, "records about deleted topics not removed, retrying");
+            tracing::debug!(topic = Kind::TOPIC, partition, %error,
+                "failed to remove the coordinator's records of deleted topics, retrying");
             self.state.deleted_topics.lock().extend(topics);
             self.removal_at = Some(Instant::now() + REMOVAL_PAUSE);
         }

@@ -148,7 +148,8 @@ pub(crate) fn load(
     // shutdown is complete.
     let is_copy = !last_end.clean && directory.is_copy()?;
     if is_copy {
-        tracing::warn!(path = %directory.path().display(), "this is a copy of a data directory in use: it counts as unclean");
+        tracing::warn!(path = %directory.path().display(),
+            "this data directory was copied while it was in use: assuming an unclean shutdown");
     }
     let mut loaded = LoadedDirectory {
         // Without an incarnation file, the clean-shutdown marker doesn't prove that the data is complete. A wiped

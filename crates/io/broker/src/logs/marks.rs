@@ -62,7 +62,9 @@ impl LogManager {
         if let Ok(directory) = self.open_directory(at)
             && let Err(error) = directory.remove_incarnation()
         {
-            tracing::warn!(%error, "the incarnation could not be removed: the next start may not notice that another data directory has lost writes");
+            tracing::warn!(%error,
+                "the incarnation file could not be removed: the next start may not notice that another data \
+                 directory has lost writes");
         }
     }
 }

@@ -86,7 +86,8 @@ impl LogManager {
             && !self.awaits_rewriting(at)
             && let Err(error) = self.catch_up(at)
         {
-            tracing::warn!(path = %self.path(at).display(), %error, "the directory's incarnation could not be written: the next start counts as unclean");
+            tracing::warn!(path = %self.path(at).display(), %error,
+                "the incarnation file could not be written: the next start assumes an unclean shutdown");
         }
     }
 

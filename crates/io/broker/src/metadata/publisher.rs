@@ -29,7 +29,7 @@ pub trait ImageListener: std::fmt::Debug + Send + Sync + 'static {
 #[derive(Debug, Error)]
 pub enum PublishError {
     /// Records are missing before the batch.
-    #[error("the batch starts at {batch}, the image is at {image}")]
+    #[error("the metadata batch starts at offset {batch}, but the image is at offset {image}")]
     Gap {
         /// The batch's base offset.
         batch: MetadataOffset,

@@ -172,7 +172,7 @@ impl Connection {
                 }
                 () = async { drop(self.client.pending_append.lock().await) }, if is_appending => continue,
                 () = stopped(&mut shutdown), if open => {
-                    closing = Some(End::Quiet("this node stops"));
+                    closing = Some(End::Quiet("this node is stopping"));
                     continue;
                 }
                 () = sleep_until(last_active + self.settings.max_idle), if in_flight.is_empty() => {

@@ -55,7 +55,7 @@ pub enum PushError {
     #[error(transparent)]
     Refused(#[from] PushRefusal),
     /// This replica isn't a follower.
-    #[error("this replica does not follow")]
+    #[error("this replica is not a follower")]
     NotFollower,
     /// A damaged batch arrived. Nothing was written.
     #[error("a pushed batch is invalid: {0}")]

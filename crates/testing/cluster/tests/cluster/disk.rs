@@ -92,8 +92,7 @@ fn a_node_that_may_open_no_more_files_refuses_records_for_as_long_and_stays() {
         ..getrlimit(Resource::Nofile)
     };
     let before = prlimit(pid, Resource::Nofile, few).unwrap();
-    node.wait_for_log("the system refuses files or memory to this process", 30)
-        .unwrap();
+    node.wait_for_log("out of file descriptors or memory", 30).unwrap();
     prlimit(pid, Resource::Nofile, before).unwrap();
 
     load.wait_for_acks(500, 30).unwrap();

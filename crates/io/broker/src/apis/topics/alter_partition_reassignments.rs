@@ -25,7 +25,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let body: AlterPartitionReassignmentsRequest = decode(&header, request.body)?;
     let count: usize = body.topics.iter().map(|topic| topic.partitions.len()).sum();
     let outcome = if count > PARTITIONS_MAX {
-        let message = format!("{count} partitions at once, more than {PARTITIONS_MAX}");
+        let message = format!("the request has {count} partitions, more than the limit of {PARTITIONS_MAX}");
         Err(ApiError::new(ErrorCode::PolicyViolation, message))
     } else {
         let asked = Request::AlterPartitionReassignments(to_control_request(&body));

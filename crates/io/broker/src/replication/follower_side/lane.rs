@@ -412,12 +412,14 @@ impl LaneTask {
                 true
             }
             Err(PushError::Refused(refusal)) => {
-                tracing::debug!(id = %partition.id(), %refusal, "following again after a refused push");
+                tracing::debug!(id = %partition.id(), %refusal,
+                    "restarting replication after refusing the leader's batches");
                 self.follow(partition.id(), tx).await
             }
             Err(PushError::DiskFull) => {
                 // The replica stops following, so that the leader removes it from the ISR.
-                tracing::debug!(id = %partition.id(), "the log directory is full: not following until there is space");
+                tracing::debug!(id = %partition.id(),
+                    "the log directory is full: replication pauses until there is space");
                 if let Some(followed) = self.followed.get_mut(&partition.id()) {
                     followed.lacks_room = true;
                 }
@@ -437,7 +439,7 @@ impl LaneTask {
             return;
         };
         let code = ErrorCode::from_code(i16::try_from(refused.error_code).unwrap_or(-1));
-        tracing::debug!(%id, %code, message = refused.message, "follow refused");
+        tracing::debug!(%id, %code, message = refused.message, "the leader refused the replication request");
         self.retry(id);
     }
 

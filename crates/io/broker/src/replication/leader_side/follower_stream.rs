@@ -243,7 +243,7 @@ impl FollowerStream {
             self.in_flight.fetch_add(length, Ordering::AcqRel);
             if length > self.largest_batch {
                 tracing::warn!(id = %partition.id(), replica = %self.replica, bytes = length,
-                    "the follower's release can't accept such a large batch: upgrade it, until then it doesn't replicate this partition");
+                    "a batch is too large for the follower's release: upgrade the follower to resume replication");
                 self.follows.lock().remove(follow);
                 partition.on_unfollow(&**self, follow);
                 continue;
@@ -448,7 +448,11 @@ impl ReplicationServer {
                     log_start_offset: at.0,
                 })
             }
-            FollowReply::NotLeader => refused(follow_id, ErrorCode::NotLeaderOrFollower, "this broker does not lead"),
+            FollowReply::NotLeader => refused(
+                follow_id,
+                ErrorCode::NotLeaderOrFollower,
+                "this broker isn't the leader",
+            ),
             FollowReply::Refused(refusal) => refused(follow_id, code_of(&refusal), &refusal.to_string()),
         };
         stream.follows.lock().remove(FollowId(follow_id));
