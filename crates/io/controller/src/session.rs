@@ -349,7 +349,7 @@ impl Controller {
         let is_news = !heartbeat.full_replicas.iter().all(is_known) || heartbeat.not_full_replicas.iter().any(is_known);
         if is_news && image.level() >= Level::BROKER_MARKS {
             let (full, not_full) = (heartbeat.full_replicas.len(), heartbeat.not_full_replicas.len());
-            tracing::info!(%broker, full, not_full, "the broker's set of full replicas changed");
+            tracing::info!(%broker, full, not_full, "the broker's set of replicas on full disks changed");
             let request = ReplicasFullRequest {
                 broker_id: broker.0,
                 broker_epoch: epoch.0,

@@ -249,7 +249,7 @@ fn failure(error: &WriteError) -> WriteFailure {
         // Another controller has written in between. The caller retries, and the request is decided on the new image.
         WriteError::Refused { .. } => WriteFailure::NotActive,
         WriteError::TooLarge { .. } | WriteError::Invalid(_) => {
-            tracing::warn!(%error, "failed to write a batch");
+            tracing::warn!(%error, "failed to write a batch of metadata records");
             WriteFailure::NotActive
         }
         // The quorum itself reports the fatal error (unless the node is stopping), so it isn't logged here.

@@ -16,7 +16,7 @@ pub enum DirectoryRefusal {
     #[error(transparent)]
     Files(#[from] DirectoryError),
     /// `meta.properties` is damaged.
-    #[error("{0}: correct the file. node.id is this node's, cluster.id is as on the other nodes")]
+    #[error("{0}: correct the file. It needs this node's node.id and the same cluster.id as the other nodes")]
     Damaged(String),
     /// The directory holds the data of another node.
     #[error(
@@ -48,8 +48,8 @@ pub enum DirectoryRefusal {
     },
     /// Two directories of one node belong to two clusters.
     #[error(
-        "{first} belongs to cluster {first_cluster}, {second} to cluster {second_cluster}: a node's directories are of one \
-         cluster; move or empty the wrong one",
+        "{first} belongs to cluster {first_cluster}, {second} to cluster {second_cluster}. A node's directories must \
+         belong to one cluster: move or empty the wrong one",
         first = first.join("meta.properties").display(), second = second.join("meta.properties").display()
     )]
     TwoClusters {
@@ -90,8 +90,8 @@ pub enum DirectoryRefusal {
     },
     /// The metadata log has another cluster id than the `meta.properties` of the directory that contains it.
     #[error(
-        "{log} belongs to cluster {log_cluster}, {file} to cluster {directory_cluster}: a node's directories are of one cluster; \
-         move the wrong one away",
+        "{log} belongs to cluster {log_cluster}, {file} to cluster {directory_cluster}. A node's directories must \
+         belong to one cluster: move the wrong one away",
         log = log.display(), file = directory.join("meta.properties").display()
     )]
     MetadataLogOfOtherCluster {

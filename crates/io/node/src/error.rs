@@ -40,8 +40,8 @@ pub enum NodeError {
     Logs(#[from] LogManagerError),
     /// No controller has accepted the broker's registration.
     #[error(
-        "the broker could not register with a controller within {} ms, initial.broker.registration.timeout.ms: start the \
-         controllers, or check controller.quorum.voters and controller.quorum.bootstrap.servers",
+        "the broker could not register with a controller within {} ms (initial.broker.registration.timeout.ms): \
+         start the controllers, or check controller.quorum.voters and controller.quorum.bootstrap.servers",
         .0.as_millis()
     )]
     NotRegistered(Duration),

@@ -29,7 +29,8 @@ pub struct PeerIdentity {
 pub enum PeerRefusal {
     /// The peer belongs to another cluster.
     #[error(
-        "node {node} belongs to cluster {theirs}, but this node to cluster {ours}: correct the addresses of one of them, or start it with an empty data directory"
+        "node {node} belongs to cluster {theirs}, but this node to cluster {ours}: correct the addresses of the \
+         misconfigured node, or start it with an empty data directory"
     )]
     OtherCluster {
         /// The caller.

@@ -55,13 +55,13 @@ impl Matched {
             AppendEntriesResponse::Success => last,
             AppendEntriesResponse::PartialSuccess(upto) => {
                 if !was_sent(request, upto.as_ref()) {
-                    return Err("entries that weren't sent are acknowledged");
+                    return Err("the member acknowledged entries that weren't sent");
                 }
                 *upto
             }
             AppendEntriesResponse::Conflict => {
                 let Some(previous) = request.prev_log_id else {
-                    return Err("the beginning of the log is in conflict");
+                    return Err("the member reported a conflict before the first entry");
                 };
                 if known.is_some_and(|known| previous.index <= known) {
                     if !self.may_revert(target) {

@@ -9,9 +9,7 @@ pub enum QuorumError {
     #[error("metadata log directory: {0}")]
     Io(#[from] std::io::Error),
     /// Another process has locked the directory.
-    #[error(
-        "{0} is in use by another process: one node, one process; stop the other one, or give this one its own log.dirs"
-    )]
+    #[error("{0} is in use by another process: stop that process, or give this node its own log.dirs")]
     InUse(String),
     /// The directory belongs to another cluster than the configured one.
     #[error(
@@ -60,7 +58,7 @@ pub enum WriteError {
     #[error("leadership was lost before the entry was committed, so its outcome is unknown")]
     Unknown,
     /// The entry was committed, but the image had another offset by then. No node applied it.
-    #[error("decided on offset {decided_on}, but the image was at {actual}")]
+    #[error("the records are based on metadata offset {decided_on}, but the image was at {actual}")]
     Refused {
         /// The offset of the metadata image from which the records were computed.
         decided_on: MetadataOffset,
@@ -69,7 +67,7 @@ pub enum WriteError {
     },
     /// The records can't be applied to the image that they were decided on, which is a bug in the decision. Nothing was
     /// appended.
-    #[error("the records do not fit the image: {0}")]
+    #[error("the records can't be applied to the metadata image: {0}")]
     Invalid(String),
     /// The records exceed the size limit of an entry. Nothing was appended.
     #[error("{size} bytes of records do not fit into one entry of at most {limit}")]
@@ -107,7 +105,7 @@ pub enum MembershipError {
     /// The node asks to join with a new directory id, but a process with its previous directory id still answers.
     #[error(
         "node {node} has the new directory id {new}, but a process with directory id {live} was alive a moment ago. \
-         The node joins when that process is gone. If this message stays, two processes run with node.id={node}: \
+         The node joins when that process is gone. If this message persists, two processes run with node.id={node}: \
          stop one of them"
     )]
     StillAlive {
@@ -153,8 +151,8 @@ pub enum MembershipError {
     },
     /// The change would leave the quorum without a majority that answers.
     #[error(
-        "the quorum would then need {needed} of {voters} voters, but only {alive} answer, not {silent}: start the \
-         missing ones, or remove them first"
+        "the quorum would then need {needed} of {voters} voters, but only {alive} answer (no answer from {silent}): \
+         start the missing ones, or remove them first"
     )]
     WouldLoseMajority {
         /// Number of voters after the change.

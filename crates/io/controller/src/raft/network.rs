@@ -244,7 +244,7 @@ impl Peer {
     /// Reports a learner's higher term to [`LearnerTerms`]. If openraft knew it, the leader would step down at once.
     fn refused_by_learner(&self, vote: &Vote) -> RPCError<TypeConfig> {
         self.wire.learner_terms.report(self.target, vote.leader_id.term);
-        Self::implausible("a higher vote of a member that isn't a voter")
+        Self::implausible("a member that isn't a voter reported a higher vote")
     }
 
     async fn ask_vote(
@@ -277,7 +277,7 @@ impl Peer {
                     last_log_id: response.last_log_id.map(log_id_from),
                 })
             }
-            (_, true) => Err(Self::malformed("not a vote")),
+            (_, true) => Err(Self::malformed("expected a Vote response")),
         }
     }
 
@@ -298,7 +298,7 @@ impl Peer {
                 .await
             {
                 Ok((Reply::SnapshotChunk(response), by_voter)) => return Ok((response, by_voter)),
-                Ok(_) => return Err(Self::malformed("not an answer to a chunk").into()),
+                Ok(_) => return Err(Self::malformed("expected a SnapshotChunk response").into()),
                 // The receiver keeps its position, so the same chunk can be sent again.
                 Err(RPCError::Timeout(_)) if attempt < attempts => attempt += 1,
                 Err(error) => return Err(error.into()),
@@ -336,7 +336,7 @@ impl Peer {
                 return Ok(SnapshotResponse::new(theirs));
             }
             if install && response.next_position >= file.length {
-                return Err(Self::malformed("snapshot neither installed nor wanted").into());
+                return Err(Self::malformed("the snapshot is complete, but wasn't installed").into());
             }
             position = response.next_position;
             if !resumption.goes_on(position, CHUNK_BYTES as u64) {
@@ -371,7 +371,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             .call(RPCTypes::AppendEntries, Call::Append(request), deadline)
             .await?
         else {
-            return Err(Self::malformed("not an answer to an append"));
+            return Err(Self::malformed("expected an Append response"));
         };
         let answer = match response.outcome() {
             proto::append_response::Outcome::Success => AppendEntriesResponse::Success,
@@ -449,7 +449,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
                 expected: req.last_log_id().copied(),
                 actual: None,
             })),
-            _ => Err(Self::malformed("not an answer to a transfer")),
+            _ => Err(Self::malformed("expected a TransferLeader response")),
         }
     }
 }

@@ -101,7 +101,7 @@ impl Node {
         if request.to != 0 && !addressed {
             return Err(RequestRefusal(
                 Reason::WrongMember,
-                format!("this is {}", self.wire.member),
+                format!("the request is for another member, this is {}", self.wire.member),
             ));
         }
         let recoveries = request.recoveries;
@@ -132,7 +132,7 @@ impl Node {
             Call::Vote(_) | Call::PreVote(_) | Call::Append(_) | Call::SnapshotChunk(_) | Call::TransferLeader(_) => {
                 let cluster_id = cluster_id.ok_or(Malformed("the request has no cluster id"))?;
                 if !addressed {
-                    return Err(Malformed("the request has no addressee").into());
+                    return Err(Malformed("the request has no recipient").into());
                 }
                 if recoveries < self.wire.identity.recoveries() {
                     let message = format!("the metadata quorum was recovered without {from}");
@@ -162,7 +162,7 @@ impl Node {
             Call::Append(request) => self.append(request).await,
             Call::SnapshotChunk(chunk) => self.snapshot_chunk(chunk).await,
             Call::TransferLeader(request) => self.transfer_leader(request, from).await,
-            Call::Identify(_) | Call::Join(_) | Call::Replace(_) => Err(Malformed("not a call of Raft").into()),
+            Call::Identify(_) | Call::Join(_) | Call::Replace(_) => Err(Malformed("not a Raft request").into()),
         }
     }
 

@@ -178,8 +178,8 @@ pub(super) fn check_history(log: &LogStore, snapshots: &Snapshots) -> Result<(),
         .map_or(0, |snapshot| crate::raft::files::snapshots::last_index(&snapshot.meta));
     if newest < purged.index {
         return Err(QuorumError::Raft(format!(
-            "the log begins after index {}, but no whole snapshot reaches that far (the newest: {newest}); empty the \
-             metadata log directory, so that the node joins the quorum again as a new voter, from the others",
+            "the log begins after index {}, but no intact snapshot reaches that index (the newest ends at {newest}): \
+             empty the metadata log directory, so that the node joins as a new voter and copies the metadata",
             purged.index
         )));
     }

@@ -118,7 +118,8 @@ impl StateMachine {
     fn replay(&mut self, log_id: &LogId, proposal: &Proposal) -> io::Result<Outcome> {
         let base_offset = self.image.offset();
         if proposal.decided_on != base_offset {
-            tracing::debug!(decided_on = %proposal.decided_on, offset = %base_offset, "refused records of another offset");
+            tracing::debug!(decided_on = %proposal.decided_on, offset = %base_offset,
+                "skipped records that are based on another metadata offset");
             return Ok(Outcome::Refused(base_offset));
         }
         let broken = |error: &dyn std::fmt::Display| {

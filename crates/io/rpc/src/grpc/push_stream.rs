@@ -85,7 +85,7 @@ impl Received {
         let length = u32::from_be_bytes(length) as usize;
         if compressed != 0 || length > PUSHES_BYTES {
             return Err(Status::out_of_range(format!(
-                "the message has {length} bytes, or is compressed"
+                "the message is compressed or too large ({length} bytes)"
             )));
         }
         if self.length < PREFIX_BYTES + length {

@@ -177,8 +177,8 @@ impl Identity {
         let ours = self.recoveries();
         (holds_data && theirs > ours).then(|| {
             format!(
-                "the metadata quorum was recovered without node {} (`klamm quorum recover`), so what {} holds is no longer \
-                 part of it; empty that directory, so that the node joins the recovered quorum as a new voter",
+                "the metadata quorum was recovered without node {} (`klamm quorum recover`), so the metadata in {} \
+                 is obsolete: empty that directory, so that the node joins the recovered quorum as a new voter",
                 self.node_id,
                 self.directory.display()
             )
@@ -215,8 +215,9 @@ impl Identity {
         };
         own.filter(|own| own != offered).map(|own| {
             format!(
-                "node {} belongs to cluster {own} ({}), the other side to cluster {offered}; set cluster.id and the quorum's \
-                 addresses to one cluster, or empty the data directories of the node that is to change over",
+                "node {} belongs to cluster {own} ({}), but its peer belongs to cluster {offered}. Correct \
+                 cluster.id and the quorum's addresses, or empty the data directories of the node that should change \
+                 clusters",
                 self.node_id,
                 self.directory.display()
             )

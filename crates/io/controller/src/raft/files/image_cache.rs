@@ -115,7 +115,7 @@ fn read(path: &Path) -> io::Result<Option<(SnapshotMeta, MetadataImage)>> {
     }
     let encoded = database
         .get(META)?
-        .ok_or_else(|| io::Error::other("image cache without meta"))?;
+        .ok_or_else(|| io::Error::other("the image cache has no snapshot header"))?;
     let crc = crc32c::crc32c_append(crc, &encoded);
     if mark.as_ref() != crc.to_be_bytes() {
         return Err(io::Error::other("image cache: checksum mismatch"));

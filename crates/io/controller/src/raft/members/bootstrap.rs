@@ -429,8 +429,9 @@ impl Node {
         }
         if let Some(cluster) = &self.config.registered_in {
             return Err(format!(
-                "the log directories of node {} hold data of cluster {cluster}, but every listed controller is blank, and a \
-                 new cluster would not know that data: restore the metadata log directories, or empty the log directories",
+                "the log directories of node {} hold data of cluster {cluster}, but no listed controller has \
+                 metadata. A new cluster would not know these logs: restore the metadata log directories, or empty \
+                 the log directories",
                 self.node_id()
             ));
         }
@@ -458,7 +459,7 @@ impl Node {
         match self.raft.initialize(founders).await {
             Ok(()) => Ok(()),
             // Another founder's vote request arrived first, so a cluster exists. The next attempt joins it.
-            Err(error) => Err(format!("failed to found the cluster: {error}")),
+            Err(error) => Err(format!("failed to create the cluster: {error}")),
         }
     }
 }
@@ -469,7 +470,7 @@ fn describe_missing(answers: &Answers) -> String {
         .iter()
         .filter_map(|(address, answer)| match answer {
             Answer::Silent(why) => Some(format!("{address} ({why})")),
-            Answer::Blank(_) => Some(format!("{address} (its disk is blank)")),
+            Answer::Blank(_) => Some(format!("{address} (has no metadata)")),
             Answer::ThisNode | Answer::Cluster(_) => None,
         })
         .collect();

@@ -147,7 +147,7 @@ impl Node {
             Ok(answered)
         } else {
             Err(unreachable(format!(
-                "at {} node {} answers with directory id {}",
+                "the address {} belongs to node {} with directory id {}",
                 self.wire.address_of(member),
                 answered.node_id,
                 answered.directory_id
