@@ -1,8 +1,9 @@
 //! The table of the requests that a [`GroupShard`] decides, each with its response.
 //!
 //! To add one:
-//! - a file in `shard/` with the request, the response (a [`CoordinatorResponse`]) and the decision;
-//! - its lines in `shard/mod.rs`, and a row here;
+//! - a file with the request, the response (a [`CoordinatorResponse`]) and the decision. It belongs in `shard/`, or in
+//!   its folder `classic/`, `consumer/` or `offsets/`;
+//! - its lines in that folder's `mod.rs` and in `shard/mod.rs`, and a row here;
 //! - the API's handler in the broker. The broker's coordinator needs no change.
 
 use types::{ErrorCode, TimestampMs};

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use types::ErrorCode;
 
 use super::GroupShard;
-use super::consumer_draft::Draft;
+use super::consumer::Draft;
 use crate::group::record::RecordKey;
 use crate::{CoordinatorRecord, CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
 

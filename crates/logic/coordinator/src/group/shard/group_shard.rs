@@ -7,10 +7,10 @@
 //!   Every committed or pending offset has a group.
 //! - SHARD-3: every parked token gets exactly one reply, and no token is parked twice.
 //! - SHARD-4: members of a Stable group have exactly the assignment of the group's last record, of the same generation.
-//! - SHARD-5 to SHARD-8 are in `classic/classic_group.rs`.
+//! - SHARD-5 to SHARD-8 are in `group/classic/classic_group.rs`.
 //! - SHARD-9: the shard's timer never runs out later than the timer of any group.
 //! - SHARD-10: an id belongs to a classic group or to a consumer group, never to both.
-//! - CGR-1 to CGR-4 are in `consumer/consumer_group.rs`.
+//! - CGR-1 to CGR-4 are in `group/consumer/consumer_group.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,49 +1,37 @@
 //! A shard of groups: its state, replay, and one file per operation with its request and response.
+//!
+//! Operations on groups of both protocols are here. The others are in `classic/`, `consumer/` and `offsets/`.
 
-mod classic_member;
-mod complete_transaction;
-mod consumer_draft;
-mod consumer_group_describe;
-mod consumer_group_heartbeat;
-mod consumer_place;
-mod consumer_replay;
-mod consumer_request;
-mod consumer_tick;
+mod classic;
+mod consumer;
 mod delete_groups;
 mod describe_group;
 mod group_progress;
 mod group_shard;
-mod heartbeat;
 mod invariants;
-mod join_group;
-mod leave_group;
 mod lifecycle;
 mod list_groups;
-mod migration;
-mod offset_commit;
-mod offset_delete;
-mod offset_expiry;
-mod offset_fetch;
+mod offsets;
 mod replay;
-mod static_member;
-mod sync_group;
 mod tick;
-mod txn_offset_commit;
 
-pub use complete_transaction::CompleteTransactionResponse;
-pub use consumer_group_describe::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribedConsumer};
-pub use consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
+pub use classic::{
+    HeartbeatRequest, HeartbeatResponse, JoinGroupMember, JoinGroupRequest, JoinGroupResponse, JoinProtocol,
+    LeaveGroupRequest, LeaveGroupResponse, LeavingMember, LeftMember, MemberAssignment, SyncGroupRequest,
+    SyncGroupResponse, new_member_id,
+};
+pub use consumer::{
+    ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, ConsumerGroupHeartbeatRequest,
+    ConsumerGroupHeartbeatResponse, DescribedConsumer,
+};
 pub use delete_groups::DeleteGroupsResponse;
 pub use describe_group::{DescribeGroupRequest, DescribeGroupResponse, DescribedMember};
 pub use group_progress::{GroupProgress, GroupProgressResponse};
 pub use group_shard::GroupShard;
-pub use heartbeat::{HeartbeatRequest, HeartbeatResponse};
 pub use invariants::BrokenInvariant;
-pub use join_group::{JoinGroupMember, JoinGroupRequest, JoinGroupResponse, JoinProtocol, new_member_id};
-pub use leave_group::{LeaveGroupRequest, LeaveGroupResponse, LeavingMember, LeftMember};
 pub use list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
-pub use offset_commit::{OffsetCommitRequest, OffsetCommitResponse, OffsetToCommit, PartitionResult};
-pub use offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
-pub use offset_fetch::{FetchedOffset, OffsetFetchRequest, OffsetFetchResponse, Stability, TopicPartitions};
-pub use sync_group::{MemberAssignment, SyncGroupRequest, SyncGroupResponse};
-pub use txn_offset_commit::TxnOffsetCommitResponse;
+pub use offsets::{
+    CompleteTransactionResponse, FetchedOffset, OffsetCommitRequest, OffsetCommitResponse, OffsetDeleteRequest,
+    OffsetDeleteResponse, OffsetFetchRequest, OffsetFetchResponse, OffsetToCommit, PartitionResult, Stability,
+    TopicPartitions, TxnOffsetCommitResponse,
+};

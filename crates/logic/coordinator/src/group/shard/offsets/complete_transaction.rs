@@ -2,8 +2,8 @@
 
 use types::{ErrorCode, ProducerId};
 
-use super::GroupShard;
 use crate::CoordinatorResponse;
+use crate::group::shard::GroupShard;
 
 /// The response to a marker, after the shard has replayed it and the log has committed it (KAFKA-17507).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -17,7 +17,7 @@ impl CoordinatorResponse for CompleteTransactionResponse {
 
 impl GroupShard {
     /// Commits or drops the producer's pending offsets.
-    pub(super) fn complete_transaction(&mut self, producer: ProducerId, committed: bool) {
+    pub(in crate::group::shard) fn complete_transaction(&mut self, producer: ProducerId, committed: bool) {
         let mut group_ids = Vec::new();
         for (group_id, partition, offset) in self.pending_offsets.complete(producer, committed) {
             if let Some(offset) = offset {

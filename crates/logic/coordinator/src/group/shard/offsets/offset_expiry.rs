@@ -13,11 +13,11 @@ use std::borrow::Cow;
 
 use types::{TimestampMs, TopicName};
 
-use super::GroupShard;
-use super::consumer_draft::Draft;
 use crate::group::classic::{ClassicGroup, GroupId};
 use crate::group::consumer::ConsumerGroup;
 use crate::group::record::{CommittedOffset, RecordKey};
+use crate::group::shard::GroupShard;
+use crate::group::shard::consumer::Draft;
 use crate::{CoordinatorRecord, GroupState};
 
 /// The most tombstones in one round of expiry, so that each append stays small. The next round follows after 1 ms.
@@ -25,7 +25,7 @@ const MAX_TOMBSTONES: usize = 2_000;
 
 impl GroupShard {
     /// Writes tombstones for expired offsets, and sets the time of the next round.
-    pub(super) fn expire_offsets(&mut self, now: TimestampMs, records: &mut Vec<CoordinatorRecord>) {
+    pub(in crate::group::shard) fn expire_offsets(&mut self, now: TimestampMs, records: &mut Vec<CoordinatorRecord>) {
         let limit = records.len() + MAX_TOMBSTONES;
         for group in self.groups.values() {
             if records.len() >= limit {

@@ -2,8 +2,8 @@
 
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName};
 
-use super::GroupShard;
 use crate::group::record::{CommittedOffset, RecordKey};
+use crate::group::shard::GroupShard;
 use crate::{CoordinatorRecord, CoordinatorResponse, GroupEffects, ReplyToken};
 
 /// Some partitions of a topic.

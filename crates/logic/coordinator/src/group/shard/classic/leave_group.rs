@@ -2,9 +2,9 @@
 
 use types::{ErrorCode, TimestampMs};
 
-use super::GroupShard;
 use crate::group::classic::{ClassicGroup, Turn};
 use crate::group::consumer::ClusterView;
+use crate::group::shard::GroupShard;
 use crate::{CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
 
 /// A member to remove.

@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 
 use types::{ErrorCode, TimestampMs};
 
-use super::GroupShard;
 use super::classic_member::{by_id, by_name, embedded};
 use super::consumer_draft::Draft;
 use crate::group::classic::{CONSUMER, ClassicGroup, Member};
@@ -16,6 +15,7 @@ use crate::group::record::{
     Assignment, ClassicMember, CurrentAssignment, GroupEpoch, HeldPartitions, MemberState, MemberSubscription,
     RecordKey,
 };
+use crate::group::shard::GroupShard;
 use crate::{CoordinatorRecord, GroupEffects, JoinGroupResponse, SyncGroupResponse};
 
 impl GroupShard {

@@ -7,17 +7,17 @@ use std::sync::Arc;
 
 use types::{ErrorCode, TimestampMs};
 
-use super::GroupShard;
 use super::consumer_draft::Draft;
 use super::consumer_group_heartbeat::Refusal;
 use super::consumer_place::replace;
-use super::join_group::FIRST_VERSION_REQUIRING_MEMBER_ID;
 use crate::group::classic::CONSUMER;
 use crate::group::consumer::{
     AWAY, ClusterView, ConsumerGroup, ConsumerMember, EmbeddedSubscription, NamedPartitions, decode_subscription,
     encode_assignment,
 };
 use crate::group::record::{Assignment, ClassicMember, HeldPartitions, MemberState};
+use crate::group::shard::GroupShard;
+use crate::group::shard::classic::FIRST_VERSION_REQUIRING_MEMBER_ID;
 use crate::group::undo::Undo;
 use crate::{
     GroupEffects, HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, LeaveGroupResponse,
@@ -26,7 +26,7 @@ use crate::{
 
 impl GroupShard {
     /// Joins a classic member to a consumer group that has members.
-    pub(super) fn join_consumer_group(
+    pub(in crate::group::shard) fn join_consumer_group(
         &mut self,
         now: TimestampMs,
         token: ReplyToken,
@@ -143,7 +143,7 @@ impl GroupShard {
     }
 
     /// Sends a classic member its assignment.
-    pub(super) fn sync_consumer_group(
+    pub(in crate::group::shard) fn sync_consumer_group(
         &mut self,
         now: TimestampMs,
         token: ReplyToken,
@@ -222,7 +222,7 @@ impl GroupShard {
     ///
     /// # Errors
     /// REBALANCE_IN_PROGRESS while the member must join again.
-    pub(super) fn heartbeat_consumer_group(
+    pub(in crate::group::shard) fn heartbeat_consumer_group(
         &mut self,
         now: TimestampMs,
         request: &HeartbeatRequest,
@@ -265,7 +265,7 @@ impl GroupShard {
     }
 
     /// Removes classic members: they leave, or an administrator removes them.
-    pub(super) fn leave_consumer_group(
+    pub(in crate::group::shard) fn leave_consumer_group(
         &mut self,
         now: TimestampMs,
         token: ReplyToken,

@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use types::{ErrorCode, TimestampMs, TopicName};
 
-use super::GroupShard;
 use super::consumer_draft::Draft;
 use super::consumer_group_describe::all_held;
 use super::consumer_place::find_member;
@@ -16,6 +15,7 @@ use crate::group::consumer::{
     next_assignment,
 };
 use crate::group::record::{Assignment, CurrentAssignment, GroupEpoch, HeldPartitions, MemberState, RecordKey};
+use crate::group::shard::GroupShard;
 use crate::group::undo::Undo;
 use crate::{CoordinatorRecord, CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
 

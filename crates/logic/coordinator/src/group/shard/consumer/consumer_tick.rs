@@ -5,15 +5,15 @@ use std::borrow::Cow;
 
 use types::TimestampMs;
 
-use super::GroupShard;
 use super::consumer_draft::Draft;
 use crate::CoordinatorRecord;
 use crate::group::consumer::{ClusterView, ConsumerDue, ConsumerGroup, ConsumerTimers};
 use crate::group::record::MemberState;
+use crate::group::shard::GroupShard;
 
 impl GroupShard {
     /// Removes the members whose timers have run out. The records fit into one batch.
-    pub(super) fn tick_consumer_group(
+    pub(in crate::group::shard) fn tick_consumer_group(
         &mut self,
         now: TimestampMs,
         group_id: &str,
@@ -61,7 +61,12 @@ impl GroupShard {
     }
 
     /// Restores the timers after the group's records were refused.
-    pub(super) fn restore_consumer_timers(&mut self, now: TimestampMs, group_id: &str, cluster: &dyn ClusterView) {
+    pub(in crate::group::shard) fn restore_consumer_timers(
+        &mut self,
+        now: TimestampMs,
+        group_id: &str,
+        cluster: &dyn ClusterView,
+    ) {
         let session_timeout_ms = self.consumer_session_timeout_ms(group_id, cluster);
         if let Some(group) = self.consumer_groups.get(group_id) {
             let timers = self.consumer_timers.entry(group.id.clone()).or_default();
@@ -76,7 +81,7 @@ impl GroupShard {
 
     /// Starts the timers after loading. Every member gets a full session, and a full rebalance timeout if it is
     /// revoking partitions.
-    pub(super) fn start_consumer_timers(&mut self, now: TimestampMs, cluster: &dyn ClusterView) {
+    pub(in crate::group::shard) fn start_consumer_timers(&mut self, now: TimestampMs, cluster: &dyn ClusterView) {
         for (group_id, group) in &self.consumer_groups {
             let session_timeout_ms = self.consumer_session_timeout_ms(group_id, cluster);
             let timers = self.consumer_timers.entry(group_id.clone()).or_default();

@@ -1,16 +1,20 @@
 //! Replays records of the consumer protocol. After compaction the keys may come in any order, and only the last record
 //! of each key counts.
 
-use super::GroupShard;
 use crate::encoding::RecordError;
 use crate::group::consumer::ConsumerGroup;
 use crate::group::record::{
     CurrentAssignment, GroupEpoch, MemberSubscription, RecordKey, ResolvedPattern, TargetEpoch, decode_target,
 };
+use crate::group::shard::GroupShard;
 
 impl GroupShard {
     /// Applies a record of a consumer group. The caller handles all other kinds.
-    pub(super) fn replay_consumer(&mut self, key: RecordKey, value: Option<&[u8]>) -> Result<(), RecordError> {
+    pub(in crate::group::shard) fn replay_consumer(
+        &mut self,
+        key: RecordKey,
+        value: Option<&[u8]>,
+    ) -> Result<(), RecordError> {
         match key {
             RecordKey::ConsumerGroup { group_id } => match value.map(GroupEpoch::decode).transpose()? {
                 Some(epoch) => self.consumer_group_mut(&group_id).epoch = epoch,

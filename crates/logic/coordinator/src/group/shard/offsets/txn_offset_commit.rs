@@ -3,8 +3,8 @@
 
 use types::{ErrorCode, TimestampMs};
 
-use super::GroupShard;
 use super::offset_commit::Committer;
+use crate::group::shard::GroupShard;
 use crate::{ClusterView, CoordinatorResponse, GroupEffects, OffsetCommitRequest, OffsetCommitResponse, ReplyToken};
 
 /// Since this version producers know `GROUP_ID_NOT_FOUND` and `STALE_MEMBER_EPOCH` (KIP-1319).

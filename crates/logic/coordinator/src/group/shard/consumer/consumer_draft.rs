@@ -14,13 +14,13 @@ use crate::group::record::{
 };
 
 /// The group after the changes, with the records for them.
-pub(super) struct Draft<'a> {
+pub(in crate::group::shard) struct Draft<'a> {
     pub(super) group: Cow<'a, ConsumerGroup>,
-    pub(super) records: Vec<CoordinatorRecord>,
+    pub(in crate::group::shard) records: Vec<CoordinatorRecord>,
 }
 
 impl<'a> Draft<'a> {
-    pub(super) fn new(group: Cow<'a, ConsumerGroup>) -> Self {
+    pub(in crate::group::shard) fn new(group: Cow<'a, ConsumerGroup>) -> Self {
         Self {
             group,
             records: Vec::new(),
@@ -172,7 +172,7 @@ impl<'a> Draft<'a> {
     }
 
     /// Removes the group with all its records.
-    pub(super) fn remove_group(&mut self) {
+    pub(in crate::group::shard) fn remove_group(&mut self) {
         let members: Vec<String> = self.group.members.keys().cloned().collect();
         for member_id in members {
             self.remove_member(&member_id);

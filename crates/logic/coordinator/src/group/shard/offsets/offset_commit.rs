@@ -4,10 +4,10 @@
 
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicName};
 
-use super::GroupShard;
 use crate::encoding::MAX_STRING_BYTES;
 use crate::group::consumer::{ClusterView, ConsumerGroup, ConsumerMember};
 use crate::group::record::{CommittedOffset, HeldPartitions, RecordKey};
+use crate::group::shard::GroupShard;
 use crate::{CoordinatorRecord, CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
 
 /// The offset to commit for one partition.

@@ -2,8 +2,8 @@
 
 use types::ErrorCode;
 
-use super::GroupShard;
 use crate::group::record::RecordKey;
+use crate::group::shard::GroupShard;
 use crate::{
     CoordinatorRecord, CoordinatorResponse, GroupEffects, GroupState, PartitionResult, ReplyToken, TopicPartitions,
 };

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use types::{ErrorCode, TimestampMs, Uuid};
 
-use super::GroupShard;
-use super::consumer_draft::Draft;
 use crate::encoding::MAX_STRING_BYTES;
 use crate::group::classic::{ClassicGroup, Member, Turn};
 use crate::group::consumer::{ClusterView, ConsumerGroup};
+use crate::group::shard::GroupShard;
+use crate::group::shard::consumer::Draft;
 use crate::{CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
 
 /// One protocol that a member supports.
@@ -117,7 +117,7 @@ pub fn new_member_id(client_id: &str, group_instance_id: Option<&str>, random: U
 const MAX_PENDING_MEMBERS: usize = 10_000;
 
 /// Since this version a new dynamic member must join a second time, with its assigned id (KIP-394).
-pub(super) const FIRST_VERSION_REQUIRING_MEMBER_ID: i16 = 4;
+pub(in crate::group::shard) const FIRST_VERSION_REQUIRING_MEMBER_ID: i16 = 4;
 
 impl GroupShard {
     /// Joins a member. The response comes at the end of the join phase, or at once if nothing changed or the request

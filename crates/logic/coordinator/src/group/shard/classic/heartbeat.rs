@@ -2,8 +2,8 @@
 
 use types::{ErrorCode, TimestampMs};
 
-use super::GroupShard;
 use crate::group::consumer::ClusterView;
+use crate::group::shard::GroupShard;
 use crate::{CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
 
 /// Heartbeat (key 12).
@@ -82,7 +82,7 @@ impl GroupShard {
     /// Renews a member's session without rescheduling the group's timer. This keeps a heartbeat at two look-ups,
     /// whatever the group's size. In return, the timer fires too early once per session timeout, and is rescheduled
     /// then.
-    pub(super) fn restart_session(&mut self, now: TimestampMs, group_id: &str, member_id: &str) {
+    pub(in crate::group::shard) fn restart_session(&mut self, now: TimestampMs, group_id: &str, member_id: &str) {
         let armed_at = self.armed_at(group_id);
         let member = self
             .groups

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use types::{ErrorCode, TimestampMs};
 
-use super::GroupShard;
 use crate::group::classic::{ClassicGroup, Turn};
 use crate::group::consumer::ClusterView;
+use crate::group::shard::GroupShard;
 use crate::group::undo::Undo;
 use crate::{CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
 

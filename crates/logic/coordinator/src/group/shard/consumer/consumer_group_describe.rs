@@ -2,9 +2,9 @@
 
 use types::ErrorCode;
 
-use super::GroupShard;
 use crate::group::consumer::AssignorKind;
 use crate::group::record::{Assignment, HeldPartitions, MemberSubscription};
+use crate::group::shard::GroupShard;
 use crate::{ConsumerGroupState, CoordinatorResponse, GroupEffects, ReplyToken};
 
 /// ConsumerGroupDescribe (key 69) for one group.

@@ -1,0 +1,14 @@
+//! Committed offsets: their commit, also in transactions, and their fetch, deletion and expiry.
+
+mod complete_transaction;
+mod offset_commit;
+mod offset_delete;
+mod offset_expiry;
+mod offset_fetch;
+mod txn_offset_commit;
+
+pub use complete_transaction::CompleteTransactionResponse;
+pub use offset_commit::{OffsetCommitRequest, OffsetCommitResponse, OffsetToCommit, PartitionResult};
+pub use offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
+pub use offset_fetch::{FetchedOffset, OffsetFetchRequest, OffsetFetchResponse, Stability, TopicPartitions};
+pub use txn_offset_commit::TxnOffsetCommitResponse;
