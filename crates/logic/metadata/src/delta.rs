@@ -6,12 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use types::{BrokerId, PartitionIndex, TopicId, TopicIdPartition, TopicName};
+use types::{BrokerId, TopicId, TopicIdPartition, TopicName};
 
 use crate::image::{ConfigResource, MetadataImage, TopicImage};
 use crate::proto::metadata_record::Record;
 use crate::proto::{self, MetadataRecord};
-use crate::record::uuid_from;
+use crate::record::{partition_from, uuid_from};
 
 /// The differences between an older and a newer image. The values are in the newer one.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -120,12 +120,8 @@ impl ImageDelta {
     }
 
     fn note_partition(&mut self, newer: &MetadataImage, topic_id: &[u8], index: i32) {
-        let Ok(topic_id) = uuid_from(topic_id).map(TopicId) else {
+        let Ok(id) = partition_from(topic_id, index) else {
             return;
-        };
-        let id = TopicIdPartition {
-            topic_id,
-            partition: PartitionIndex(index),
         };
         if newer.partition(id).is_some() {
             self.partitions_changed.insert(id);

@@ -5,10 +5,10 @@
 use std::collections::BTreeSet;
 
 use config::SecurityProtocol;
-use types::{BrokerEpoch, BrokerId, DirectoryId, PartitionIndex, TopicId, TopicIdPartition, Uuid};
+use types::{BrokerEpoch, BrokerId, DirectoryId, TopicIdPartition, Uuid};
 
 use crate::proto;
-use crate::record::{ReplayError, uuid_bytes, uuid_from};
+use crate::record::{ReplayError, partition_from, uuid_bytes, uuid_from};
 
 /// Kafka's number for a security protocol.
 #[must_use]
@@ -175,13 +175,10 @@ fn directories_from(ids: &[bytes::Bytes]) -> Result<Vec<DirectoryId>, ReplayErro
 }
 
 fn replicas_from(replicas: &[proto::ReplicaOf]) -> Result<BTreeSet<TopicIdPartition>, ReplayError> {
-    let read = replicas.iter().map(|replica| {
-        Ok(TopicIdPartition {
-            topic_id: TopicId(uuid_from(&replica.topic_id)?),
-            partition: PartitionIndex(replica.index),
-        })
-    });
-    read.collect()
+    replicas
+        .iter()
+        .map(|replica| partition_from(&replica.topic_id, replica.index))
+        .collect()
 }
 
 pub(crate) fn replica_records(replicas: &BTreeSet<TopicIdPartition>) -> Vec<proto::ReplicaOf> {

@@ -5,15 +5,13 @@
 
 use std::sync::Arc;
 
-use types::{
-    BrokerEpoch, BrokerId, ClusterId, MetadataOffset, PartitionIndex, ProducerId, TopicId, TopicIdPartition, TopicName,
-};
+use types::{BrokerEpoch, BrokerId, ClusterId, MetadataOffset, ProducerId, TopicId, TopicIdPartition, TopicName};
 
 use super::{BrokerRegistration, ConfigResource, MetadataImage, PartitionRegistration, TopicImage, collision_name};
 use crate::levels::{Level, Release};
 use crate::proto::metadata_record::Record;
 use crate::proto::{self, MetadataRecord};
-use crate::record::{ReplayError, uuid_from};
+use crate::record::{ReplayError, partition_from, uuid_from};
 
 impl MetadataImage {
     /// Applies the next record of the log.
@@ -139,11 +137,8 @@ impl MetadataImage {
     }
 
     fn apply_partition(&mut self, record: &proto::Partition) -> Result<(), ReplayError> {
-        let topic_id = TopicId(uuid_from(&record.topic_id)?);
-        let id = TopicIdPartition {
-            topic_id,
-            partition: PartitionIndex(record.index),
-        };
+        let id = partition_from(&record.topic_id, record.index)?;
+        let topic_id = id.topic_id;
         let registration = PartitionRegistration::from_record(record);
         if let Some(leader) = registration.leader
             && !registration.replicas.contains(&leader)
@@ -170,11 +165,8 @@ impl MetadataImage {
     }
 
     fn apply_partition_change(&mut self, record: &proto::PartitionChange) -> Result<(), ReplayError> {
-        let topic_id = TopicId(uuid_from(&record.topic_id)?);
-        let id = TopicIdPartition {
-            topic_id,
-            partition: PartitionIndex(record.index),
-        };
+        let id = partition_from(&record.topic_id, record.index)?;
+        let topic_id = id.topic_id;
         let topic = self
             .topics
             .get_mut(&topic_id)

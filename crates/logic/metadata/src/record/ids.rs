@@ -23,6 +23,14 @@ pub fn uuid_from(bytes: &[u8]) -> Result<Uuid, ReplayError> {
     Uuid::from_slice(bytes).map_err(|_| ReplayError::InvalidUuid(bytes.len()))
 }
 
+/// Converts the two fields with which a record names a partition.
+pub(crate) fn partition_from(topic_id: &[u8], index: i32) -> Result<TopicIdPartition, ReplayError> {
+    Ok(TopicIdPartition {
+        topic_id: TopicId(uuid_from(topic_id)?),
+        partition: PartitionIndex(index),
+    })
+}
+
 impl From<TopicIdPartition> for proto::PartitionId {
     fn from(id: TopicIdPartition) -> Self {
         Self {
@@ -36,9 +44,6 @@ impl TryFrom<&proto::PartitionId> for TopicIdPartition {
     type Error = ReplayError;
 
     fn try_from(id: &proto::PartitionId) -> Result<Self, ReplayError> {
-        Ok(Self {
-            topic_id: TopicId(uuid_from(&id.topic_id)?),
-            partition: PartitionIndex(id.index),
-        })
+        partition_from(&id.topic_id, id.index)
     }
 }

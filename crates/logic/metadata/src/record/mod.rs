@@ -13,5 +13,6 @@ mod wrap;
 pub use codec::{
     DecodeError, MAX_BATCH_BYTES, MAX_ENTRY_BYTES, decode_batch, encode_batch, encoded_len, split_records,
 };
+pub(crate) use ids::partition_from;
 pub use ids::{CLUSTER_METADATA_TOPIC, uuid_bytes, uuid_from};
 pub use replay_error::ReplayError;

@@ -4,13 +4,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use types::{BrokerId, PartitionIndex, TopicId, TopicIdPartition};
+use types::{BrokerId, TopicIdPartition};
 
 use crate::image::{LeaderRecovery, MetadataImage, PartitionRegistration};
 use crate::proto::MetadataRecord;
 use crate::proto::control_request::Request;
 use crate::proto::metadata_record::Record;
-use crate::record::uuid_from;
+use crate::record::partition_from;
 
 /// The most partitions that a report names.
 const NAMED: usize = 5;
@@ -83,10 +83,7 @@ fn changed_partition(record: &MetadataRecord) -> Option<TopicIdPartition> {
     let Some(Record::PartitionChange(change)) = &record.record else {
         return None;
     };
-    Some(TopicIdPartition {
-        topic_id: TopicId(uuid_from(&change.topic_id).ok()?),
-        partition: PartitionIndex(change.index),
-    })
+    partition_from(&change.topic_id, change.index).ok()
 }
 
 fn kind_of(old: &PartitionRegistration, new: &PartitionRegistration) -> Option<ChangeKind> {
