@@ -1,6 +1,6 @@
 //! A shard of groups: its state, replay, and one file per operation with its request and response.
 //!
-//! Operations on groups of both protocols are here. The others are in `classic/`, `consumer/` and `offsets/`.
+//! The operations of one protocol are in `classic/` and `consumer/`. Those on committed offsets are in `offsets/`.
 
 mod classic;
 mod consumer;
