@@ -62,13 +62,13 @@ pub fn validate_broker_config(key: &str, value: &str, scope: BrokerScope) -> Res
         })
     };
     if OF_ONE_LISTENER.iter().any(|start| key.starts_with(start)) {
-        return refused(
-            "it can be set for one listener at a time only, as in listener.name.external.ssl.keystore.location",
-        );
+        return refused("it must be set for one listener, as in listener.name.external.ssl.keystore.location");
     }
     match (row.update, scope) {
         (UpdateMode::ReadOnly, _) => refused("set it in the node's file and restart the node"),
-        (UpdateMode::PerBroker, BrokerScope::Cluster) => refused("it can be set for one broker at a time only"),
+        (UpdateMode::PerBroker, BrokerScope::Cluster) => {
+            refused("it must be set for one broker, not as a cluster-wide default")
+        }
         (UpdateMode::PerBroker, BrokerScope::Broker) | (UpdateMode::ClusterWide, _) => row.validate(value),
     }
 }
@@ -140,7 +140,7 @@ impl BrokerDefaults {
         if wanted == now || (low..=high).contains(&wanted) {
             return Ok(());
         }
-        let expected = format!("must be between {low} and {high}: half and double of the current {now}");
+        let expected = format!("must be between {low} and {high} (half and double the current value, {now})");
         Err(ConfigError::invalid(key, wanted.to_string(), expected))
     }
 }

@@ -27,7 +27,7 @@ pub const GROUP_KEYS: &[ConfigKey] = keys! {
     "share.assignment.interval.ms": Int = "1000", AtLeast(0); Medium ClusterWide Accepts;
         "The shortest time between two assignments of the group.";
     "share.auto.offset.reset": String = "latest", ShareOffsetReset; Medium ClusterWide Accepts;
-        "The first offset of a new share group: earliest, latest, or a duration back.";
+        "The first offset of a new share group: earliest, latest, or by_duration: with an ISO 8601 duration.";
     "share.delivery.count.limit": Int = "5", AtLeast(2); Medium ClusterWide Accepts;
         "The most delivery attempts for a record.";
     "share.heartbeat.interval.ms": Int = "5000", AtLeast(1); Medium ClusterWide Accepts;

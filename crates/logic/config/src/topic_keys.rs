@@ -67,7 +67,7 @@ pub const TOPIC_KEYS: &[ConfigKey] = keys! {
     "preallocate": Boolean = "false", Any; Medium ClusterWide Accepts;
         "Whether a new segment's file is allocated with its full size.";
     "remote.copy.lag.bytes": Long = "-1", AtLeast(-1); Medium ClusterWide Accepts;
-        "With tiered storage: how many bytes before the log end a closed segment is copied; -1 means that only its age counts.";
+        "With tiered storage: how many bytes a closed segment must be behind the log end before it is copied; -1 means that only its age counts.";
     "remote.copy.lag.ms": Long = "0", AtLeast(-1); Medium ClusterWide Accepts;
         "With tiered storage: how long after its last record a closed segment is copied; 0 means at once.";
     "remote.log.copy.disable": Boolean = "false", Any; Medium ClusterWide Accepts;

@@ -116,7 +116,7 @@ fn one_of(allowed: &[&str]) -> String {
 fn entries(text: &str, allowed: Option<&[&str]>, may_be_empty: bool) -> Result<(), String> {
     let list = value::list(text);
     ensure(may_be_empty || !list.is_empty(), || {
-        "must be given: the list can't be empty".to_owned()
+        "must have at least one entry".to_owned()
     })?;
     for entry in &list {
         ensure(!entry.is_empty(), || "must not be empty".to_owned())?;

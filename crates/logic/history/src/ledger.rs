@@ -22,7 +22,7 @@ const LANES_MAX: usize = 10_000_000;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MalformedHistory {
     /// `Begin` isn't the first event, or it occurs twice.
-    #[error("the history doesn't begin with its only Begin")]
+    #[error("the history must have exactly one Begin event, as its first event")]
     Begin,
     /// An event has a partition, client or group that the `Begin` event didn't declare.
     #[error("{what} {number} isn't in this run")]
@@ -45,7 +45,7 @@ pub enum MalformedHistory {
         sequence: u64,
     },
     /// An event has too many records, or the run has too many partitions and clients.
-    #[error("{0} is too much")]
+    #[error("the count, sequence or offset {0} exceeds the limit of a history")]
     TooMuch(u64),
 }
 
@@ -219,7 +219,7 @@ impl Ledger {
         self.totals.sent += u64::from(records.count);
         let lane = self.lane(records.producer, records.partition)?;
         if records.sequence != lane.len() as u64 {
-            return Err(malformed(records, "not the next", 0));
+            return Err(malformed(records, "sent out of sequence", 0));
         }
         lane.resize(lane.len() + records.count as usize, PackedAnswer::NONE);
         Ok(())

@@ -176,14 +176,14 @@ fn check_change(
         if new.leader != old.leader && !after.is_reachable(leader) && new.isr.iter().any(could_lead) {
             return Err((
                 "META-10",
-                format!("{leader} was elected, but is unreachable, and others aren't"),
+                format!("{leader} was elected, but is unreachable, and another ISR member is reachable"),
             ));
         }
         let takes_writes = |member: &BrokerId| could_lead(member) && !after.is_replica_full(id, *member);
         if new.leader != old.leader && after.is_replica_full(id, leader) && new.isr.iter().any(takes_writes) {
             return Err((
                 "META-11",
-                format!("{leader} was elected, but is full, and others have room"),
+                format!("{leader} was elected, but its disk is full, and another ISR member has free space"),
             ));
         }
         let clean = old.isr.contains(&leader) || old.elr.contains(&leader);

@@ -23,7 +23,7 @@ pub struct FollowerState {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum PushRefusal {
     /// The push belongs to another replication session than the current one.
-    #[error("the push belongs to another follow")]
+    #[error("the pushed batches belong to another replication session")]
     OtherFollow,
     /// A batch doesn't continue the log. The follower has to send a new follow request.
     #[error("a pushed batch starts at {at}, the log ends at {log_end}")]

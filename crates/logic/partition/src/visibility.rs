@@ -118,7 +118,7 @@ pub enum ReadRefusal {
     #[error("offset {0} is out of range")]
     OutOfRange(Offset),
     /// A new leader doesn't know the newest committed offset yet (KIP-207).
-    #[error("the newest offset is not known yet")]
+    #[error("the new leader doesn't know the latest committed offset yet")]
     OffsetNotAvailable,
 }
 

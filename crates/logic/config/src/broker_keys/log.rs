@@ -24,7 +24,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
     "log.cleaner.enable": Boolean = "true", Any; Medium ReadOnly Acts;
         "Whether logs are compacted.";
     "log.cleaner.io.buffer.load.factor": Double = "0.9", Any; Medium ClusterWide Accepts;
-        "The load factor of the table of keys.";
+        "The load factor of the cleaner's hash table of keys.";
     "log.cleaner.io.buffer.size": Int = "524288", AtLeast(0); Medium ClusterWide Accepts;
         "The I/O buffers of all cleaner threads together.";
     "log.cleaner.io.max.bytes.per.second": Double = "1.7976931348623157E308", Any; Medium ClusterWide Acts;

@@ -158,7 +158,7 @@ fn refuse_false_protection(view: &mut View<'_, '_>) {
         {
             view.invalid_secret(
                 key,
-                "a variable in it isn't replaced, and its name would be the secret: check config.providers",
+                "it contains an unresolved variable, which would be used literally as the secret: check config.providers",
             );
         }
     }

@@ -158,9 +158,9 @@ fn warn_of_principal(
     }
     let user = user.map(|user| format!(" User:{user}")).unwrap_or_default();
     let effect = if is_between_controllers {
-        "controllers need that to elect a leader"
+        "controllers must be super users to elect a leader"
     } else {
-        "it needs that, or an ACL for ClusterAction on the cluster"
+        "add it to super.users, or grant it ClusterAction on the cluster"
     };
     let message = format!("this node's principal{user} on the listener {name} isn't a super user: {effect}");
     reader.doubtful("super.users", message);

@@ -49,7 +49,7 @@ impl ServerConfig {
         );
         if reader.given("min.insync.replicas").is_some() && least > replicas {
             let message = format!(
-                "{least} is more than default.replication.factor ({replicas}): where a topic has fewer replicas, their number counts"
+                "{least} is more than default.replication.factor ({replicas}): a topic with fewer replicas uses its replication factor as the minimum"
             );
             reader.doubtful("min.insync.replicas", message);
         }
@@ -62,7 +62,7 @@ impl ServerConfig {
         let mut all = self.listeners.broker.iter().chain(&self.listeners.controller);
         if let Some(listener) = all.find(|listener| http.excludes(&listener.endpoint)) {
             let expected = format!(
-                "listeners has the port {} for {}: take another one here",
+                "listeners has the port {} for {}: choose another port for this key",
                 http.port, listener.name
             );
             reader.invalid("klamm.http.listener", http.to_string(), expected);

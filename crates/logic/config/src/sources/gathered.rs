@@ -34,7 +34,7 @@ impl GatheredProperties {
                 .get(&key)
                 .is_some_and(|before| before.trim() != value.trim())
             {
-                let message = "an earlier line sets it to another value; this line counts".to_owned();
+                let message = "an earlier line sets it to another value; this line overrides it".to_owned();
                 self.warnings.push(Warning::Doubtful {
                     key: key.clone(),
                     message,

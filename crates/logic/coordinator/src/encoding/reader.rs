@@ -10,7 +10,7 @@ pub enum RecordError {
     #[error("the record ends within a field")]
     Truncated,
     /// A length is negative where null isn't allowed, or longer than the bytes left.
-    #[error("a length in the record doesn't fit its bytes")]
+    #[error("a length in the record is negative or exceeds the remaining bytes")]
     BadLength,
     /// A string isn't UTF-8.
     #[error("a string in the record isn't utf-8")]

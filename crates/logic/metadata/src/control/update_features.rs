@@ -61,7 +61,7 @@ fn checked(image: &MetadataImage, update: &FeatureUpdate) -> Result<(&'static Ka
     let feature = KafkaFeature::named(&update.name).ok_or_else(|| {
         let names: Vec<&str> = KAFKA_FEATURES.iter().map(|feature| feature.name).collect();
         format!(
-            "The controllers do not support this feature; they know {}.",
+            "The controllers do not support this feature. Supported features: {}.",
             names.join(", ")
         )
     })?;
@@ -86,7 +86,7 @@ fn checked(image: &MetadataImage, update: &FeatureUpdate) -> Result<(&'static Ka
         return Err("Can't downgrade to a newer version.".to_owned());
     }
     if level != current && !feature.settable {
-        return Err(format!("This version works at level {current} only."));
+        return Err(format!("This release supports only level {current} of this feature."));
     }
     Ok((feature, level))
 }

@@ -19,7 +19,7 @@ pub enum ReplayError {
     #[error("broker id {0} is negative")]
     InvalidBrokerId(BrokerId),
     /// The cluster already has another id.
-    #[error("the cluster is {present}, the record says {record}")]
+    #[error("the cluster id is {present}, the record says {record}")]
     ClusterId {
         /// The id in the image.
         present: String,
@@ -49,10 +49,10 @@ pub enum ReplayError {
     #[error("partition {0} doesn't exist")]
     UnknownPartition(TopicIdPartition),
     /// A new partition whose index isn't the next one.
-    #[error("partition {0} isn't the next of its topic")]
+    #[error("partition {0} is out of order: its index must equal the topic's partition count")]
     PartitionOutOfOrder(TopicIdPartition),
     /// META-2: the decision was based on another state of the partition.
-    #[error("the partition's epoch is {present}, the record says {record}")]
+    #[error("the partition epoch is {present}, the record says {record}")]
     PartitionEpoch {
         /// The image's epoch.
         present: PartitionEpoch,
@@ -60,7 +60,7 @@ pub enum ReplayError {
         record: PartitionEpoch,
     },
     /// META-2: the decision was based on another leader epoch.
-    #[error("the leader's epoch is {present}, the record says {record}")]
+    #[error("the leader epoch is {present}, the record says {record}")]
     LeaderEpoch {
         /// The image's epoch.
         present: LeaderEpoch,

@@ -92,7 +92,9 @@ impl ScramClient {
             .filter(|count| ITERATIONS.contains(count));
         let iterations = iterations.ok_or(SaslError::Malformed("too few or too many iterations"))?;
         if !nonce.starts_with(&self.nonce) {
-            return Err(SaslError::Malformed("the nonce is not the client's"));
+            return Err(SaslError::Malformed(
+                "the server's nonce doesn't start with the client's nonce",
+            ));
         }
         let mechanism = self.mechanism;
         let salted = password.salted(mechanism, &salt, iterations);

@@ -89,7 +89,9 @@ impl Challenge<'_> {
         attributes.text("c=")?;
         // Only the end of the nonce is compared, because librdkafka before 2.6.1 puts its own nonce in front once more.
         if !attributes.text("r=")?.ends_with(&self.nonce) {
-            return Err(SaslError::Malformed("the nonce is not the server's"));
+            return Err(SaslError::Malformed(
+                "the nonce doesn't match the one that the server sent",
+            ));
         }
         let signed = format!("{},{},{without_proof}", self.first.bare, self.message);
         let ScramCredential {

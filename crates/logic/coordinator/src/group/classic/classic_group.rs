@@ -303,10 +303,13 @@ impl ClassicGroup {
             .values()
             .any(|m| (m.awaiting_join.is_some() && !preparing) || (m.awaiting_sync.is_some() && !completing))
         {
-            return Some(("SHARD-8", "a member waits for a phase that its group isn't in"));
+            return Some((
+                "SHARD-8",
+                "a JoinGroup or SyncGroup is pending in the wrong group state",
+            ));
         }
         if self.assignment_at.is_some() && !completing {
-            return Some(("SHARD-8", "an assignment waits for its commit in another state"));
+            return Some(("SHARD-8", "an assignment is uncommitted outside of CompletingRebalance"));
         }
         None
     }

@@ -269,7 +269,10 @@ impl ConsumerGroup {
                 .values()
                 .any(|member| member.current.epoch > self.epoch.epoch)
         {
-            return Some(("CGR-3", "an epoch is above the group's"));
+            return Some((
+                "CGR-3",
+                "a member epoch or the assignment epoch is above the group epoch",
+            ));
         }
         let mut targeted = BTreeSet::new();
         for (member_id, target) in &self.targets {
@@ -277,7 +280,7 @@ impl ConsumerGroup {
                 .iter()
                 .flat_map(|(topic, partitions)| partitions.iter().map(|partition| (*topic, *partition)));
             if !self.members.contains_key(member_id) || !partitions.into_iter().all(|key| targeted.insert(key)) {
-                return Some(("CGR-4", "targets overlap or belong to no member"));
+                return Some(("CGR-4", "target assignments overlap or belong to no member"));
             }
         }
         None

@@ -35,7 +35,7 @@ impl GroupShard {
                 .values()
                 .flat_map(|member| [member.awaiting_join, member.awaiting_sync]);
             let twice = twice.flatten().any(|token| !parked.insert(token));
-            let broken = own.or(twice.then_some(("SHARD-3", "a token is parked twice")));
+            let broken = own.or(twice.then_some(("SHARD-3", "two pending requests have the same reply token")));
             if let Some((rule, detail)) = broken {
                 return Err(BrokenInvariant {
                     rule,
@@ -46,7 +46,7 @@ impl GroupShard {
         }
         for (group_id, group) in &self.consumer_groups {
             let both = self.groups.contains_key(group_id) || self.metadata.contains_key(group_id);
-            let both = both.then_some(("SHARD-10", "the name is a classic group's and a consumer group's"));
+            let both = both.then_some(("SHARD-10", "a classic group and a consumer group have the same id"));
             let due = self.consumer_timers.get(group_id).and_then(ConsumerTimers::next_due);
             let late = due.is_some_and(|(due, _)| self.armed_at(group_id).is_none_or(|armed| armed > due));
             let late = late.then_some(("SHARD-9", "a deadline without a timer"));

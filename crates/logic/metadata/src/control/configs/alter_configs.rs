@@ -184,7 +184,7 @@ fn apply(
     };
     if value.len() > MAX_VALUE_BYTES {
         return Err(AlterConfigsError::InvalidConfig(format!(
-            "the value of '{key}' is longer than {MAX_VALUE_BYTES}"
+            "the value of '{key}' is longer than {MAX_VALUE_BYTES} bytes"
         )));
     }
     configs.insert(key.clone(), value);

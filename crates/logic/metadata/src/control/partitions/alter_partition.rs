@@ -44,7 +44,7 @@ pub enum AlterPartitionError {
         requested: LeaderEpoch,
     },
     /// Another change of the partition came first.
-    #[error("partition epoch {requested} is old, the partition has {present}")]
+    #[error("partition epoch {requested} is stale, the partition has {present}")]
     InvalidUpdateVersion {
         /// The partition's epoch.
         present: PartitionEpoch,
@@ -176,7 +176,7 @@ fn check_epochs(
         });
     }
     if partition.leader != Some(leader) {
-        return Err(AlterPartitionError::Invalid("only the leader proposes the ISR"));
+        return Err(AlterPartitionError::Invalid("only the leader can change the ISR"));
     }
     if version < partition.partition_epoch {
         return Err(AlterPartitionError::InvalidUpdateVersion {
@@ -204,7 +204,7 @@ fn check_isr(
     }
     if recovering && isr.len() > 1 {
         return Err(AlterPartitionError::Invalid(
-            "the ISR of a recovering leader is the leader alone",
+            "the ISR of a recovering leader must contain only the leader",
         ));
     }
     if recovering && partition.recovery == LeaderRecovery::Recovered {

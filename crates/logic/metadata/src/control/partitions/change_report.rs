@@ -127,7 +127,10 @@ fn reason(request: &Request, kind: ChangeKind) -> String {
         Request::UnregisterBroker(request) => of_broker(request.broker_id, "was unregistered"),
         Request::ControlledShutdown(request) => of_broker(request.broker_id, "is shutting down"),
         Request::DirectoriesOffline(request) => of_broker(request.broker_id, "has an offline log directory"),
-        Request::ReplicasFull(request) => of_broker(request.broker_id, "has reported a full or a freed disk"),
+        Request::ReplicasFull(request) => of_broker(
+            request.broker_id,
+            "has reported that a disk is full, or has free space again",
+        ),
         Request::BrokerReachability(request) if request.unreachable => of_broker(request.broker_id, "is unreachable"),
         Request::BrokerReachability(request) => of_broker(request.broker_id, "is reachable again"),
         Request::AlterPartition(request) => match kind {

@@ -62,7 +62,7 @@ pub(super) fn check(request: &ConsumerGroupHeartbeatRequest) -> Result<(), Refus
     if texts.any(|text| text.len() > MAX_STRING_BYTES)
         || topics.into_iter().any(|name| name.as_str().len() > MAX_STRING_BYTES)
     {
-        return invalid("A text is too long.");
+        return invalid("A string in the request is too long.");
     }
     if blank(&request.instance_id) {
         return invalid("InstanceId can't be empty.");
