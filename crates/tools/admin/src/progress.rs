@@ -1,7 +1,9 @@
 //! The progress of a run: a line that changes on a terminal, separate lines elsewhere.
 
-use std::io::{self, IsTerminal as _, Write as _};
+use std::io::{self, Write as _};
 use std::time::{Duration, Instant};
+
+use indicatif::{HumanCount, ProgressBar, ProgressStyle};
 
 /// The time between two lines without a terminal.
 const EVERY: Duration = Duration::from_secs(10);
@@ -13,7 +15,8 @@ const WIDTH: usize = 24;
 /// Prints the progress.
 #[derive(Debug)]
 pub struct Progress {
-    terminal: bool,
+    /// The line on a terminal. It is hidden if standard error isn't a terminal, or if `TERM` is unset or `dumb`.
+    line: ProgressBar,
     began: Instant,
     last: Option<(Instant, u64)>,
 }
@@ -21,8 +24,9 @@ pub struct Progress {
 impl Progress {
     /// Starts a progress display on standard error.
     pub fn begin() -> Self {
+        let style = ProgressStyle::with_template("{wide_msg}").unwrap_or_else(|_| ProgressStyle::default_bar());
         Self {
-            terminal: io::stderr().is_terminal(),
+            line: ProgressBar::no_length().with_style(style),
             began: Instant::now(),
             last: None,
         }
@@ -31,7 +35,8 @@ impl Progress {
     /// Prints a line if enough time has passed. `done` is between 0 and 1. `describe` gets the growth rate of `count`
     /// since the last line.
     pub fn show(&mut self, done: f64, count: u64, describe: impl FnOnce(f64) -> String) {
-        let every = if self.terminal { EVERY_ON_TERMINAL } else { EVERY };
+        let terminal = !self.line.is_hidden();
+        let every = if terminal { EVERY_ON_TERMINAL } else { EVERY };
         let now = Instant::now();
         let (since, before) = self.last.unwrap_or((self.began, 0));
         if now - since < every {
@@ -40,7 +45,13 @@ impl Progress {
         self.last = Some((now, count));
         let rate = count.saturating_sub(before) as f64 / (now - since).as_secs_f64();
         let line = format!("{} {:>3.0} %  {}", bar(done), done * 100.0, describe(rate));
-        self.put(&line, !self.terminal);
+        if terminal {
+            self.line.set_message(line);
+            // This makes the line visible again after `clear`.
+            self.line.reset();
+        } else {
+            self.say(&line);
+        }
     }
 
     /// Restarts the rate for the next phase of the run.
@@ -50,46 +61,30 @@ impl Progress {
 
     /// Removes the line from a terminal before results are printed.
     pub fn clear(&self) {
-        if self.terminal {
-            let mut out = io::stderr().lock();
-            // A write error is ignored, because there is no other place to report it.
-            let _ = write!(out, "\r\x1b[2K").and_then(|()| out.flush());
-        }
+        self.line.finish_and_clear();
     }
 
     /// Prints a message about the current step.
     pub fn say(&mut self, text: &str) {
-        self.put(text, true);
-    }
-
-    fn put(&self, line: &str, ends: bool) {
-        let mut out = io::stderr().lock();
+        self.clear();
         // A write error is ignored, because there is no other place to report it.
-        let _ = match (self.terminal, ends) {
-            (true, false) => write!(out, "\r\x1b[2K{line}"),
-            (true, true) => writeln!(out, "\r\x1b[2K{line}"),
-            (false, _) => writeln!(out, "{:>6.1} s  {line}", self.began.elapsed().as_secs_f64()),
+        let _ = if self.line.is_hidden() {
+            writeln!(io::stderr(), "{:>6.1} s  {text}", self.began.elapsed().as_secs_f64())
+        } else {
+            writeln!(io::stderr(), "{text}")
         };
-        let _ = out.flush();
     }
 }
 
+/// The bar as text, because the lines without a terminal have it, too.
 fn bar(done: f64) -> String {
-    let full = ((done.clamp(0.0, 1.0) * WIDTH as f64) as usize).min(WIDTH);
-    format!("[{}{}]", "=".repeat(full), " ".repeat(WIDTH - full))
+    let full = (done.clamp(0.0, 1.0) * WIDTH as f64) as usize;
+    format!("[{:<WIDTH$}]", "=".repeat(full))
 }
 
 /// A number with a comma after every three digits.
 pub fn thousands(number: u64) -> String {
-    let digits = number.to_string();
-    let mut text = String::new();
-    for (at, digit) in digits.chars().enumerate() {
-        if at > 0 && (digits.len() - at).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    text
+    HumanCount(number).to_string()
 }
 
 #[cfg(test)]
