@@ -9,9 +9,9 @@ use admin::output::write_line;
 use anyhow::{Context as _, Result, bail};
 use types::{TopicId, random_uuid};
 
-use super::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
-use super::kafka_words::message_of;
-use super::options::{OptionSpec, Options, flag, value};
+use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
+use crate::toolkit::kafka_words::message_of;
+use crate::toolkit::options::{OptionSpec, Options, flag, value};
 
 pub(super) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,

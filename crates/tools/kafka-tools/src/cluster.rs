@@ -9,9 +9,9 @@ use anyhow::{Result, bail};
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
 use wire::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse, UnregisterBrokerRequest};
 
-use super::columns::{padded, width};
-use super::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection_with};
-use super::options::{OptionSpec, Options, UsageError, flag, value};
+use crate::toolkit::columns::{padded, width};
+use crate::toolkit::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection_with};
+use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
 
 pub(super) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER.or("b"),

@@ -16,11 +16,11 @@ use wire::messages::{
     RenewDelegationTokenRequest,
 };
 
-use crate::columns::padded;
-use crate::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
-use crate::kafka_words::exception_of;
-use crate::options::{OptionSpec, Options, flag, optional, value};
-use crate::principals::principals;
+use crate::toolkit::columns::padded;
+use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
+use crate::toolkit::kafka_words::exception_of;
+use crate::toolkit::options::{OptionSpec, Options, flag, optional, value};
+use crate::toolkit::principals::principals;
 
 const OWNER: &str = "owner-principal";
 const RENEWER: &str = "renewer-principal";

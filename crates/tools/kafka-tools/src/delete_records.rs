@@ -13,9 +13,9 @@ use serde::Deserialize;
 use wire::messages::DeleteRecordsRequest;
 use wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 
-use super::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
-use super::kafka_words::exception;
-use super::options::{OptionSpec, Options, value};
+use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
+use crate::toolkit::kafka_words::exception;
+use crate::toolkit::options::{OptionSpec, Options, value};
 
 pub(super) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,

@@ -11,10 +11,10 @@ use wire::messages::update_features_request::FeatureUpdateKey;
 use wire::messages::{ApiVersionsRequest, UpdateFeaturesRequest};
 use wire::protocol::StrBytes;
 
-use super::columns::MISSING;
-use super::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
-use super::kafka_words::message_of;
-use super::options::{OptionSpec, Options, flag, value};
+use crate::toolkit::columns::MISSING;
+use crate::toolkit::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
+use crate::toolkit::kafka_words::message_of;
+use crate::toolkit::options::{OptionSpec, Options, flag, value};
 
 pub(super) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,

@@ -9,10 +9,10 @@ use admin::groups::{EARLIEST, LATEST, TopicPartition, leaders, offsets_at};
 use admin::output::{note, write_line};
 use anyhow::{Error, Result, bail};
 
-use super::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
-use super::kafka_words::{exception, message_of};
-use super::options::{OptionSpec, Options, UsageError, flag, value};
-use super::topic_filter::TopicFilter;
+use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
+use crate::toolkit::kafka_words::{exception, message_of};
+use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
+use crate::toolkit::topic_filter::TopicFilter;
 
 pub(super) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,

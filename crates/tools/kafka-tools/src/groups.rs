@@ -8,10 +8,10 @@ use admin::groups::{ListedGroup, listed_groups};
 use admin::output::write_line;
 use anyhow::{Result, bail};
 
-use super::columns::{padded, width};
-use super::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
-use super::kafka_words::{message_of, note_advice};
-use super::options::{OptionSpec, Options, UsageError, flag, value};
+use crate::toolkit::columns::{padded, width};
+use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
+use crate::toolkit::kafka_words::{message_of, note_advice};
+use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
 
 pub(super) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,

@@ -12,9 +12,9 @@ use admin::text_files::{parse_json, read_text};
 use anyhow::{Context as _, Result, bail};
 use serde::Deserialize;
 
-use super::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection_with};
-use super::kafka_words::exception_of;
-use super::options::{OptionSpec, Options, UsageError, flag, value};
+use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection_with};
+use crate::toolkit::kafka_words::exception_of;
+use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
 
 pub(super) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,

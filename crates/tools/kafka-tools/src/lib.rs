@@ -4,21 +4,19 @@
 //! `klamm kafka-topics …`. Options, exit codes and standard output, down to the columns, are those of Apache Kafka 4.3
 //! (`org.apache.kafka.tools`). The requests come from `admin`, which Klamm's own commands use, too.
 //!
+//! `tool_table` lists the tools, and `tool` runs one. `toolkit` has the code that they share. Every other module is a
+//! tool or a family of tools.
+//!
 //! - TOOL-1: an unsupported option is refused with a message that names it. No option is ignored silently.
 //! - TOOL-2: everything on standard output is part of the interface. Klamm's own notes go to standard error.
 //! - TOOL-3: where Kafka's tools print in the order of a Java hash map, these print in sorted order.
 
 mod acls;
-mod api_names;
 mod broker_api_versions;
 mod client_metrics;
-mod client_properties;
 mod cluster;
-mod columns;
 mod configs;
-mod connect;
-mod console_consumer;
-mod console_producer;
+mod console;
 mod consumer_groups;
 mod delegation_tokens;
 mod delete_records;
@@ -26,19 +24,13 @@ mod dump_log;
 mod features;
 mod get_offsets;
 mod groups;
-mod json_text;
-mod kafka_words;
 mod leader_election;
 mod log_dirs;
-mod message_formatter;
 mod metadata_quorum;
-mod options;
-mod principals;
 mod reassign_partitions;
-mod record_lines;
 mod tool;
 mod tool_table;
-mod topic_filter;
+mod toolkit;
 mod topics;
 mod transactions;
 mod workloads;

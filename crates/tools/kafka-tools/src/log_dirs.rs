@@ -9,10 +9,10 @@ use admin::partitions::{LogDir, describe_log_dirs};
 use anyhow::{Context as _, Result, bail};
 use serde::Serialize;
 
-use super::columns::joined;
-use super::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
-use super::kafka_words::exception_name;
-use super::options::{OptionSpec, Options, flag, value};
+use crate::toolkit::columns::joined;
+use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
+use crate::toolkit::kafka_words::exception_name;
+use crate::toolkit::options::{OptionSpec, Options, flag, value};
 
 pub(super) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,

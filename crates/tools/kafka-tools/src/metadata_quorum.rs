@@ -12,9 +12,9 @@ use types::DirectoryId;
 use wire::messages::DescribeClusterRequest;
 use wire::messages::describe_quorum_response::{Node, PartitionData, ReplicaState};
 
-use super::columns::tabbed;
-use super::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
-use super::options::{OptionSpec, Options, UsageError, flag, value};
+use crate::toolkit::columns::tabbed;
+use crate::toolkit::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
+use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
 
 pub(super) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,

@@ -8,9 +8,9 @@ use admin::output::{note, write_line};
 use admin::program::{is_broken_pipe, runtime};
 use anyhow::{Context as _, Result, bail};
 
-use super::kafka_words::message_of;
-use super::options::{Options, UsageError, usage};
 use super::tool_table::{LIKE_ARGPARSE, TOOLS, Tool, UNSERVED};
+use crate::toolkit::kafka_words::message_of;
+use crate::toolkit::options::{Options, UsageError, usage};
 
 /// The text for `klamm --help`, because clap doesn't know these tools.
 pub const HELP: &str = "Kafka's own tools are included, with Kafka's options and output: `klamm kafka-topics …`, or a link of that \

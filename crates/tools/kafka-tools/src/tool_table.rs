@@ -5,13 +5,13 @@ use std::process::ExitCode;
 use anyhow::Result;
 use tokio::runtime::Runtime;
 
-use super::options::{OptionSpec, Options};
 use super::workloads::{consumer_perf_test, e2e_latency, producer_perf_test, verifiable_consumer, verifiable_producer};
 use super::{
-    acls, broker_api_versions, client_metrics, cluster, configs, console_consumer, console_producer, consumer_groups,
-    delegation_tokens, delete_records, dump_log, features, get_offsets, groups, leader_election, log_dirs,
-    metadata_quorum, reassign_partitions, topics, transactions,
+    acls, broker_api_versions, client_metrics, cluster, configs, console, consumer_groups, delegation_tokens,
+    delete_records, dump_log, features, get_offsets, groups, leader_election, log_dirs, metadata_quorum,
+    reassign_partitions, topics, transactions,
 };
+use crate::toolkit::options::{OptionSpec, Options};
 
 /// A tool that Klamm has.
 #[derive(Debug)]
@@ -64,15 +64,15 @@ pub(super) const TOOLS: &[Tool] = &[
         name: "kafka-console-consumer",
         class: "ConsoleConsumer",
         about: "Reads records and writes them to standard output.",
-        options: console_consumer::OPTIONS,
-        run: |options, runtime| runtime.block_on(console_consumer::run(options)),
+        options: console::consumer::OPTIONS,
+        run: |options, runtime| runtime.block_on(console::consumer::run(options)),
     },
     Tool {
         name: "kafka-console-producer",
         class: "ConsoleProducer",
         about: "Writes the lines of standard input as records.",
-        options: console_producer::OPTIONS,
-        run: console_producer::run,
+        options: console::producer::OPTIONS,
+        run: console::producer::run,
     },
     Tool {
         name: "kafka-consumer-groups",

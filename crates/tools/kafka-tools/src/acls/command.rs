@@ -10,10 +10,10 @@ use admin::output::write_line;
 use anyhow::{Result, ensure};
 
 use super::targets::{Entry, Pattern, patterns, targets};
-use crate::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
-use crate::kafka_words::{exception_of, note_advice};
-use crate::options::{OptionSpec, Options, UsageError, flag, optional, value};
-use crate::principals::principals;
+use crate::toolkit::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
+use crate::toolkit::kafka_words::{exception_of, note_advice};
+use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, optional, value};
+use crate::toolkit::principals::principals;
 
 pub(crate) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,

@@ -7,8 +7,8 @@ use access::{Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, 
 use admin::acls::{check_operation, parse_operation};
 use anyhow::{Result, ensure};
 
-use crate::options::{Options, UsageError};
-use crate::principals::principals;
+use crate::toolkit::options::{Options, UsageError};
+use crate::toolkit::principals::principals;
 
 const RESOURCE_OPTIONS: [(&str, ResourceType); 5] = [
     ("topic", ResourceType::Topic),

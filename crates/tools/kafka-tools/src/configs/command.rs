@@ -8,9 +8,9 @@ use super::entities::{Entities, EntityType};
 use super::{quotas, resources};
 use anyhow::{Error, Result, bail};
 
-use crate::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
-use crate::kafka_words::exception_of;
-use crate::options::{OptionSpec, Options, UsageError, flag, value};
+use crate::toolkit::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
+use crate::toolkit::kafka_words::exception_of;
+use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
 use admin::error_advice::Refusal;
 use admin::output::{note, write_line};
 use admin::text_files::read_properties;

@@ -3,7 +3,7 @@
 
 use anyhow::{Result, bail};
 
-use crate::options::Options;
+use crate::toolkit::options::Options;
 
 /// Kafka's entity types, without broker loggers, which belong to log4j.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

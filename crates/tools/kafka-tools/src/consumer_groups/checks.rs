@@ -3,7 +3,7 @@
 use admin::output::note;
 use anyhow::Result;
 
-use crate::options::{Options, UsageError};
+use crate::toolkit::options::{Options, UsageError};
 
 const ACTIONS: [&str; 6] = [
     "list",

@@ -6,9 +6,9 @@ use anyhow::{Error, Result};
 use regex::Regex;
 
 use super::{checks, delete, listing, offsets_table, reset, state_tables};
-use crate::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
-use crate::kafka_words::{exception_of, message_of, note_advice};
-use crate::options::{OptionSpec, Options, UsageError, flag, optional, value};
+use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
+use crate::toolkit::kafka_words::{exception_of, message_of, note_advice};
+use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, optional, value};
 use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::output::write_line;

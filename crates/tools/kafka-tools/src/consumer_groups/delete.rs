@@ -14,9 +14,9 @@ use wire::protocol::StrBytes;
 
 use super::print_error;
 use super::reset::topic_partitions;
-use crate::columns::{MISSING, padded, width};
-use crate::kafka_words::{exception, exception_of, message};
-use crate::options::Options;
+use crate::toolkit::columns::{MISSING, padded, width};
+use crate::toolkit::kafka_words::{exception, exception_of, message};
+use crate::toolkit::options::Options;
 
 pub(super) async fn delete_groups(groups: &[String], brokers: &mut Brokers) -> Result<()> {
     let mut deleted = Vec::new();

@@ -5,8 +5,8 @@ use admin::groups::{ListedGroup, listed_groups};
 use admin::output::write_line;
 use anyhow::Result;
 
-use crate::columns::{padded, width};
-use crate::options::{Options, UsageError};
+use crate::toolkit::columns::{padded, width};
+use crate::toolkit::options::{Options, UsageError};
 
 /// The states of consumer groups in both protocols (`GroupState.groupStatesForType`).
 const STATES: [&str; 7] = [

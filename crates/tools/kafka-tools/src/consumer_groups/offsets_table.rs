@@ -9,7 +9,7 @@ use admin::output::write_line;
 use anyhow::Result;
 
 use super::described::{DescribedGroup, announce, described};
-use crate::columns::{MISSING, or_missing, padded, width};
+use crate::toolkit::columns::{MISSING, or_missing, padded, width};
 
 /// One partition of one group.
 #[derive(Debug)]

@@ -19,8 +19,8 @@ use super::listing::selected_groups;
 use super::reset_plan::{Plan, read_plan, write_plan};
 use super::time_text::{parse_datetime, parse_duration};
 use super::{Wrapped, print_error};
-use crate::columns::{padded, width};
-use crate::options::{Options, UsageError};
+use crate::toolkit::columns::{padded, width};
+use crate::toolkit::options::{Options, UsageError};
 
 type Offsets = BTreeMap<TopicPartition, i64>;
 

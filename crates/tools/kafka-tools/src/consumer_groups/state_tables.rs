@@ -5,7 +5,7 @@ use admin::output::write_line;
 use anyhow::Result;
 
 use super::described::{DescribedGroup, Member, Partitions, announce, described};
-use crate::columns::{MISSING, joined, or_missing, padded, width};
+use crate::toolkit::columns::{MISSING, joined, or_missing, padded, width};
 
 pub(super) async fn describe_members(groups: &[String], verbose: bool, brokers: &mut Brokers) -> Result<()> {
     let groups = all(groups, brokers).await?;

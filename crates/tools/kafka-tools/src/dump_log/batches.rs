@@ -9,7 +9,7 @@ use records::{Batch, BatchHeader, ControlRecordType, EndTransactionMarker, NO_SE
 
 use super::decoder::Decoder;
 use super::segment::{Findings, Segment, base_offset, optional_long};
-use crate::options::Options;
+use crate::toolkit::options::Options;
 
 /// The parts of a log to print.
 #[derive(Debug)]

@@ -10,7 +10,7 @@ use anyhow::{Context as _, Result, anyhow};
 use super::batches::LogDump;
 use super::segment::Findings;
 use super::{indexes, producers};
-use crate::options::{OptionSpec, Options, flag, optional, value};
+use crate::toolkit::options::{OptionSpec, Options, flag, optional, value};
 
 pub(crate) const OPTIONS: &[OptionSpec] = &[
     value("files", "file1,file2", "Logs, indexes and producer snapshots."),

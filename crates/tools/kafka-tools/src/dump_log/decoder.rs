@@ -4,7 +4,7 @@ use anyhow::{Context as _, Result, bail};
 use records::Record;
 
 use super::{group_records, transaction_records};
-use crate::options::Options;
+use crate::toolkit::options::Options;
 
 /// Decodes the offset, key and value of a record in an internal topic.
 type DecodeInternal = fn(i64, &[u8], Option<&[u8]>) -> Result<(String, Option<String>)>;

@@ -10,7 +10,7 @@ use coordinator::record::{
 use serde_json::Value;
 use types::{PartitionIndex, TopicId, TopicName};
 
-use crate::json_text::{Object, object};
+use crate::toolkit::json_text::{Object, object};
 
 type ValueDecoder = fn(&[u8]) -> Result<Object>;
 

@@ -9,7 +9,7 @@ use bytes::Buf as _;
 use records::{Batch, NO_TIMESTAMP};
 
 use super::segment::{Findings, Segment, base_offset};
-use crate::options::Options;
+use crate::toolkit::options::Options;
 
 /// An index file. Each entry is an offset with a position or a timestamp.
 struct Index<T> {

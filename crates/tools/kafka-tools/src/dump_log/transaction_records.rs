@@ -6,7 +6,7 @@ use serde_json::Value;
 use types::TransactionVersion;
 
 use super::group_records::version_of;
-use crate::json_text::{Object, object};
+use crate::toolkit::json_text::{Object, object};
 
 /// The texts of the key and of the value.
 pub(super) fn decode(offset: i64, key: &[u8], value: Option<&[u8]>) -> Result<(String, Option<String>)> {

@@ -9,9 +9,9 @@ use admin::partitions::{PlannedReplicas, Reassignment, alter_log_dirs, alter_rea
 use anyhow::{Error, Result, bail};
 
 use super::{ClusterState, Terse, name, plan_json, planned_directories, plural, throttles};
-use crate::columns::joined;
-use crate::kafka_words::{exception, message_of};
-use crate::options::Options;
+use crate::toolkit::columns::joined;
+use crate::toolkit::kafka_words::{exception, message_of};
+use crate::toolkit::options::Options;
 
 const EXISTING: &str = "Cannot execute because there is an existing partition assignment.  Use --additional to override this \
     and create a new partition assignment in addition to the existing one. The --additional flag can also be used to change the \

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use crate::options::{Options, UsageError};
+use crate::toolkit::options::{Options, UsageError};
 
 const ACTIONS: [&str; 5] = ["generate", "execute", "verify", "cancel", "list"];
 

@@ -9,9 +9,9 @@ use serde::Serialize;
 use wire::messages::MetadataResponse;
 
 use super::{change, checks, generate, verify};
-use crate::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
-use crate::kafka_words::{exception, exception_of};
-use crate::options::{OptionSpec, Options, UsageError, flag, value};
+use crate::toolkit::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
+use crate::toolkit::kafka_words::{exception, exception_of};
+use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
 use admin::brokers::Brokers;
 use admin::groups::TopicPartition;
 use admin::output::write_line;

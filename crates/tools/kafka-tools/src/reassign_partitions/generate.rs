@@ -13,8 +13,8 @@ use anyhow::{Context as _, Result, bail};
 use serde::Deserialize;
 
 use super::{ClusterState, Directories, plan_json};
-use crate::kafka_words::exception;
-use crate::options::Options;
+use crate::toolkit::kafka_words::exception;
+use crate::toolkit::options::Options;
 
 #[derive(Debug, Deserialize)]
 struct TopicsFile {

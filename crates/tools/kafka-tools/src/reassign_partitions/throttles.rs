@@ -9,7 +9,7 @@ use admin::partitions::{PlannedReplicas, Reassignment};
 use anyhow::Result;
 
 use super::{ClusterState, planned_directories, plural};
-use crate::columns::joined;
+use crate::toolkit::columns::joined;
 
 const LEADER_RATE: &str = "leader.replication.throttled.rate";
 const FOLLOWER_RATE: &str = "follower.replication.throttled.rate";

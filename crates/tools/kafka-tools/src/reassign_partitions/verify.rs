@@ -8,8 +8,8 @@ use admin::partitions::{PlannedReplicas, Reassignment, list_reassignments};
 use anyhow::Result;
 
 use super::{ClusterState, Directories, name, planned_directories, throttles};
-use crate::columns::joined;
-use crate::options::Options;
+use crate::toolkit::columns::joined;
+use crate::toolkit::options::Options;
 
 pub(super) async fn verify(state: &mut ClusterState, plan: &[PlannedReplicas], options: &Options) -> Result<()> {
     let moving = list_reassignments(&mut state.brokers, None).await?;

@@ -17,7 +17,7 @@ use wire::messages::{BrokerId, CreatePartitionsRequest, CreateTopicsRequest, Del
 use wire::protocol::StrBytes;
 
 use super::listing::{ensure_found, matching};
-use crate::options::Options;
+use crate::toolkit::options::Options;
 
 /// Parses `--replica-assignment`, as in `1:2:3,2:3:1`, into the brokers of each partition.
 fn replica_assignment(options: &Options) -> Result<Vec<Vec<i32>>> {

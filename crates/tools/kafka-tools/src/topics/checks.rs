@@ -3,7 +3,7 @@
 use admin::output::{note, write_line};
 use anyhow::{Result, bail};
 
-use crate::options::{Options, UsageError};
+use crate::toolkit::options::{Options, UsageError};
 
 const ACTIONS: [&str; 5] = ["alter", "create", "describe", "list", "delete"];
 const REPORTS: [&str; 4] = [

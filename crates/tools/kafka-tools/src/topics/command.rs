@@ -5,9 +5,9 @@ use std::process::ExitCode;
 use anyhow::Result;
 
 use super::{change, checks, describe, listing};
-use crate::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
-use crate::kafka_words::{message_of, note_advice};
-use crate::options::{OptionSpec, Options, UsageError, flag, value};
+use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
+use crate::toolkit::kafka_words::{message_of, note_advice};
+use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
 use admin::connection::Connection;
 use admin::output::write_line;
 

@@ -13,8 +13,8 @@ use anyhow::{Context as _, Result, bail};
 use types::TopicId;
 
 use super::listing::{all_topics, ensure_found, matching};
-use crate::columns::joined;
-use crate::options::Options;
+use crate::toolkit::columns::joined;
+use crate::toolkit::options::Options;
 
 /// Selects the topics and partitions to print.
 #[derive(Debug)]

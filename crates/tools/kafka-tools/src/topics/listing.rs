@@ -6,8 +6,8 @@ use admin::output::write_line;
 use anyhow::{Result, bail};
 use wire::messages::MetadataRequest;
 
-use crate::options::Options;
-use crate::topic_filter::TopicFilter;
+use crate::toolkit::options::Options;
+use crate::toolkit::topic_filter::TopicFilter;
 
 /// A topic in the metadata.
 #[derive(Debug)]

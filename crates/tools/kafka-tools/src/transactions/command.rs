@@ -9,9 +9,9 @@ use admin::output::write_line;
 use anyhow::{Result, anyhow};
 
 use super::{coordinators, hanging, producers};
-use crate::columns::tabbed;
-use crate::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
-use crate::options::{OptionSpec, Options, UsageError, value};
+use crate::toolkit::columns::tabbed;
+use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
+use crate::toolkit::options::{OptionSpec, Options, UsageError, value};
 
 pub(crate) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,

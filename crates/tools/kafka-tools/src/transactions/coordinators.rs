@@ -13,7 +13,7 @@ use wire::messages::{DescribeTransactionsRequest, InitProducerIdRequest, ListTra
 use wire::protocol::StrBytes;
 
 use super::command::{now_ms, or_none, print_table, required_text};
-use crate::options::Options;
+use crate::toolkit::options::Options;
 
 pub(super) async fn list(brokers: &mut Brokers, options: &Options) -> Result<()> {
     let pattern = options

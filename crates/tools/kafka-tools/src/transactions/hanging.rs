@@ -10,7 +10,7 @@ use wire::messages::{ListTransactionsRequest, ProducerId};
 use super::command::{now_ms, print_table};
 use super::coordinators::{description, listings};
 use super::producers::selected_producers;
-use crate::options::Options;
+use crate::toolkit::options::Options;
 
 const MINUTE_MS: i64 = 60_000;
 /// The default of `transaction.max.timeout.ms`.

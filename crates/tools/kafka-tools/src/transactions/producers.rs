@@ -13,7 +13,7 @@ use wire::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMa
 use wire::messages::{BrokerId, DescribeProducersRequest, WriteTxnMarkersRequest};
 
 use super::command::{or_none, print_table, required_number, required_text};
-use crate::options::Options;
+use crate::toolkit::options::Options;
 
 /// Partitions by broker and topic.
 type Replicas = BTreeMap<i32, BTreeMap<String, Vec<i32>>>;

@@ -8,8 +8,8 @@ use anyhow::{Context as _, Result, ensure};
 use rdkafka::config::ClientConfig;
 use tokio::runtime::Runtime;
 
-use crate::client_properties;
-use crate::options::{OptionSpec, Options, value};
+use crate::toolkit::client_properties;
+use crate::toolkit::options::{OptionSpec, Options, value};
 
 /// The default `max.block.ms` of Kafka's producer.
 pub(super) const PATIENCE: Duration = Duration::from_secs(60);

@@ -13,8 +13,8 @@ use tokio::runtime::Runtime;
 use super::client_config::{CLIENT_CONFIG, JavaProperties};
 use super::date_format::DateFormat;
 use super::group_member::{POLL, poll, subscribe};
-use crate::connect::BOOTSTRAP_SERVER;
-use crate::options::{OptionSpec, Options, flag, optional, value};
+use crate::toolkit::connect::BOOTSTRAP_SERVER;
+use crate::toolkit::options::{OptionSpec, Options, flag, optional, value};
 
 pub(crate) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,

@@ -24,10 +24,10 @@ use super::group_member::{POLL, poll};
 use super::latencies::Latencies;
 use super::payloads::MAX_RECORD_BYTES;
 use super::sender::Sender;
-use crate::connect::BOOTSTRAP_SERVER;
-use crate::console_consumer::{is_unknown_topic, partitions_of};
-use crate::kafka_words::exception;
-use crate::options::{OptionSpec, Options, optional, value};
+use crate::console::consumer::{is_unknown_topic, partitions_of};
+use crate::toolkit::connect::BOOTSTRAP_SERVER;
+use crate::toolkit::kafka_words::exception;
+use crate::toolkit::options::{OptionSpec, Options, optional, value};
 
 pub(crate) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,

@@ -6,7 +6,7 @@ use admin::output::write_line;
 use anyhow::Result;
 use chrono::{DateTime, Utc};
 
-use crate::json_text::{Object, object};
+use crate::toolkit::json_text::{Object, object};
 
 /// An event at the current time.
 pub(super) fn event(name: &str) -> Object {

@@ -11,7 +11,7 @@ use rdkafka::consumer::{BaseConsumer, Consumer as _, ConsumerContext, Rebalance}
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::BorrowedMessage;
 
-use crate::console_consumer::is_missing;
+use crate::console::consumer::is_missing;
 
 /// The longest wait for a record between two checks of deadlines and signals.
 pub(super) const POLL: Duration = Duration::from_millis(100);

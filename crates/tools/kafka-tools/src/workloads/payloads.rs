@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 use rand::Rng as _;
 use regex::Regex;
 
-use crate::options::Options;
+use crate::toolkit::options::Options;
 
 /// librdkafka's largest `message.max.bytes`.
 pub(super) const MAX_RECORD_BYTES: usize = 1_000_000_000;

@@ -15,8 +15,8 @@ use super::latencies::Latencies;
 use super::payloads::Payloads;
 use super::sender::{Outcome, Sender, throttle};
 use super::transactions::Transactions;
-use crate::connect::BOOTSTRAP_SERVER;
-use crate::options::{OptionSpec, Options, flag, several, value};
+use crate::toolkit::connect::BOOTSTRAP_SERVER;
+use crate::toolkit::options::{OptionSpec, Options, flag, several, value};
 
 pub(crate) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,

@@ -7,7 +7,7 @@ use rdkafka::config::ClientConfig;
 
 use super::client_config::JavaProperties;
 use super::sender::Sender;
-use crate::options::Options;
+use crate::toolkit::options::Options;
 
 /// The defaults of `--transaction-duration-ms` and of `transaction.timeout.ms`.
 const DURATION_MS: u64 = 3_000;

@@ -16,9 +16,9 @@ use tokio::runtime::Runtime;
 use super::client_config::{CLIENT_CONFIG, JavaProperties, deprecated};
 use super::events::{event, print};
 use super::group_member::{Listener, POLL, poll, subscribe};
-use crate::connect::BOOTSTRAP_SERVER;
-use crate::json_text::object;
-use crate::options::{OptionSpec, Options, flag, value};
+use crate::toolkit::connect::BOOTSTRAP_SERVER;
+use crate::toolkit::json_text::object;
+use crate::toolkit::options::{OptionSpec, Options, flag, value};
 
 /// The default `max.poll.records` of Kafka's consumer.
 const MAX_POLL_RECORDS: u64 = 500;

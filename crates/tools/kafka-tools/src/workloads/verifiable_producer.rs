@@ -14,9 +14,9 @@ use tokio::runtime::Runtime;
 use super::client_config::{CLIENT_CONFIG, JavaProperties, deprecated};
 use super::events::{event, print};
 use super::sender::{Outcome, Sender, throttle};
-use crate::connect::BOOTSTRAP_SERVER;
-use crate::kafka_words::exception_name;
-use crate::options::{OptionSpec, Options, value};
+use crate::toolkit::connect::BOOTSTRAP_SERVER;
+use crate::toolkit::kafka_words::exception_name;
+use crate::toolkit::options::{OptionSpec, Options, value};
 
 pub(crate) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,

@@ -5,13 +5,13 @@ use regex::Regex;
 
 /// Like Kafka's `IncludeList`: commas separate alternatives, and the whole name must match.
 #[derive(Debug)]
-pub(super) struct TopicFilter {
+pub(crate) struct TopicFilter {
     pattern: Regex,
 }
 
 impl TopicFilter {
     /// Parses the expression.
-    pub(super) fn parse(text: &str) -> Result<Self> {
+    pub(crate) fn parse(text: &str) -> Result<Self> {
         let quote = |letter: char| matches!(letter, '"' | '\'');
         let text = text.trim().replace(',', "|").replace(' ', "");
         let text = text.trim_start_matches(quote).trim_end_matches(quote);
@@ -21,12 +21,12 @@ impl TopicFilter {
     }
 
     /// Matches every topic.
-    pub(super) fn all() -> Result<Self> {
+    pub(crate) fn all() -> Result<Self> {
         Self::parse(".*")
     }
 
     /// Whether the topic matches.
-    pub(super) fn includes(&self, topic: &str) -> bool {
+    pub(crate) fn includes(&self, topic: &str) -> bool {
         self.pattern.is_match(topic)
     }
 }

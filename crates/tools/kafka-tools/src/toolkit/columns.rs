@@ -1,13 +1,13 @@
 //! Lines of padded columns, like Java's `%-15s`.
 
 /// Joins the cells with one space, each padded on the right to its width.
-pub(super) fn padded<'a>(cells: impl IntoIterator<Item = (&'a str, usize)>) -> String {
+pub(crate) fn padded<'a>(cells: impl IntoIterator<Item = (&'a str, usize)>) -> String {
     let cells = cells.into_iter().map(|(text, width)| format!("{text:width$}"));
     cells.collect::<Vec<_>>().join(" ")
 }
 
 /// A table whose cells are padded to their column's width. Every cell ends with a tab, even the last one.
-pub(super) fn tabbed<const N: usize>(rows: &[[String; N]]) -> String {
+pub(crate) fn tabbed<const N: usize>(rows: &[[String; N]]) -> String {
     let widths: Vec<usize> = (0..N)
         .map(|column| width(0, rows.iter().filter_map(|row| row.get(column)).map(String::as_str)))
         .collect();
@@ -19,21 +19,21 @@ pub(super) fn tabbed<const N: usize>(rows: &[[String; N]]) -> String {
 }
 
 /// The width of the widest text, at least `least`.
-pub(super) fn width<'a>(least: usize, texts: impl IntoIterator<Item = &'a str>) -> usize {
+pub(crate) fn width<'a>(least: usize, texts: impl IntoIterator<Item = &'a str>) -> usize {
     let widths = texts.into_iter().map(|text| text.chars().count());
     widths.max().map_or(least, |widest| widest.max(least))
 }
 
 /// How Kafka's tools print a missing value.
-pub(super) const MISSING: &str = "-";
+pub(crate) const MISSING: &str = "-";
 
 /// The value, or the sign for a missing one.
-pub(super) fn or_missing<T: ToString>(value: Option<T>) -> String {
+pub(crate) fn or_missing<T: ToString>(value: Option<T>) -> String {
     value.map_or_else(|| MISSING.to_owned(), |value| value.to_string())
 }
 
 /// Joins ids with commas, as in `1,2,3`.
-pub(super) fn joined(ids: &[i32]) -> String {
+pub(crate) fn joined(ids: &[i32]) -> String {
     ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }
 

@@ -6,7 +6,7 @@ use anyhow::Error;
 use types::ErrorCode;
 
 /// The message of Java's exception: the broker's message if there is one, else the default message of the error code.
-pub(super) fn message_of(error: &Error) -> String {
+pub(crate) fn message_of(error: &Error) -> String {
     match error.downcast_ref::<Refusal>() {
         Some(refusal) => message(refusal.code(), refusal.message()),
         None => without_advice(error),
@@ -14,7 +14,7 @@ pub(super) fn message_of(error: &Error) -> String {
 }
 
 /// Prints Klamm's own error message with its advice to standard error, in addition to Kafka's message.
-pub(super) fn note_advice(error: &Error) {
+pub(crate) fn note_advice(error: &Error) {
     if error.is::<Refusal>() {
         note(&format!("{error:#}"));
     }
@@ -28,7 +28,7 @@ fn without_advice(error: &Error) -> String {
 }
 
 /// The message after the exception's name, as Java prints a cause.
-pub(super) fn exception_of(error: &Error) -> String {
+pub(crate) fn exception_of(error: &Error) -> String {
     match error.downcast_ref::<Refusal>() {
         Some(refusal) => exception(refusal.code(), refusal.message()),
         None => without_advice(error),
@@ -36,17 +36,17 @@ pub(super) fn exception_of(error: &Error) -> String {
 }
 
 /// The message for an error code and the broker's own message.
-pub(super) fn message(code: i16, said: Option<&str>) -> String {
+pub(crate) fn message(code: i16, said: Option<&str>) -> String {
     said.map_or_else(|| words(code).1.to_owned(), str::to_owned)
 }
 
 /// The exception's name, and the message for the error code.
-pub(super) fn exception(code: i16, said: Option<&str>) -> String {
+pub(crate) fn exception(code: i16, said: Option<&str>) -> String {
     format!("{}: {}", exception_name(code), message(code, said))
 }
 
 /// The full name of Java's exception for an error code.
-pub(super) fn exception_name(code: i16) -> String {
+pub(crate) fn exception_name(code: i16) -> String {
     format!("org.apache.kafka.common.errors.{}", words(code).0)
 }
 

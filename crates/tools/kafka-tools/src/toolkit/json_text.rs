@@ -6,29 +6,29 @@ use serde_json::Value;
 
 /// An object, as the text of each field.
 #[derive(Debug, Default)]
-pub(super) struct Object(Vec<String>);
+pub(crate) struct Object(Vec<String>);
 
 /// An object with its first field.
-pub(super) fn object(name: &str, value: impl Into<Value>) -> Object {
+pub(crate) fn object(name: &str, value: impl Into<Value>) -> Object {
     Object::default().with(name, value)
 }
 
 impl Object {
-    pub(super) fn with(self, name: &str, value: impl Into<Value>) -> Self {
+    pub(crate) fn with(self, name: &str, value: impl Into<Value>) -> Self {
         self.with_json(name, value.into())
     }
 
-    pub(super) fn with_if(self, is_present: bool, name: &str, value: impl Into<Value>) -> Self {
+    pub(crate) fn with_if(self, is_present: bool, name: &str, value: impl Into<Value>) -> Self {
         if is_present { self.with(name, value) } else { self }
     }
 
-    pub(super) fn with_list(self, name: &str, objects: impl IntoIterator<Item = Self>) -> Self {
+    pub(crate) fn with_list(self, name: &str, objects: impl IntoIterator<Item = Self>) -> Self {
         let objects: Vec<String> = objects.into_iter().map(|object| object.to_string()).collect();
         self.with_json(name, format_args!("[{}]", objects.join(",")))
     }
 
     /// Adds a value whose text is JSON already.
-    pub(super) fn with_json(mut self, name: &str, json: impl fmt::Display) -> Self {
+    pub(crate) fn with_json(mut self, name: &str, json: impl fmt::Display) -> Self {
         self.0.push(format!("\"{name}\":{json}"));
         self
     }

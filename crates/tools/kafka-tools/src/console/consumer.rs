@@ -24,15 +24,15 @@ use types::ErrorCode;
 use wire::messages::MetadataRequest;
 use wire::messages::metadata_request::MetadataRequestTopic;
 
-use super::client_properties;
-use super::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG};
 use super::message_formatter::MessageFormatter;
-use super::options::{OptionSpec, Options, UsageError, flag, value};
 use super::record_lines::check_deserializer;
+use crate::toolkit::client_properties;
+use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG};
+use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 
-pub(super) const OPTIONS: &[OptionSpec] = &[
+pub(crate) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,
     COMMAND_CONFIG,
     value("topic", "topic", "The topic."),
@@ -106,7 +106,7 @@ enum End {
     Signal(u8),
 }
 
-pub(super) async fn run(options: &Options) -> Result<ExitCode> {
+pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     check(options)?;
     let start = start(options)?;
     let formatter = MessageFormatter::new(options.value("formatter")?, &formatter_properties(options)?)?;
@@ -307,7 +307,7 @@ async fn assign(
 
 /// The topic's partitions. If the topic is missing, this requests its automatic creation and waits for it. Returns
 /// `None` if the topic is still missing after `patience`.
-pub(super) async fn partitions_of(
+pub(crate) async fn partitions_of(
     topic: &str,
     patience: Duration,
     connection: &Connection,
@@ -337,7 +337,7 @@ pub(super) async fn partitions_of(
     }
 }
 
-pub(super) fn is_unknown_topic(error: &Error) -> bool {
+pub(crate) fn is_unknown_topic(error: &Error) -> bool {
     let refusal = error.downcast_ref::<Refusal>();
     refusal.is_some_and(|refusal| refusal.code() == ErrorCode::UnknownTopicOrPartition.code())
 }
@@ -422,7 +422,7 @@ async fn read(
 }
 
 /// Whether the error means that the topic doesn't exist. The error ends when the topic is created.
-pub(super) fn is_missing(error: &KafkaError) -> bool {
+pub(crate) fn is_missing(error: &KafkaError) -> bool {
     matches!(
         error.rdkafka_error_code(),
         Some(RDKafkaErrorCode::UnknownTopicOrPartition | RDKafkaErrorCode::UnknownTopic)

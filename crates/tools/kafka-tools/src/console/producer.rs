@@ -16,17 +16,17 @@ use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{BaseRecord, Producer as _, ThreadedProducer};
 use tokio::runtime::Runtime;
 
-use super::client_properties;
-use super::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG};
-use super::options::{OptionSpec, Options, UsageError, flag, optional, value};
 use super::record_lines::{LineReader, LineRecord};
+use crate::toolkit::client_properties;
+use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG};
+use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, optional, value};
 
 /// The default `delivery.timeout.ms` of Kafka's producer.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(120);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 const READER: &str = "org.apache.kafka.tools.LineMessageReader";
 
-pub(super) const OPTIONS: &[OptionSpec] = &[
+pub(crate) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,
     COMMAND_CONFIG,
     value("topic", "topic", "The topic."),
@@ -100,7 +100,7 @@ const NAMED: [(&str, &str); 9] = [
     ("socket-buffer-size", "socket.send.buffer.bytes"),
 ];
 
-pub(super) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
+pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
     options.require(&["topic"])?;
     let renamed = [
         ("command-config", "producer.config", "producer.config"),

@@ -5,17 +5,17 @@ use std::fmt;
 use anyhow::{Context as _, Result};
 use wire::protocol::StrBytes;
 
-use crate::options::Options;
+use super::options::Options;
 
 /// Java's `KafkaPrincipal`.
 #[derive(Debug)]
-pub(super) struct KafkaPrincipal {
-    pub(super) kind: StrBytes,
-    pub(super) name: StrBytes,
+pub(crate) struct KafkaPrincipal {
+    pub(crate) kind: StrBytes,
+    pub(crate) name: StrBytes,
 }
 
 /// All values of the option.
-pub(super) fn principals(options: &Options, option: &str) -> Result<Vec<KafkaPrincipal>> {
+pub(crate) fn principals(options: &Options, option: &str) -> Result<Vec<KafkaPrincipal>> {
     let parsed = options.values(option).map(|text| {
         let halves = text.trim().split_once(':');
         let (kind, name) = halves

@@ -21,7 +21,7 @@ const PROPERTY_OPTIONS: [&str; 4] = [
 ];
 
 /// Reads the properties. Those on the command line override those in the file.
-pub(super) fn read(options: &Options) -> Result<Vec<(String, String)>> {
+pub(crate) fn read(options: &Options) -> Result<Vec<(String, String)>> {
     let file = options.value(options.given(&FILE_OPTIONS).next().unwrap_or_default())?;
     let file = command_config::read(file.map(Path::new))?;
     let mut properties: Vec<_> = file
@@ -37,12 +37,12 @@ pub(super) fn read(options: &Options) -> Result<Vec<(String, String)>> {
 }
 
 /// A connection with the TLS and SASL of these properties.
-pub(super) fn connection(bootstrap: &str, timeout: Duration, properties: &[(String, String)]) -> Result<Connection> {
+pub(crate) fn connection(bootstrap: &str, timeout: Duration, properties: &[(String, String)]) -> Result<Connection> {
     Connection::to(bootstrap.to_owned(), timeout).with_security(&properties.iter().cloned().collect())
 }
 
 /// Sets the properties that librdkafka knows, except those of [`connection`]. Names ignored ones on standard error.
-pub(super) fn apply(config: &mut ClientConfig, properties: &[(String, String)]) -> Result<()> {
+pub(crate) fn apply(config: &mut ClientConfig, properties: &[(String, String)]) -> Result<()> {
     for (key, value) in properties {
         if command_config::reads(key) {
             continue;

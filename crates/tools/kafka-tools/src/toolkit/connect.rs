@@ -15,33 +15,33 @@ use super::options::{OptionSpec, Options, UsageError, value};
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The addresses of brokers.
-pub(super) const BOOTSTRAP_SERVER: OptionSpec = value(
+pub(crate) const BOOTSTRAP_SERVER: OptionSpec = value(
     "bootstrap-server",
     "server to connect to",
     "The brokers to connect to: HOST1:PORT1,HOST2:PORT2.",
 );
 
 /// The option `--bootstrap-controller`. It is refused, because Klamm's controllers don't serve Kafka's protocol.
-pub(super) const BOOTSTRAP_CONTROLLER: OptionSpec = value(
+pub(crate) const BOOTSTRAP_CONTROLLER: OptionSpec = value(
     "bootstrap-controller",
     "controller to connect to",
     "Not supported: brokers forward requests to the controllers.",
 );
 
 /// The client's properties.
-pub(super) const COMMAND_CONFIG: OptionSpec = value(
+pub(crate) const COMMAND_CONFIG: OptionSpec = value(
     "command-config",
     "property file",
     "A file of client properties. TLS, SASL and request.timeout.ms have an effect. Default: $KLAMM_COMMAND_CONFIG.",
 );
 
 /// The connection for these options.
-pub(super) fn connection(options: &Options) -> Result<Connection> {
+pub(crate) fn connection(options: &Options) -> Result<Connection> {
     connection_with(options, &[])
 }
 
 /// The connection for a tool that has older names for `--command-config`.
-pub(super) fn connection_with(options: &Options, old_names: &[&str]) -> Result<Connection> {
+pub(crate) fn connection_with(options: &Options, old_names: &[&str]) -> Result<Connection> {
     if options.has(BOOTSTRAP_CONTROLLER.name) {
         bail!(
             "--bootstrap-controller is not supported by klamm: give --bootstrap-server, because brokers forward requests to the controllers"

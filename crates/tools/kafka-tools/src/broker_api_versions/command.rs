@@ -1,4 +1,4 @@
-//! `kafka-broker-api-versions` (`BrokerApiVersionsCommand`).
+//! Asks each broker for its API versions, and prints them with the versions that Kafka's client can use.
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;
@@ -9,12 +9,12 @@ use anyhow::Result;
 use wire::ApiRange;
 
 use super::api_names::CLIENT_APIS;
-use super::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
-use super::options::{OptionSpec, Options};
+use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
+use crate::toolkit::options::{OptionSpec, Options};
 
-pub(super) const OPTIONS: &[OptionSpec] = &[BOOTSTRAP_SERVER, COMMAND_CONFIG];
+pub(crate) const OPTIONS: &[OptionSpec] = &[BOOTSTRAP_SERVER, COMMAND_CONFIG];
 
-pub(super) async fn run(options: &Options) -> Result<ExitCode> {
+pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     options.require(&["bootstrap-server"])?;
     let connection = connection(options)?;
     let (mut brokers, metadata) = Brokers::of(&connection).await?;

@@ -9,7 +9,7 @@ use anyhow::{Error, Result};
 
 /// The argument of an option.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Takes {
+pub(crate) enum Takes {
     Nothing,
     /// A required value. The string is its placeholder in the help text.
     Value(&'static str),
@@ -21,16 +21,16 @@ pub(super) enum Takes {
 
 /// An option of a tool.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct OptionSpec {
-    pub(super) name: &'static str,
+pub(crate) struct OptionSpec {
+    pub(crate) name: &'static str,
     /// A second name, mostly a single letter.
-    pub(super) alias: Option<&'static str>,
-    pub(super) takes: Takes,
-    pub(super) help: &'static str,
+    pub(crate) alias: Option<&'static str>,
+    pub(crate) takes: Takes,
+    pub(crate) help: &'static str,
 }
 
 /// An option without a value.
-pub(super) const fn flag(name: &'static str, help: &'static str) -> OptionSpec {
+pub(crate) const fn flag(name: &'static str, help: &'static str) -> OptionSpec {
     OptionSpec {
         name,
         alias: None,
@@ -40,7 +40,7 @@ pub(super) const fn flag(name: &'static str, help: &'static str) -> OptionSpec {
 }
 
 /// An option with a value.
-pub(super) const fn value(name: &'static str, described: &'static str, help: &'static str) -> OptionSpec {
+pub(crate) const fn value(name: &'static str, described: &'static str, help: &'static str) -> OptionSpec {
     OptionSpec {
         name,
         alias: None,
@@ -50,7 +50,7 @@ pub(super) const fn value(name: &'static str, described: &'static str, help: &'s
 }
 
 /// An option with an optional value.
-pub(super) const fn optional(name: &'static str, described: &'static str, help: &'static str) -> OptionSpec {
+pub(crate) const fn optional(name: &'static str, described: &'static str, help: &'static str) -> OptionSpec {
     OptionSpec {
         name,
         alias: None,
@@ -60,7 +60,7 @@ pub(super) const fn optional(name: &'static str, described: &'static str, help: 
 }
 
 /// An option with one or more values.
-pub(super) const fn several(name: &'static str, described: &'static str, help: &'static str) -> OptionSpec {
+pub(crate) const fn several(name: &'static str, described: &'static str, help: &'static str) -> OptionSpec {
     OptionSpec {
         takes: Takes::Several(described),
         ..flag(name, help)
@@ -69,7 +69,7 @@ pub(super) const fn several(name: &'static str, described: &'static str, help: &
 
 impl OptionSpec {
     /// Adds a second name to the option.
-    pub(super) const fn or(self, alias: &'static str) -> Self {
+    pub(crate) const fn or(self, alias: &'static str) -> Self {
         Self {
             alias: Some(alias),
             ..self
@@ -85,10 +85,10 @@ const COMMON: [OptionSpec; 2] = [
 
 /// An invalid command line. The tool prints the message to standard error, followed by its options.
 #[derive(Debug)]
-pub(super) struct UsageError(String);
+pub(crate) struct UsageError(String);
 
 impl UsageError {
-    pub(super) fn of(message: impl Into<String>) -> Error {
+    pub(crate) fn of(message: impl Into<String>) -> Error {
         Error::new(Self(message.into()))
     }
 }
@@ -103,7 +103,7 @@ impl std::error::Error for UsageError {}
 
 /// The parsed command line.
 #[derive(Debug)]
-pub(super) struct Options {
+pub(crate) struct Options {
     found: Vec<(&'static str, Option<String>)>,
     words: Vec<String>,
     line: Vec<String>,
@@ -111,7 +111,7 @@ pub(super) struct Options {
 
 impl Options {
     /// Parses the arguments.
-    pub(super) fn parse(specs: &'static [OptionSpec], arguments: Vec<String>) -> Result<Self> {
+    pub(crate) fn parse(specs: &'static [OptionSpec], arguments: Vec<String>) -> Result<Self> {
         let mut options = Self {
             found: Vec::new(),
             words: Vec::new(),
@@ -156,18 +156,18 @@ impl Options {
     }
 
     /// Whether the option was given.
-    pub(super) fn has(&self, name: &str) -> bool {
+    pub(crate) fn has(&self, name: &str) -> bool {
         self.found.iter().any(|(found, _)| *found == name)
     }
 
     /// All values of the option, in order.
-    pub(super) fn values<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
+    pub(crate) fn values<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
         let found = self.found.iter().filter(move |(found, _)| *found == name);
         found.filter_map(|(_, value)| value.as_deref())
     }
 
     /// The value of the option. Several values are an error.
-    pub(super) fn value<'a>(&'a self, name: &'a str) -> Result<Option<&'a str>> {
+    pub(crate) fn value<'a>(&'a self, name: &'a str) -> Result<Option<&'a str>> {
         let mut values = self.values(name);
         let first = values.next();
         match values.next() {
@@ -179,7 +179,7 @@ impl Options {
     }
 
     /// The value of the option as a number.
-    pub(super) fn number<T: FromStr>(&self, name: &str) -> Result<Option<T>> {
+    pub(crate) fn number<T: FromStr>(&self, name: &str) -> Result<Option<T>> {
         let Some(text) = self.value(name)? else {
             return Ok(None);
         };
@@ -190,23 +190,23 @@ impl Options {
     }
 
     /// Those options in `names` that were given, in the order of the command line.
-    pub(super) fn given<'a>(&'a self, names: &'a [&str]) -> impl Iterator<Item = &'static str> + 'a {
+    pub(crate) fn given<'a>(&'a self, names: &'a [&str]) -> impl Iterator<Item = &'static str> + 'a {
         let found = self.found.iter().map(|(name, _)| *name);
         found.filter(move |name| names.contains(name))
     }
 
     /// The arguments that aren't options.
-    pub(super) fn words(&self) -> &[String] {
+    pub(crate) fn words(&self) -> &[String] {
         &self.words
     }
 
     /// The original command line.
-    pub(super) fn line(&self) -> String {
+    pub(crate) fn line(&self) -> String {
         self.line.join(" ")
     }
 
     /// Refuses the command line unless it has all of these options.
-    pub(super) fn require(&self, names: &[&str]) -> Result<()> {
+    pub(crate) fn require(&self, names: &[&str]) -> Result<()> {
         let missing = names.iter().find(|name| !self.has(name));
         missing.map_or(Ok(()), |name| {
             Err(UsageError::of(format!("Missing required argument \"[{name}]\"")))
@@ -214,7 +214,7 @@ impl Options {
     }
 
     /// Returns the one option in `names` that was given. It is an error if none or several were given.
-    pub(super) fn one_of<'a>(&self, names: &[&'a str]) -> Result<&'a str> {
+    pub(crate) fn one_of<'a>(&self, names: &[&'a str]) -> Result<&'a str> {
         let mut given = names.iter().filter(|name| self.has(name));
         match (given.next(), given.next()) {
             (Some(name), None) => Ok(name),
@@ -226,7 +226,7 @@ impl Options {
     }
 
     /// Refuses `used` together with one of the others.
-    pub(super) fn forbid(&self, used: &str, others: &[&str]) -> Result<()> {
+    pub(crate) fn forbid(&self, used: &str, others: &[&str]) -> Result<()> {
         let other = others.iter().find(|other| self.has(used) && self.has(other));
         other.map_or(Ok(()), |other| {
             Err(UsageError::of(format!(
@@ -236,7 +236,7 @@ impl Options {
     }
 
     /// Refuses each option in `names` unless an option in `with` is given, too.
-    pub(super) fn only_with(&self, names: &[&str], with: &[&str]) -> Result<()> {
+    pub(crate) fn only_with(&self, names: &[&str], with: &[&str]) -> Result<()> {
         let alone = names
             .iter()
             .find(|name| self.has(name) && !with.iter().any(|with| self.has(with)));
@@ -248,7 +248,7 @@ impl Options {
     }
 
     /// Refuses options of Kafka's tool that this one doesn't support.
-    pub(super) fn refuse(&self, names: &[&str]) -> Result<()> {
+    pub(crate) fn refuse(&self, names: &[&str]) -> Result<()> {
         let refused = names.iter().find(|name| self.has(name));
         refused.map_or(Ok(()), |name| {
             Err(Error::msg(format!("--{name} is not supported by klamm")))
@@ -273,7 +273,7 @@ fn spec_of(specs: &[OptionSpec], name: &str) -> Option<OptionSpec> {
 }
 
 /// The list of options, one per line.
-pub(super) fn usage(specs: &[OptionSpec]) -> String {
+pub(crate) fn usage(specs: &[OptionSpec]) -> String {
     let shown = |spec: &OptionSpec| match spec.takes {
         Takes::Nothing => format!("--{}", spec.name),
         Takes::Value(described) => format!("--{} <{described}>", spec.name),

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use anyhow::{Context as _, Result, bail};
 use rdkafka::message::Message;
 
-use super::dump_log::format_transaction_record;
 use super::record_lines::LineWriter;
+use crate::dump_log::format_transaction_record;
 
 const DEFAULT: &str = "org.apache.kafka.tools.consumer.DefaultMessageFormatter";
 const TRANSACTION_LOG: &str = "org.apache.kafka.tools.consumer.TransactionLogMessageFormatter";

@@ -1,0 +1,6 @@
+//! `kafka-broker-api-versions` (`BrokerApiVersionsCommand`).
+
+mod api_names;
+mod command;
+
+pub(super) use command::{OPTIONS, run};
