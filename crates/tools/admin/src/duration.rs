@@ -16,7 +16,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
         "h" => number * 3600.0,
         "d" => number * 86_400.0,
         "w" => number * 604_800.0,
-        unit => return Err(format!("{unit} is none of ms, s, m, h, d, w")),
+        unit => return Err(format!("unknown unit {unit}: use ms, s, m, h, d or w")),
     };
     Duration::try_from_secs_f64(seconds).map_err(|error| error.to_string())
 }

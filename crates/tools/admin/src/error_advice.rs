@@ -71,15 +71,15 @@ fn advice(error: ErrorCode) -> Option<&'static str> {
     )]
     let text = match error {
         ErrorCode::UnknownTopicOrPartition => "list the topics with `klamm topic list`",
-        ErrorCode::TopicAlreadyExists => "take another name, or add --if-not-exists if any topic of this name will do",
+        ErrorCode::TopicAlreadyExists => "choose another name, or add --if-not-exists to accept the existing topic",
         ErrorCode::InvalidReplicationFactor => {
             "there can't be more replicas than live brokers: see `klamm cluster describe`, or lower --replication-factor"
         }
         ErrorCode::InvalidPartitions => {
-            "partitions can only be added: see `klamm topic describe` for how many there are"
+            "partitions can only be added: see `klamm topic describe` for the current number"
         }
         ErrorCode::InvalidConfig => {
-            "see the topic configurations in Kafka's documentation; values are checked as there"
+            "see the topic configurations in Kafka's documentation for the valid names and values"
         }
         ErrorCode::InvalidTopicException => {
             "names have 1 to 249 letters, digits, dots, underscores and dashes, and aren't . or .."
@@ -88,15 +88,17 @@ fn advice(error: ErrorCode) -> Option<&'static str> {
             "the operation may still have succeeded: check before you retry, or raise --timeout"
         }
         ErrorCode::NotController | ErrorCode::CoordinatorNotAvailable | ErrorCode::BrokerNotAvailable => {
-            "the cluster has no active controller: retry, because an election takes about a second. If it lasts, start the controllers \
-             that don't answer; when most of them are lost for good, `klamm quorum recover` makes a survivor the only voter"
+            "the cluster has no active controller: retry, because an election takes about a second. \
+             If the error persists, start the controllers that don't answer. If a majority is lost for good, \
+             `klamm quorum recover` makes a survivor the only voter"
         }
         ErrorCode::TopicDeletionDisabled => "the brokers run with delete.topic.enable=false",
         ErrorCode::TopicAuthorizationFailed
         | ErrorCode::GroupAuthorizationFailed
         | ErrorCode::TransactionalIdAuthorizationFailed
         | ErrorCode::ClusterAuthorizationFailed => {
-            "the cluster's ACLs don't allow this operation for this user: an administrator sees why with `klamm acl check`"
+            "the cluster's ACLs don't allow this operation for this user: \
+             an administrator can find the reason with `klamm acl check`"
         }
         ErrorCode::SecurityDisabled => "without authorizer.class.name on the nodes, every client may do everything",
         ErrorCode::NoReassignmentInProgress => "list the current reassignments with `klamm cluster reassign --list`",
@@ -105,7 +107,7 @@ fn advice(error: ErrorCode) -> Option<&'static str> {
         }
         ErrorCode::ReassignmentInProgress => "wait for the reassignment to finish, then try again",
         ErrorCode::PolicyViolation => "a policy of the cluster forbids it",
-        ErrorCode::ThrottlingQuotaExceeded => "the quota for changes is used up: try again in a moment",
+        ErrorCode::ThrottlingQuotaExceeded => "the quota controller_mutation_rate is exceeded: try again in a moment",
         _ => return None,
     };
     Some(text)

@@ -10,7 +10,7 @@ pub fn runtime() -> anyhow::Result<Runtime> {
     tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
-        .context("the system gave no event loop")
+        .context("can't start the async runtime")
 }
 
 /// Whether standard output is a pipe that its reader has closed.

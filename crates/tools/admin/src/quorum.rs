@@ -172,7 +172,7 @@ pub async fn describe_quorum(cluster: &mut Cluster) -> Result<QuorumDescription>
 pub fn directory_of(quorum: &QuorumDescription, node: i32, votes: bool, given: Option<&str>) -> Result<DirectoryId> {
     if let Some(text) = given {
         return DirectoryId::parse(text)
-            .ok_or_else(|| anyhow!("{text:?} is no directory id; `klamm quorum describe` shows them"));
+            .ok_or_else(|| anyhow!("{text:?} isn't a directory id; `klamm quorum describe` shows the ids"));
     }
     let of_node: Vec<&QuorumReplica> = quorum.replicas.iter().filter(|replica| replica.node == node).collect();
     let candidates: Vec<&str> = of_node

@@ -16,7 +16,7 @@ pub fn parse_bytes(text: &str) -> Result<u64, String> {
         "m" | "mb" | "mib" => 2,
         "g" | "gb" | "gib" => 3,
         "t" | "tb" | "tib" => 4,
-        unit => return Err(format!("{unit} is none of B, KB, MB, GB, TB")),
+        unit => return Err(format!("unknown unit {unit}: use B, KB, MB, GB or TB")),
     };
     let bytes = number * 1024_f64.powi(power);
     // Above this limit, a floating point number can't represent every byte.

@@ -137,7 +137,7 @@ impl ConsumeArgs {
                 Some(Err(error)) if is_fatal(&error) => return Err(error.into()),
                 Some(Err(_)) | None if last.elapsed() > GIVE_UP_AFTER => {
                     bail!(
-                        "topic {} gave no record for {} s",
+                        "no record was received from topic {} for {} s",
                         session.topic.name,
                         GIVE_UP_AFTER.as_secs()
                     );

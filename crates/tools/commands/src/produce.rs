@@ -109,7 +109,7 @@ impl ProduceArgs {
             let is_refusal = error.chain().any(|cause| cause.is::<KafkaError>());
             let cause = is_refusal.then(|| runtime.block_on(self.explain_failure()));
             anyhow!(
-                "{error:#} (records written to {} before it: {delivered}){}",
+                "{error:#} (records written to {} before this error: {delivered}){}",
                 self.topic,
                 cause.unwrap_or_default()
             )

@@ -69,7 +69,7 @@ async fn describe(options: &Options) -> Result<ExitCode> {
         return Err(error);
     }
     if response.supported_features.is_empty() {
-        return Err(anyhow!("the broker names no features"));
+        return Err(anyhow!("the broker reports no supported features"));
     }
     let finalized: BTreeMap<&str, i16> = response
         .finalized_features

@@ -109,7 +109,7 @@ pub(super) fn join<T>(what: &str, threads: Vec<JoinHandle<T>>, on_late: impl Fn(
             ended.push(thread.join().map_err(|_| anyhow!("the thread of a {what} panicked"))?);
         } else {
             on_late(format!(
-                "a {what} hasn't stopped {} s after the request",
+                "a {what} hasn't stopped {} s after the request to stop",
                 END_WITHIN.as_secs()
             ));
         }

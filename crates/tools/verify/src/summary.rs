@@ -175,7 +175,7 @@ impl Summary {
                 thousands(totals.unknown),
             ),
             format!(
-                "{} read back; {} read by consumers, {} by groups' members with {} commits",
+                "{} read back; {} read by consumers, {} by group members with {} commits",
                 thousands(totals.in_the_log),
                 thousands(totals.read),
                 thousands(totals.read_in_groups),
@@ -248,7 +248,7 @@ impl Summary {
                 format!("{:.0}", fault.gap_ms),
             ]
         });
-        let faults = table(&["fault", "at s", "what", "whole after s", "longest gap ms"], rows);
+        let faults = table(&["fault", "at s", "what", "recovered after s", "longest gap ms"], rows);
         let rows = self.kinds.iter().map(|kind| {
             [
                 kind.kind.clone(),
@@ -262,7 +262,7 @@ impl Summary {
             &[
                 "kind",
                 "faults",
-                "whole after s, at most",
+                "recovered after s, at most",
                 "median gap ms",
                 "longest gap ms",
             ],
@@ -314,7 +314,7 @@ fn verdict(violations: &Violations, totals: &Totals) -> String {
     }
     if violations.is_empty() {
         return format!(
-            "PASSED: nothing acknowledged was lost, doubled, moved or reordered ({} acknowledged records)",
+            "PASSED: nothing acknowledged was lost, duplicated, moved or reordered ({} acknowledged records)",
             thousands(totals.acked)
         );
     }

@@ -114,7 +114,7 @@ struct ChaosArgs {
     /// Start a test cluster with TLS, SCRAM and ACLs on all listeners
     #[arg(long, conflicts_with = "other_binary")]
     secure: bool,
-    /// Binary of the release before, for --chaos swap; all nodes of the test cluster start with it
+    /// Binary of the previous release, for --chaos swap; all nodes of the test cluster start with it
     #[arg(long, value_name = "PATH", value_parser = parse_other_binary)]
     other_binary: Option<PathBuf>,
     /// Property for every node of the test cluster; can be repeated
@@ -177,7 +177,7 @@ impl VerifyArgs {
         }
         ensure!(
             self.chaos.chaos.contains(&FaultKind::Swap) == self.chaos.other_binary.is_some(),
-            "--chaos swap and --other-binary PATH need each other"
+            "--chaos swap and --other-binary PATH must be given together"
         );
         let run: u64 = rand::random::<u64>() >> 16;
         let out = self

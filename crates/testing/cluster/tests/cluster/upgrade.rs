@@ -40,7 +40,7 @@ fn upgrade(builder: ClusterBuilder, returning: &[i32]) {
     // If brokers and controllers are separate nodes, this first upgrade restarts the brokers first.
     roll_up(&mut cluster, &load, &ids, &new);
     let declined = finish(&cluster, "no").unwrap_err();
-    for words in ["closes the way back to release 0.1", "[yes/no]", "nothing was changed"] {
+    for words in ["a downgrade to release 0.1", "[yes/no]", "nothing was changed"] {
         assert!(declined.contains(words), "{declined}");
     }
     cluster.create_topic(&TopicSpec::new("by-new", 1, 3)).unwrap();
@@ -71,7 +71,7 @@ fn upgrade(builder: ClusterBuilder, returning: &[i32]) {
 fn roll_up(cluster: &mut Cluster, load: &Workload, ids: &[i32], new: &Path) {
     let (last, others) = ids.split_last().unwrap();
     roll(cluster, load, others, new);
-    let waits = format!("It waits until these nodes run release 0.2: {last}.");
+    let waits = format!("The upgrade waits until these nodes run release 0.2: {last}.");
     let table = wait_for_versions(cluster, &waits);
     for id in ids {
         let release = if id == last { OLD_RELEASE } else { NEW_RELEASE };

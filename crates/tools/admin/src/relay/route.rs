@@ -133,7 +133,7 @@ pub fn finish() -> Result<()> {
     RELAY_ENDED.wait_while_for(&mut relays, |relays| *relays > 0, FINISH_WITHIN);
     ensure!(
         *relays == 0,
-        "records with acks=0 were not sent, because a broker doesn't read them"
+        "records with acks=0 were not sent, because a broker doesn't read from its connection"
     );
     Ok(())
 }

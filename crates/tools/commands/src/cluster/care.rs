@@ -207,7 +207,7 @@ impl Advisor<'_> {
                 }),
                 LogDirState::Full => Some(Care {
                     kind: CareKind::LogDirFull,
-                    problem: format!("log directory {path} of broker {id} is full: it takes no records"),
+                    problem: format!("log directory {path} of broker {id} is full: writes to it fail"),
                     next: match &directory.largest_topic {
                         Some(topic) => format!(
                             "free disk space, or shorten the retention of {topic}, the largest topic there: {}",
@@ -262,13 +262,13 @@ impl Advisor<'_> {
         Some(Care {
             kind: CareKind::VotersEven,
             problem: format!(
-                "the metadata quorum has {count} voters and survives the loss of {}, as it would with {}",
+                "the metadata quorum has {count} voters and survives the loss of {}, no more than with {} voters",
                 (count - 1) / 2,
                 count - 1
             ),
             next: match observers.first() {
                 Some(observer) => format!(
-                    "make node {observer}, a running controller without a vote, a voter: {}",
+                    "add node {observer}, which is an observer, as a voter: {}",
                     self.command(&format!("quorum add {observer}"))
                 ),
                 None => format!(

@@ -164,7 +164,7 @@ fn with_an_even_number_of_voters_a_silent_one_should_be_removed() {
     let even = only(&cluster);
     assert_eq!(
         even.problem,
-        "the metadata quorum has 4 voters and survives the loss of 1, as it would with 3"
+        "the metadata quorum has 4 voters and survives the loss of 1, no more than with 3 voters"
     );
     assert!(even.next.contains("quorum remove 4 "));
     cluster.quorum = voters(2);

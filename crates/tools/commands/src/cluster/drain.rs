@@ -292,8 +292,8 @@ fn render(drained: &Drained) -> String {
         (true, 0) => format!("broker {broker} has no replicas"),
         (true, _) => format!("nothing was moved; without --dry-run broker {broker} would have no replicas"),
         (false, 0) => format!(
-            "broker {broker} has no replicas. New topics may give it some, so stop it now, after \
-             `klamm cluster safe-to-stop {broker}`"
+            "broker {broker} has no replicas. New topics may place replicas on it, so run \
+             `klamm cluster safe-to-stop {broker}` and stop it now"
         ),
         (false, left) => format!("broker {broker} still has {left} replicas"),
     });

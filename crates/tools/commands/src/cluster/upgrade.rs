@@ -17,7 +17,7 @@ use super::versions::Versions;
 /// `klamm cluster upgrade`.
 #[derive(Debug, Subcommand)]
 pub enum UpgradeCommand {
-    /// Raise the cluster to the level of its nodes' release. After that, the release before can't run in it.
+    /// Raise the cluster to the level of its nodes' release. After that, nodes can't run the previous release.
     Finish(FinishArgs),
 }
 
@@ -39,7 +39,7 @@ impl FinishArgs {
         }
         ensure!(versions.waiting_for.is_empty(), versions.summary());
         note(&format!(
-            "{} It closes the way back to {}, for good.",
+            "{} After that, a downgrade to {} is impossible.",
             versions.gain(),
             Level(versions.level).release()
         ));

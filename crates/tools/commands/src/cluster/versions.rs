@@ -163,7 +163,7 @@ impl Versions {
         } else {
             let (nodes, release) = (join_ids(&self.waiting_for), Level(self.newest_level).release());
             format!(
-                "{state} {} It waits until these nodes run {release}: {nodes}.",
+                "{state} {} The upgrade waits until these nodes run {release}: {nodes}.",
                 self.gain()
             )
         }

@@ -45,7 +45,7 @@ impl Subject {
     pub(super) fn resource(&self) -> Result<Option<ConfigResource>> {
         match (self.kind, &self.name, self.default) {
             (ResourceType::Broker, None, true) => Ok(Some(ConfigResource::new(self.kind, ""))),
-            (kind, _, true) => bail!("a {} has no default; --default goes with broker", kind.name()),
+            (kind, _, true) => bail!("a {} has no default; --default is only for brokers", kind.name()),
             (ResourceType::Broker, Some(name), _) if name.parse::<i32>().is_err() => {
                 bail!("a broker is named by its id, not {name:?}; see `klamm cluster describe`")
             }

@@ -78,7 +78,7 @@ fn margin(quorum: &QuorumDescription) -> String {
         ),
     };
     if !behind.is_empty() {
-        text.push_str(&format!(". Behind or silent: node {}", behind.join(", ")));
+        text.push_str(&format!(". Lagging or not responding: node {}", behind.join(", ")));
     }
     text
 }
@@ -116,7 +116,7 @@ mod tests {
         assert_eq!(margin(&quorum(20)), "3 of 3 voters are caught up; 1 of them may fail");
         assert_eq!(
             margin(&quorum(60_000)),
-            "2 of 3 voters are caught up; 0 of them may fail. Behind or silent: node 3"
+            "2 of 3 voters are caught up; 0 of them may fail. Lagging or not responding: node 3"
         );
     }
 }

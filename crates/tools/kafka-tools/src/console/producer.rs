@@ -125,7 +125,7 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
         )?;
     }
     if options.value("line-reader")?.is_some_and(|class| class != READER) {
-        bail!("--line-reader is not supported by klamm but for {READER}");
+        bail!("--line-reader is not supported by klamm, except for {READER}");
     }
     options.require(&["bootstrap-server"])?;
     let bootstrap = options.value("bootstrap-server")?.unwrap_or_default();

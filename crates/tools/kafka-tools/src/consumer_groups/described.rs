@@ -69,7 +69,7 @@ async fn by_either_protocol(brokers: &mut Brokers, coordinator: i32, group: &str
     let request = DescribeGroupsRequest::default().with_groups(vec![id]);
     let response = brokers.call(coordinator, &request).await?;
     let found = response.groups.into_iter().next();
-    let found = found.ok_or_else(|| anyhow!("nothing was said of group {group}"))?;
+    let found = found.ok_or_else(|| anyhow!("the response doesn't contain group {group}"))?;
     let what = format!("describing group {group}");
     if let Some(error) = refusal(&what, found.error_code, found.error_message.as_deref()) {
         return Err(error);
@@ -111,7 +111,7 @@ async fn by_consumer_protocol(brokers: &mut Brokers, coordinator: i32, group: &s
     let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![id]);
     let response = brokers.call(coordinator, &request).await?;
     let found = response.groups.into_iter().next();
-    let found = found.ok_or_else(|| anyhow!("nothing was said of group {group}"))?;
+    let found = found.ok_or_else(|| anyhow!("the response doesn't contain group {group}"))?;
     let code = found.error_code;
     if code == ErrorCode::GroupIdNotFound.code() || code == ErrorCode::UnsupportedVersion.code() {
         return Ok(None);

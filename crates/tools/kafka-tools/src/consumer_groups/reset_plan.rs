@@ -49,7 +49,7 @@ fn add(plan: &mut Plan, cells: &[&str], groups: &[&str]) -> Result<()> {
         ([topic, partition, offset], [group]) => (*group, *topic, partition, offset),
         ([group, topic, partition, offset], _) => (*group, *topic, partition, offset),
         ([_, _, _], _) => bail!("expected group,topic,partition,offset, because several groups are given"),
-        _ => bail!("expected topic,partition,offset, or a group before them"),
+        _ => bail!("expected topic,partition,offset or group,topic,partition,offset"),
     };
     let place = (topic.to_owned(), number(partition, "partition")?);
     let offset = number(offset, "offset")?;

@@ -60,7 +60,7 @@ pub(super) async fn describe(options: &Options, connection: &Connection) -> Resu
     // This option is validated but not used, because the page size doesn't change the output.
     let _limit: Option<i32> = options.number("partition-size-limit-per-response")?;
     let id = match options.value("topic-id")? {
-        Some(text) => Some(TopicId::parse(text).with_context(|| format!("{text} is no topic id"))?),
+        Some(text) => Some(TopicId::parse(text).with_context(|| format!("{text} isn't a valid topic id"))?),
         None => None,
     };
     let mut topics = match id.filter(|id| *id != TopicId::ZERO) {

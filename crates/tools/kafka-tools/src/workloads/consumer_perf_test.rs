@@ -24,7 +24,7 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
     value("group", "group id", "The group. Default: a random one."),
     value("num-records", "count", "The number of records."),
     value("messages", "count", "(DEPRECATED) Same as --num-records."),
-    value("fetch-size", "bytes", "The most to fetch from a partition at once."),
+    value("fetch-size", "bytes", "The maximum bytes per partition in a fetch."),
     value("socket-buffer-size", "bytes", "The socket's receive buffer."),
     flag("from-latest", "Start at the end if the group has no committed offset."),
     optional("timeout", "ms", "The longest wait for a record. Default: 10000."),

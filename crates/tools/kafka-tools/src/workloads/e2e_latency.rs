@@ -43,7 +43,11 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
     optional("record-key-size", "bytes", "The size of a key."),
     optional("num-headers", "count", "The number of headers in a record."),
     optional("record-header-key-size", "bytes", "The size of a header's key."),
-    optional("record-header-size", "bytes", "The size of its value, or -1 for null."),
+    optional(
+        "record-header-size",
+        "bytes",
+        "The size of a header's value, or -1 for null.",
+    ),
 ];
 
 /// The required options, in the order of the deprecated positional arguments.

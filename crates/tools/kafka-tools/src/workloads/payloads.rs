@@ -59,7 +59,7 @@ impl Payloads {
 
 /// Splits like Java's `Scanner`: a delimiter at the start or the end makes no empty payload.
 fn split(text: &str, delimiter: &str) -> Result<Vec<String>> {
-    let delimiter = Regex::new(delimiter).context("--payload-delimiter is a regular expression")?;
+    let delimiter = Regex::new(delimiter).context("--payload-delimiter isn't a valid regular expression")?;
     let mut parts = delimiter.split(text).map(str::to_owned).peekable();
     parts.next_if(String::is_empty);
     let mut payloads: Vec<String> = parts.collect();

@@ -26,7 +26,7 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
     value("throughput", "rate", "Records per second. Default: no limit."),
     value("acks", "acks", "0, 1 or -1, which is the default."),
     value("message-create-time", "ms", "The timestamp of the first record."),
-    value("value-prefix", "number", "Start each value with this and a dot."),
+    value("value-prefix", "number", "Start each value with this number and a dot."),
     value("repeating-keys", "count", "Use this many keys in turn, from 0."),
     value("producer.config", "file", "(DEPRECATED) Same as --command-config."),
 ];

@@ -25,7 +25,7 @@ pub(crate) enum FaultKind {
     Partition,
     /// Power cut of one node: it loses unsynced data and gets a new boot id (root, xfsprogs)
     Power,
-    /// Power cut of all nodes at once; the topic has flush.messages=1 unless --topic-config changes it (as power)
+    /// Power cut of all nodes at once; the topic has flush.messages=1 unless --topic-config changes it (root, xfsprogs)
     PowerAll,
     /// Full data disk of one node, two or all for a few seconds, or a full metadata disk (root)
     DiskFull,
@@ -37,7 +37,8 @@ pub(crate) enum FaultKind {
     Wipe,
     /// Restore of one node from a copy that is a few seconds old
     Restore,
-    /// SIGTERM or SIGKILL of one node and a restart with another release: up to this binary, or down to --other-binary
+    /// SIGTERM or SIGKILL of one node and a restart with another release: an upgrade to this binary, or a
+    /// downgrade to --other-binary
     Swap,
 }
 

@@ -159,7 +159,7 @@ fn fault_table(html: &mut String, summary: &Summary) {
     }
     let seconds = |value: Option<f64>| value.map_or_else(|| "–".to_owned(), |value| format!("{value:.1}"));
     html.push_str(
-        "<h2>Faults</h2>\n<table>\n<tr><th>#<th>at s<th class=\"wide\">what<th>lasted s<th>whole after s\
+        "<h2>Faults</h2>\n<table>\n<tr><th>#<th>at s<th class=\"wide\">what<th>lasted s<th>recovered after s\
          <th>longest gap ms<th>in partition</tr>\n",
     );
     for fault in &summary.faults {
@@ -187,7 +187,7 @@ fn kind_table(html: &mut String, summary: &Summary) {
     }
     let seconds = |value: Option<f64>| value.map_or_else(|| "–".to_owned(), |value| format!("{value:.1}"));
     html.push_str(
-        "<h2>Kinds of faults</h2>\n<table>\n<tr><th class=\"wide\">kind<th>faults<th>whole after s, at most\
+        "<h2>Kinds of faults</h2>\n<table>\n<tr><th class=\"wide\">kind<th>faults<th>recovered after s, at most\
          <th>median gap ms<th>longest gap ms</tr>\n",
     );
     for kind in &summary.kinds {
