@@ -3,7 +3,7 @@
 
 clean.tar.gz and killed.tar.gz hold the data directory of one node, and answers.json: commands with the lines that the
 release printed for them. interface.txt lists commands, options, API versions, metrics and settings.
-The tests released_data and released_interface in crates/testing/cluster read them. The files of a release never change.
+The tests in crates/testing/cluster/tests/cluster/releases read them. The files of a release never change.
 """
 
 import json

@@ -6,7 +6,7 @@ cd "$(dirname "$0")/../.."
 KLAMM_LAST_RELEASE=${KLAMM_LAST_RELEASE:-$(bash tests/upgrade/build-last-release.sh)}
 export KLAMM_LAST_RELEASE
 
-cargo test --release --workspace --locked --test cluster -- --ignored upgrade::
+cargo test --release --workspace --locked --test cluster -- --ignored releases::upgrade::
 
 # After a failure, the history and the nodes' logs stay in this folder.
 out=$(mktemp -d)

@@ -7,32 +7,12 @@
     reason = "a failed step fails the test"
 )]
 
-mod bench;
-mod certificates;
-mod closed;
-mod compaction;
-mod delete_records;
-mod dev;
-mod disk;
-mod groups;
-mod kills;
-mod metrics;
-mod min_isr;
-mod produce_consume;
-mod quorum;
-mod reachability;
-mod released_data;
-mod released_interface;
-mod restored;
-mod roles;
-mod secure_commands;
-mod securing;
-mod shutdown;
-mod throttles;
-mod transaction_tools;
-mod upgrade;
-mod verify;
-mod wiped;
+mod faults;
+mod membership;
+mod records;
+mod releases;
+mod security;
+mod tools;
 
 use cluster::{Cluster, History, TopicSpec, Workload, read_all, replicas};
 

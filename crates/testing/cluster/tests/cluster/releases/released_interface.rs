@@ -9,7 +9,7 @@ use std::process::Command;
 use cluster::{Cluster, TopicSpec, wait_until};
 
 /// The tests in `metrics` compare this list with the metrics that nodes serve.
-const METRICS: &str = include_str!("../../../../klamm/src/metrics/names.txt");
+const METRICS: &str = include_str!("../../../../../klamm/src/metrics/names.txt");
 
 #[test]
 fn nothing_of_release_0_1_is_gone() {

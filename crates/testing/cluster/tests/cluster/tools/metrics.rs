@@ -89,7 +89,7 @@ fn sums_over_all_nodes_are_true_and_deleted_series_disappear() {
     assert_eq!(sum("_bytesout_total"), sum("klamm_server_fetched_bytes_total"));
     let served: BTreeSet<&str> = all.iter().filter_map(|(series, _)| series.split('{').next()).collect();
     // Two kinds of metrics may be missing: some kernels don't count a process's disk bytes, and no client logs in here.
-    for line in include_str!("../../../../klamm/src/metrics/names.txt")
+    for line in include_str!("../../../../../klamm/src/metrics/names.txt")
         .lines()
         .filter(|line| !line.contains("_linux_") && !line.starts_with("klamm_security_"))
     {

@@ -1,0 +1,7 @@
+//! Nodes that stop or are killed, and disks that fail.
+
+mod disk;
+mod groups;
+mod kills;
+mod min_isr;
+mod shutdown;

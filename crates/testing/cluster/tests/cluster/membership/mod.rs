@@ -1,0 +1,7 @@
+//! The nodes of a cluster: their roles, the quorum, and which nodes may join.
+
+mod quorum;
+mod reachability;
+mod restored;
+mod roles;
+mod wiped;

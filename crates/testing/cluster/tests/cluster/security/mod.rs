@@ -1,0 +1,6 @@
+//! Nodes with TLS, SASL and ACLs.
+
+mod certificates;
+mod closed;
+mod secure_commands;
+mod securing;
