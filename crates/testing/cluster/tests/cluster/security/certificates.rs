@@ -1,96 +1,17 @@
 //! Certificates between nodes (NODE-2), and their replacement under load.
 
-use std::fs;
 use std::io::Write as _;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
-use cluster::{Cluster, ClusterBuilder, klamm_binary, wait_until};
-use tempfile::TempDir;
+use cluster::wait_until;
 use tls::Authority;
 
-const SCRAM: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required";
-
-/// Three nodes with SASL_SSL for clients and brokers, and SSL without client certificates for controllers.
-struct Secured {
-    cluster: Cluster,
-    files: TempDir,
-}
-
-fn keystore(authority: &Authority) -> String {
-    authority.issue("node", &["127.0.0.1"]).unwrap()
-}
-
-impl Secured {
-    fn start(authority: &Authority) -> Self {
-        let cluster = ClusterBuilder::new(3)
-            .property("listener.security.protocol.map", "PLAINTEXT:SASL_SSL,CONTROLLER:SSL")
-            .property("ssl.keystore.type", "PEM")
-            .property("ssl.truststore.type", "PEM")
-            .property("sasl.enabled.mechanisms", "SCRAM-SHA-256")
-            .property("sasl.mechanism.inter.broker.protocol", "SCRAM-SHA-256")
-            .property(
-                "listener.name.plaintext.scram-sha-256.sasl.jaas.config",
-                &format!("{SCRAM} username=node password=sesame;"),
-            )
-            .property("klamm.bootstrap.scram", "SCRAM-SHA-256=[name=alice,password=first]");
-        let mut secured = Self {
-            cluster: cluster.prepare_only().unwrap(),
-            files: tempfile::tempdir().unwrap(),
-        };
-        let keystore = secured.write("keystore", &keystore(authority));
-        let truststore = secured.write("truststore", &authority.certificate_pem());
-        secured.use_password("first");
-        for node in secured.cluster.nodes() {
-            node.set_property("ssl.keystore.location", &keystore).unwrap();
-            node.set_property("ssl.truststore.location", &truststore).unwrap();
-        }
-        secured.cluster.start_all().unwrap();
-        for node in secured.cluster.nodes() {
-            node.wait_until_ready(60).unwrap();
-        }
-        secured
-    }
-
-    /// Writes a file, and returns its path.
-    fn write(&self, name: &str, text: &str) -> String {
-        let path = self.files.path().join(name);
-        fs::write(&path, text).unwrap();
-        path.display().to_string()
-    }
-
-    fn use_password(&self, password: &str) {
-        let fixed = "security.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-256\nssl.truststore.type=PEM\nssl.truststore.location=truststore";
-        self.write(
-            "client",
-            &format!("{fixed}\nsasl.jaas.config={SCRAM} username=alice password={password};"),
-        );
-    }
-
-    fn command(&self, line: &str) -> Command {
-        let mut command = Command::new(klamm_binary().unwrap());
-        command
-            .args(line.split(' '))
-            .args([
-                "--bootstrap-server",
-                &self.cluster.bootstrap(),
-                "--command-config",
-                "client",
-            ])
-            .current_dir(&self.files);
-        command
-    }
-
-    fn run(&self, line: &str) -> Result<String, String> {
-        let output = self.command(line).output().unwrap();
-        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        if output.status.success() { Ok(text) } else { Err(text) }
-    }
-}
+use super::secured::{Secured, keystore};
 
 #[test]
 fn authority_key_and_password_change_without_a_failed_send() {
     let (old, new) = (Authority::new("old").unwrap(), Authority::new("new").unwrap());
-    let mut secured = Secured::start(&old);
+    let mut secured = Secured::start(3, &old);
     secured.run("topic create load --partitions 1").unwrap();
     let mut producer = secured.command("produce load").stdin(Stdio::piped()).spawn().unwrap();
     let mut sent = 0;
@@ -136,7 +57,7 @@ fn authority_key_and_password_change_without_a_failed_send() {
 #[test]
 fn a_certificate_of_another_cluster_is_refused_as_a_setting_and_from_a_node() {
     let (ours, theirs) = (Authority::new("ours").unwrap(), Authority::new("theirs").unwrap());
-    let mut secured = Secured::start(&ours);
+    let mut secured = Secured::start(3, &ours);
     let foreign = secured.write("foreign", &keystore(&theirs));
     let set = |file: &str| {
         secured.run(&format!(

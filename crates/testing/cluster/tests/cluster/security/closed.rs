@@ -4,7 +4,10 @@ use std::io::{ErrorKind, Read as _, Write as _};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use cluster::{Cluster, ClusterBuilder};
+use cluster::{Cluster, ClusterBuilder, wait_until};
+use tls::Authority;
+
+use super::secured::Secured;
 
 const METADATA: i16 = 3;
 const SASL_HANDSHAKE: i16 = 17;
@@ -12,6 +15,11 @@ const SASL_AUTHENTICATE: i16 = 36;
 const PLAIN: &[u8] = b"\0\x05PLAIN";
 /// The first bytes of a gRPC connection: the HTTP/2 preface and an empty SETTINGS frame.
 const GRPC: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
+/// The header of a TLS record of 200 bytes, and the start of a ClientHello up to its version.
+const PARTIAL_CLIENT_HELLO: &[u8] = &[22, 3, 1, 0, 200, 1, 0, 0, 196, 3, 3];
+/// A listener runs this many logins of one address at a time.
+const LOGINS_PER_ADDRESS: usize = 256;
+const TOO_MANY_LOGINS: usize = LOGINS_PER_ADDRESS + 14;
 const JAAS: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required \
                     username=node password=sesame user_node=sesame user_alice=sesame;";
 
@@ -65,6 +73,12 @@ impl Peer {
             Err(error) if error.kind() == ErrorKind::ConnectionReset => false,
             read => read.unwrap() > 0,
         }
+    }
+
+    /// Whether the node has neither responded nor closed the connection. It doesn't wait.
+    fn is_waiting(&self) -> bool {
+        self.0.set_nonblocking(true).unwrap();
+        matches!(self.0.peek(&mut [0]), Err(error) if error.kind() == ErrorKind::WouldBlock)
     }
 }
 
@@ -151,14 +165,47 @@ fn probes_are_not_logged_and_unfinished_logins_make_room() {
         assert!(!probe.gets_answer(b""));
     }
     assert!(!node.log().contains("failed authentication"));
-    // Opens more unfinished logins than the limit of 256 for an address. Each new connection gets its handshake
+    // Opens more unfinished logins than the limit for an address. Each new connection gets its handshake
     // response, so the node must have closed earlier connections.
     let stall = |_| {
         let mut peer = Peer::to(port);
         assert_eq!(peer.call(SASL_HANDSHAKE, 1, PLAIN), 0);
         peer
     };
-    let _stalled: Vec<Peer> = (0..270).map(stall).collect();
+    let _stalled: Vec<Peer> = (0..TOO_MANY_LOGINS).map(stall).collect();
     Peer::logged_in(port, "alice");
+    node.wait_for_log("the login took too long", 30).unwrap();
+}
+
+/// `tests/compat/security/run.sh` checks that the remaining connections are closed after 30 s.
+#[test]
+fn unfinished_tls_handshakes_are_bounded_and_a_client_is_served() {
+    let secured = Secured::start(1, &Authority::new("cluster").unwrap());
+    let node = &secured.cluster.nodes()[0];
+    let port = node.ports().client;
+    let serve_client = || secured.run("topic list --timeout 20s").unwrap();
+
+    // A silent connection doesn't count as a login, so the node ends none of them to make room for the client.
+    // Each batch fits into the listen backlog, so a served client proves that the node has accepted the batch.
+    let mut silent = Vec::new();
+    while silent.len() < TOO_MANY_LOGINS {
+        silent.extend((0..30).map(|_| Peer::to(port)));
+        serve_client();
+    }
+    assert!(!node.log().contains("the login took too long"));
+
+    let stall = |_| {
+        let mut peer = Peer::to(port);
+        peer.0.write_all(PARTIAL_CLIENT_HELLO).unwrap();
+        peer
+    };
+    let stalled: Vec<Peer> = (0..TOO_MANY_LOGINS).map(stall).collect();
+    serve_client();
+    // Every login ends after 30 s. This wait is shorter, so that only the limit can end it.
+    wait_until("fewer unfinished handshakes than the limit", 20, || {
+        let waiting = stalled.iter().filter(|peer| peer.is_waiting()).count();
+        Ok((waiting < LOGINS_PER_ADDRESS).then_some(()))
+    })
+    .unwrap();
     node.wait_for_log("the login took too long", 30).unwrap();
 }

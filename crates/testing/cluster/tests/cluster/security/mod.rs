@@ -3,4 +3,5 @@
 mod certificates;
 mod closed;
 mod secure_commands;
+mod secured;
 mod securing;
