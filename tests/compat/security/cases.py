@@ -28,8 +28,11 @@ CLIENTS = {
     "node": ["kafkajs", "platformatic"],
     "rust": ["rskafka"],
 }
-# rskafka is built without TLS, kcat can't pass a signed token, and kafka-go has no OAUTHBEARER.
-WITHOUT_TLS = {"rskafka"}
+# These clients also log in over SASL_PLAINTEXT.
+ALSO_WITHOUT_TLS = {"rskafka"}
+# These clients also send tokens with a forbidden algorithm. They pass a token on without reading it.
+WITH_ANY_TOKEN = {"confluent-kafka"}
+# kcat can't pass a signed token, and kafka-go has no OAUTHBEARER.
 WITHOUT_OAUTH = {"kcat", "kafka-go"}
 WITHOUT_IDEMPOTENCE = {"kafka-go", "rskafka"}
 # The cases in which a client doesn't show the cause that the broker has sent, with the text that it shows instead.
@@ -68,23 +71,24 @@ def cases_of(client: str) -> Iterator[Case]:
         password = Path(f"{user}.jwt").read_text() if mechanism == "OAUTHBEARER" else password or f"{user}-s3cr3t"
         return Case(client, f"{client}.{mechanism}.{name}", kind, LISTENERS[listener], mechanism, user, password)
 
-    listeners = {"no-tls": "NOTLS"} if client in WITHOUT_TLS else {"tls12": "SASL12", "tls13": "SASL13"}
+    listeners = {"tls12": "SASL12", "tls13": "SASL13"} | ({"no-tls": "NOTLS"} if client in ALSO_WITHOUT_TLS else {})
     for name, listener in listeners.items():
         for mechanism in ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"]:
             if mechanism != "OAUTHBEARER" or client not in WITHOUT_OAUTH:
                 yield case(name, "read", listener, mechanism)
     if client.endswith("-v0"):
         return
-    newest = max(listeners.values())
     for mechanism in ["PLAIN", "SCRAM-SHA-512"]:
-        yield case("wrong-password", "refused", newest, mechanism, password="wrong-s3cr3t")
+        yield case("wrong-password", "refused", "SASL13", mechanism, password="wrong-s3cr3t")
     if client not in WITHOUT_OAUTH:
-        yield case("foreign-token", "refused", newest, "OAUTHBEARER", "foreign")
+        yield case("foreign-token", "refused", "SASL13", "OAUTHBEARER", "foreign")
+    for algorithm in ["none", "hs256"] if client in WITH_ANY_TOKEN else []:
+        yield case(f"algorithm-{algorithm}", "refused", "SASL13", "OAUTHBEARER", algorithm)
     if client not in WITHOUT_IDEMPOTENCE:
-        yield case("write-only", "write", newest, "PLAIN", "writer")
+        yield case("write-only", "write", "SASL13", "PLAIN", "writer")
     if short_listener(client) in LISTENERS:
         yield case("reauthentication", "stay", short_listener(client), "SCRAM-SHA-256")
-    for version in [] if client in WITHOUT_TLS else ["12", "13"]:
+    for version in ["12", "13"]:
         yield case(f"tls{version}", "read", f"MTLS{version}", "MTLS")
         for user in ["expired", "foreign"]:
             yield case(f"{user}-tls{version}", "refused", f"MTLS{version}", "MTLS", user)
@@ -96,7 +100,7 @@ def expected(case: Case) -> str:
         return "^done$"
     cause = "invalid_token|authentication.?failed"
     if case.mechanism == "MTLS":
-        cause = "expired" if case.user == "expired" else "unknown.ca|unknown certificate authority"
+        cause = "expired" if case.user == "expired" else "unknown.?ca|unknown certificate authority"
     return "|".join([cause, *(text for topics, text in WITHOUT_CAUSE.items() if re.match(topics, case.topic))])
 
 

@@ -17,6 +17,10 @@ trap stop_cluster EXIT
 make_certificates >&2
 make_tokens
 start_secured_cluster
+# Two handshakes that never finish. A node closes them after 30 s, while the clients run.
+tls_port=$(address SASL13 1 | cut -d: -f2)
+exec {silent}<>"/dev/tcp/127.0.0.1/$tls_port" {stalled}<>"/dev/tcp/127.0.0.1/$tls_port"
+printf '\x16\x03\x01\x00\xc8\x01\x00\x00\xc4\x03\x03' >&"$stalled"
 python3 "$here/cases.py" write
 clients=$(jars clients 4.4.0)
 tools=$(jars tools "$TOOLS_VERSION" tools)
@@ -35,6 +39,14 @@ cases java "${java[@]}" Cases
 cases kcat bash "$here/kcat.sh"
 for language in python go node rust; do cases $language bash "$here/../$language/run.sh" secured; done
 
+for algorithm in none HS256; do
+  check "a node names the forbidden algorithm $algorithm" grep -q "the token's algorithm .*$algorithm.* isn't allowed" ./?/node.log
+done
+
+is_closed() { timeout 60 cat <&"$1"; }
+check 'a node closes a silent connection' is_closed "$silent"
+check 'a node closes a connection with a partial ClientHello' is_closed "$stalled"
+
 speaks() { timeout 30 openssl s_client -connect "$(address "$1" 1)" -cert alice.pem -key alice.key "-tls1_$2" </dev/null; }
 speaks_only() { speaks "$1" "$2" && ! speaks "$1" "$3"; }
 for name in MTLS SASL; do
@@ -45,7 +57,7 @@ done
 . "$here/tools.sh"
 
 # Administration and tools.sh have added the HMACs of delegation tokens.
-{ echo s3cr3t && cut -d. -f3 ./*.jwt && grep -hE '^[A-Za-z0-9+/]{64}$' ./*.key node3.store; } >>secrets.txt
+{ echo s3cr3t && cut -d. -f3 ./*.jwt | grep . && grep -hE '^[A-Za-z0-9+/]{64}$' ./*.key node3.store; } >>secrets.txt
 # has_no_secret TEXT FILE..: the text proves that the files have the expected content.
 has_no_secret() { grep -q "$1" "${@:2}" && ! grep -F -f secrets.txt "${@:2}"; }
 for n in 1 2 3; do curl -sS --noproxy '*' --max-time 30 "http://$(address HTTP $n)/metrics" >$n/metrics.txt; done

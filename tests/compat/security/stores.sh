@@ -41,15 +41,22 @@ make_certificates() {
 
 base64url() { basenc --base64url -w0 | tr -d =; }
 
-# alice.jwt is signed with the key of jwks.json, foreign.jwt with another one.
+header() { printf '{"alg":"%s","kid":"one"}' "$1" | base64url; } # header ALGORITHM
+
+# All tokens have the same claims. alice.jwt is signed with the key of jwks.json, foreign.jwt with another one. none.jwt has no signature.
+# hs256.jwt has an HMAC whose secret is the public key of jwks.json.
 make_tokens() {
-  local name text modulus claims='"sub":"alice","aud":"kafka","iss":"shop","scope":"kafka"'
-  text=$(printf '{"alg":"RS256","kid":"one"}' | base64url)
-  text+=.$(printf '{%s,"iat":%d,"exp":%d}' "$claims" "$EPOCHSECONDS" $((EPOCHSECONDS + 7200)) | base64url)
+  local name payload text modulus public claims='"sub":"alice","aud":"kafka","iss":"shop","scope":"kafka"'
+  payload=$(printf '{%s,"iat":%d,"exp":%d}' "$claims" "$EPOCHSECONDS" $((EPOCHSECONDS + 7200)) | base64url)
+  text=$(header RS256).$payload
   for name in alice foreign; do
     openssl genrsa -out $name-jwt.key 2048
     printf %s "$text.$(printf %s "$text" | openssl dgst -sha256 -sign $name-jwt.key | base64url)" >$name.jwt
   done
+  printf %s "$(header none).$payload." >none.jwt
+  text=$(header HS256).$payload
+  public=$(openssl pkey -in alice-jwt.key -pubout | basenc --base16 -w0)
+  printf %s "$text.$(printf %s "$text" | openssl dgst -sha256 -binary -mac HMAC -macopt "hexkey:$public" | base64url)" >hs256.jwt
   modulus=$(openssl rsa -in alice-jwt.key -noout -modulus | cut -d= -f2 | basenc --base16 -d | base64url)
   printf '{"keys":[{"kty":"RSA","kid":"one","use":"sig","alg":"RS256","e":"AQAB","n":"%s"}]}' "$modulus" >jwks.json
 }
