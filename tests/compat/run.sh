@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # run.sh [PART..]   real clients against three Klamm nodes. Default, in this order: kcat old python java tools side-by-side streams
-#                   connect go node rust dump log-dirs security
+#                   connect go node rust dump log-dirs security dev
 #
 #   kcat      kcat: every codec, keys, groups              python   confluent-kafka 2.16 and 2.0, kafka-python, aiokafka
 #   java      kafka-clients 4.4.0, 3.9.1 and 2.8.2        tools    kafka-topics, -console-producer, -console-consumer … 4.3.1
@@ -11,6 +11,7 @@
 #   dump      kafka.tools.DumpLogSegments checks every segment, index and snapshot that the earlier parts wrote
 #   log-dirs  replicas move between log directories, on a cluster of their own
 #   security  the clients and tools with TLS, SASL and ACLs, on a cluster of their own
+#   dev       the client settings that `klamm dev --secure` prints, with kcat, confluent-kafka and franz-go
 #
 # KLAMM_BIN      the binary (default: the release build)
 # BOOTSTRAP      a running cluster to use instead; `dump` needs its log directories in LOG_DIRS then
@@ -51,7 +52,7 @@ part() {
 }
 
 parts=("$@")
-[ ${#parts[@]} -gt 0 ] || parts=(kcat old python java tools side-by-side streams connect go node rust dump log-dirs security)
+[ ${#parts[@]} -gt 0 ] || parts=(kcat old python java tools side-by-side streams connect go node rust dump log-dirs security dev)
 if [ -z "${BOOTSTRAP:-}" ]; then
   [ -x "$KLAMM_BIN" ] || { echo "no binary at $KLAMM_BIN; build it with 'cargo build --release'"; exit 2; }
   start_cluster || exit 1
@@ -73,6 +74,7 @@ for name in "${parts[@]}"; do
     rust) part rust bash "$here/rust/run.sh" ;;
     log-dirs) part log-dirs bash "$here/java/log-dirs.sh" ;;
     security) part security bash "$here/security/run.sh" ;;
+    dev) part dev bash "$here/security/dev.sh" ;;
     dump) part dump bash "$here/java/dump.sh" ;;
     *) echo "no part $name" && exit 2 ;;
   esac

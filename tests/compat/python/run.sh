@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # confluent-kafka in the current version and in one that is older than Kafka 4, kafka-python, and aiokafka. Needs BOOTSTRAP and WORK.
-# With the argument `secured`, it runs the cases of security/cases.py.
+# With the argument `secured`, it runs the cases of security/cases.py. With `printed`, it runs printed.py for security/dev.sh.
 set -uo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 home=${COMPAT_HOME:-$HOME/.cache/klamm-compat}
@@ -17,6 +17,10 @@ clients() {
   timeout 400 "$venv/bin/python" -B "$here/$3" "$BOOTSTRAP"
 }
 
+if [ "${1:-}" = printed ]; then
+  clients venv requirements.txt printed.py
+  exit
+fi
 if [ "${1:-}" = secured ]; then
   clients venv requirements.txt secured_confluent.py &
   clients venv-pure requirements-pure.txt secured_pure.py || result=1
