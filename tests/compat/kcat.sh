@@ -39,12 +39,13 @@ tombstone() {
 }
 
 by_timestamp() { # ListOffsets by timestamp returns the first record at or after it
-  local topic=$run-time now
+  local topic=$run-time early
   echo early | kc -P -t "$topic" -p 0 || return
-  sleep 1.1
-  now=$(date +%s%3N)
+  early=$(kc -C -t "$topic" -p 0 -o 0 -c 1 -q -f %T) && [ -n "$early" ] || return
+  # The second record needs a later timestamp.
+  timeout 60 bash -c 'until (($(date +%s%3N) > $1)); do :; done' - "$early" || return
   echo late | kc -P -t "$topic" -p 0 || return
-  [ "$(kc -C -t "$topic" -p 0 -o "s@$now" -e -q)" = late ]
+  [ "$(kc -C -t "$topic" -p 0 -o "s@$((early + 1))" -e -q)" = late ]
 }
 
 group() { # the second member of the group continues after the first one's commit
