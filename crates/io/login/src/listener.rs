@@ -97,8 +97,9 @@ impl SecuredListener {
         api_versions: ApiVersions<'_>,
     ) -> Option<Authenticated> {
         let _ = tcp.set_nodelay(true);
-        // A connection counts as a pending login only after it has sent its first byte.
-        timeout(DEADLINE, tcp.readable()).await.ok()?.ok()?;
+        // A connection counts as a pending login only after it has sent its first byte. `readable` wouldn't wait
+        // for it, because tokio treats a socket as readable from the accept until the first read.
+        timeout(DEADLINE, tcp.peek(&mut [0])).await.ok()?.ok()?;
         let mut attempt = Attempt::default();
         // The login's future is boxed, so that its memory is freed afterwards. The connection's task lives much longer.
         let login = async { Box::pin(self.log_in(tcp, images, api_versions, &mut attempt)).await };
