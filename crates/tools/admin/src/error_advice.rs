@@ -87,7 +87,11 @@ fn advice(error: ErrorCode) -> Option<&'static str> {
         ErrorCode::RequestTimedOut => {
             "the operation may still have succeeded: check before you retry, or raise --timeout"
         }
-        ErrorCode::NotController | ErrorCode::CoordinatorNotAvailable | ErrorCode::BrokerNotAvailable => {
+        ErrorCode::CoordinatorNotAvailable | ErrorCode::BrokerNotAvailable => {
+            "a broker or controller that the request needs is down or still starting: retry, \
+             and see `klamm cluster describe` if the error persists"
+        }
+        ErrorCode::NotController => {
             "the cluster has no active controller: retry, because an election takes about a second. \
              If the error persists, start the controllers that don't answer. If a majority is lost for good, \
              `klamm quorum recover` makes a survivor the only voter"
