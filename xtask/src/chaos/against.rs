@@ -80,7 +80,7 @@ fn compared(kafka: &Outcome, own: &Outcome) -> String {
         "times",
         "median without a write",
         "longest",
-        "whole after, at most",
+        "recovered after, at most",
         "acknowledged",
         "verdict",
     ];

@@ -185,7 +185,7 @@ fn by_kind(done: &[(&PlannedRun, Outcome, u64)]) -> String {
         "fault",
         "times",
         "longest without a write",
-        "whole after, at most",
+        "recovered after, at most",
         "verdict",
     ];
     columns(&headings, &rows)
