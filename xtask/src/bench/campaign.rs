@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 
 use anyhow::bail;
 
-use super::memory::FullMemory;
 use super::nodes::{Programs, System};
 use super::page::write_page;
 use super::results::Results;
@@ -53,7 +52,6 @@ pub(crate) fn bench(root: &Path, options: &Options) -> anyhow::Result<()> {
     std::fs::create_dir_all(&folder)?;
     let programs = Programs::find(root, klamm_binary(root)?, options.against, &folder)?;
     let mut results = Results::default();
-    let memory = FullMemory::new(&folder)?;
     for run in 1..=options.runs {
         let wanted: Vec<&str> = wanted
             .iter()
@@ -66,7 +64,6 @@ pub(crate) fn bench(root: &Path, options: &Options) -> anyhow::Result<()> {
                 programs: &programs,
                 system,
                 folder: &folder,
-                memory: &memory,
                 wanted: &wanted,
                 scale: options.scale,
             };

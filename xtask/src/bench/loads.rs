@@ -5,13 +5,14 @@ use std::process::{Command, Stdio};
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 
+use super::memory::WarmMemory;
 use super::meter::{Cost, Meter, REST_WITHIN, wait_for_rest};
 use super::nodes::{Nodes, System};
 use super::results::Results;
 use super::session::{LOAD, MANY, MB, NODES, PARTITIONS, Session};
 
 /// Bytes of a gigabyte, as for disks and networks.
-const GB: f64 = 1e9;
+pub(super) const GB: f64 = 1e9;
 /// The number of records before the measurements. Java programs become faster during their first minutes, and the
 /// nodes also create their first segments.
 const WARM_UP: (u64, u64) = (500_000, 1_000_000);
@@ -64,9 +65,6 @@ const STORED: u64 = 1_000_000;
 const CREATED: u64 = 1_000;
 /// The number of partitions in the largest measurement.
 const VERY_MANY: u64 = 10_000;
-/// Kafka's own benchmark, and its number of records. It uses most of the machine's CPU time.
-const JAVA_PRODUCER: &str = "org.apache.kafka.tools.ProducerPerformance";
-const JAVA_RECORDS: u64 = 500_000;
 /// The number of records (1 KiB) that are read from the disk.
 const COLD: u64 = 1_000_000;
 /// A session with running nodes.
@@ -220,43 +218,6 @@ impl Loaded<'_> {
         })
     }
 
-    /// Runs Kafka's own benchmark with common settings.
-    fn produce_java(&self, results: &mut Results) -> anyhow::Result<()> {
-        let count = self.session.scaled(JAVA_RECORDS);
-        self.on_topic("produce-java", |topic| {
-            let run = || {
-                let arguments = [
-                    "--topic",
-                    topic,
-                    "--num-records",
-                    &count,
-                    "--record-size",
-                    "1024",
-                    "--throughput",
-                    "-1",
-                    "--bootstrap-server",
-                    &self.nodes.bootstrap(),
-                    "--command-property",
-                    "acks=all",
-                    "linger.ms=10",
-                    "batch.size=131072",
-                    "buffer.memory=67108864",
-                ];
-                let text = self.session.programs.kafka_tool(JAVA_PRODUCER, &arguments)?;
-                Ok(json!({ "recordsPerSecond": records_per_second(&text)? }))
-            };
-            self.measured("produce-java", results, run, |result, cost| {
-                let bytes = count.parse().unwrap_or(f64::NAN) * 1024.0;
-                vec![
-                    ("mb", number(result, "recordsPerSecond") * 1024.0 / MB),
-                    ("cpu", cost.broker_cpu / (bytes / GB)),
-                    ("client", cost.client_cpu / (bytes / GB)),
-                ]
-            })?;
-            Ok(())
-        })
-    }
-
     /// Measures the latency of producers alone, and then while a consumer reads old data from the disk.
     fn catch_up(&self, results: &mut Results) -> anyhow::Result<()> {
         let name = "catch-up";
@@ -274,9 +235,8 @@ impl Loaded<'_> {
         ];
         self.on_topic(name, |topic| {
             self.write(topic, 1024, COLD, "none", 10)?;
-            self.settle()?;
-            let alone = self.bench(&arguments)?;
-            self.settle()?;
+            let alone = self.settle().and_then(|_memory| self.bench(&arguments))?;
+            drop(self.settle()?);
             self.nodes.forget(topic)?;
             self.measured(
                 name,
@@ -374,12 +334,14 @@ impl Loaded<'_> {
         Ok(())
     }
 
-    /// Waits until the brokers are idle and all written data is on the disk.
-    fn settle(&self) -> anyhow::Result<()> {
+    /// Waits until the brokers are idle and all written data is on the disk. The caller keeps the result during
+    /// the measurement.
+    fn settle(&self) -> anyhow::Result<WarmMemory> {
         let written = Command::new("sync").status()?;
         ensure!(written.success(), "sync failed with {written}");
-        self.session.memory.fill()?;
-        wait_for_rest(&self.nodes.pids(), REST_WITHIN).map(drop)
+        let memory = WarmMemory::prepare()?;
+        wait_for_rest(&self.nodes.pids(), REST_WITHIN)?;
+        Ok(memory)
     }
 
     /// Waits until the machine is idle, runs a measurement, and stores its results.
@@ -390,7 +352,7 @@ impl Loaded<'_> {
         run: impl FnOnce() -> anyhow::Result<Value>,
         figures: impl FnOnce(&Value, &Cost) -> Vec<(&'static str, f64)>,
     ) -> anyhow::Result<Cost> {
-        self.settle()?;
+        let _memory = self.settle()?;
         let pids = self.nodes.pids();
         let meter = Meter::start(&pids)?;
         let result = run()?;
@@ -488,25 +450,4 @@ impl Loaded<'_> {
 
 pub(super) fn number(result: &Value, key: &str) -> f64 {
     result[key].as_f64().unwrap_or(f64::NAN)
-}
-
-/// The rate in the last line of this form: `500000 records sent, 57857.1 records/sec (56.50 MB/sec), …`.
-fn records_per_second(text: &str) -> anyhow::Result<f64> {
-    let line = text.lines().rev().find(|line| line.contains("records/sec"));
-    let number = line.and_then(|line| line.split(',').nth(1)?.split_whitespace().next());
-    let number = number.with_context(|| format!("there is no rate in the output: {text}"))?;
-    Ok(number.parse()?)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_rate_is_that_of_the_whole_run() {
-        let text = "1000 records sent, 200.0 records/sec (0.20 MB/sec), 5.0 ms avg latency\n\
-                    500000 records sent, 57857.1 records/sec (56.50 MB/sec), 80.0 ms avg latency, 1 ms 50th\n";
-        assert_eq!(records_per_second(text).unwrap(), 57_857.1);
-        assert!(records_per_second("no").is_err());
-    }
 }

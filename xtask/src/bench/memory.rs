@@ -1,83 +1,79 @@
-//! Fills free memory with cached file data, as on a machine that has run for days.
+//! Gives each measurement free memory that is cheap to use, as on a physical machine.
 //!
-//! Some hosts of virtual machines take back free memory. The first access to such a page costs 20 times as much as a
-//! page that the kernel takes from an old file. Here that was 2.4 s/GB, and three times as much with three replicas.
-//! It was the largest part of a record's cost, and depended on which topic was deleted last.
+//! Some hosts of virtual machines take back free blocks of 2 MiB and more (free page reporting). The first access to such a block costs
+//! 2.4 s/GB here, and three times as much with three replicas. That is more than all other costs of a record, and it
+//! depends on which file was deleted last.
+//!
+//! So the benchmark uses some memory just before each measurement, then frees all but one page in each MiB. The remaining pages keep the
+//! free blocks too small for the host. The kernel hands out small free blocks before it splits large ones.
 
 use std::fs::{self, File};
-use std::os::unix::fs::FileExt as _;
-use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::thread;
 
 use anyhow::Context as _;
 
-/// The size of a sparse file. It is larger than any memory. Reading it fills the page cache without using the disk.
-const FILE_BYTES: u64 = 1 << 40;
 const PIECE: u64 = 1 << 20;
-/// This much memory stays free. With less, the kernel would drop cached data of other files instead.
-const FREE_BYTES: u64 = 512 << 20;
+/// Enough for a gigabyte of records with three replicas, and for the client.
+const BYTES_MAX: u64 = 4 << 30;
 
-/// Keeps free memory filled.
+/// Recently used memory that is free again, in small blocks until this is dropped.
 #[derive(Debug)]
-pub(super) struct FullMemory {
-    file: File,
-    /// The offset of the first page that wasn't read yet.
-    next: AtomicU64,
+#[must_use]
+pub(super) struct WarmMemory {
+    _pages: Option<File>,
 }
 
-impl FullMemory {
-    /// Creates the file in this folder and deletes its name. The cached data is freed when this is dropped.
-    pub(super) fn new(folder: &Path) -> anyhow::Result<Self> {
-        let path = folder.join("memory");
-        let file = File::options()
-            .read(true)
-            .write(true)
-            .create_new(true)
-            .open(&path)
-            .with_context(|| format!("can't create {}", path.display()))?;
-        fs::remove_file(&path)?;
-        file.set_len(FILE_BYTES)?;
+impl WarmMemory {
+    /// Prepares at most two thirds of the available memory. It does nothing if the system doesn't report its memory.
+    pub(super) fn prepare() -> anyhow::Result<Self> {
+        let read = |path| fs::read_to_string(path).unwrap_or_default();
+        let limits = [
+            "/sys/fs/cgroup/memory.max",
+            "/sys/fs/cgroup/memory/memory.limit_in_bytes",
+        ]
+        .map(read);
+        let pages = bytes_to_prepare(&read("/proc/meminfo"), &limits).map(scatter_pages);
         Ok(Self {
-            file,
-            next: AtomicU64::new(0),
+            _pages: pages.transpose().context("can't prepare the memory")?,
         })
-    }
-
-    /// Fills the free memory. It does nothing if the system doesn't report free memory.
-    pub(super) fn fill(&self) -> anyhow::Result<()> {
-        let Some(free) = fs::read_to_string("/proc/meminfo")
-            .ok()
-            .and_then(|text| free_bytes(&text))
-        else {
-            return Ok(());
-        };
-        let end = self.next.load(Ordering::Relaxed) + free.saturating_sub(FREE_BYTES);
-        let readers = thread::available_parallelism().map_or(1, usize::from);
-        thread::scope(|scope| {
-            let readers: Vec<_> = (0..readers).map(|_| scope.spawn(|| self.read_until(end))).collect();
-            readers.into_iter().try_for_each(|reader| match reader.join() {
-                Ok(read) => read,
-                Err(_) => anyhow::bail!("a thread that fills memory has panicked"),
-            })
-        })
-    }
-
-    fn read_until(&self, end: u64) -> anyhow::Result<()> {
-        let mut piece = vec![0; PIECE as usize];
-        while self.next.load(Ordering::Relaxed) < end {
-            let at = self.next.fetch_add(PIECE, Ordering::Relaxed);
-            self.file
-                .read_exact_at(&mut piece, at)
-                .context("can't read the sparse file")?;
-        }
-        Ok(())
     }
 }
 
-fn free_bytes(meminfo: &str) -> Option<u64> {
-    let line = meminfo.lines().find_map(|line| line.strip_prefix("MemFree:"))?;
-    line.trim().strip_suffix(" kB")?.parse::<u64>().ok()?.checked_mul(1024)
+/// Writes a file in memory, then frees all its pages but the first of each piece.
+#[cfg(target_os = "linux")]
+fn scatter_pages(bytes: u64) -> std::io::Result<File> {
+    use std::io::Write as _;
+
+    use rustix::fs::{FallocateFlags, MemfdFlags, fallocate, memfd_create};
+
+    const PAGE: u64 = 4096;
+    let mut file = File::from(memfd_create("bench", MemfdFlags::CLOEXEC)?);
+    let piece = vec![0; PIECE as usize];
+    for _ in 0..bytes / PIECE {
+        file.write_all(&piece)?;
+    }
+    let punch = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
+    for index in 0..bytes / PIECE {
+        fallocate(&file, punch, index * PIECE + PAGE, PIECE - PAGE)?;
+    }
+    Ok(file)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn scatter_pages(_bytes: u64) -> std::io::Result<File> {
+    Err(std::io::ErrorKind::Unsupported.into())
+}
+
+/// `limits` are the texts of a container's memory limits. A text that isn't a number means no limit.
+fn bytes_to_prepare(meminfo: &str, limits: &[String]) -> Option<u64> {
+    let line = meminfo.lines().find_map(|line| line.strip_prefix("MemAvailable:"))?;
+    let available = line
+        .trim()
+        .strip_suffix(" kB")?
+        .parse::<u64>()
+        .ok()?
+        .checked_mul(1024)?;
+    let limits = limits.iter().filter_map(|limit| limit.trim().parse().ok());
+    Some((limits.fold(available, u64::min) / 3 * 2).min(BYTES_MAX))
 }
 
 #[cfg(test)]
@@ -85,12 +81,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn free_memory_is_found() {
-        assert_eq!(
-            free_bytes("MemTotal:  9 kB\nMemFree:        1024 kB\nMemAvailable: 7 kB\n"),
-            Some(1 << 20)
-        );
-        assert_eq!(free_bytes("MemTotal:  9 kB\n"), None);
-        assert_eq!(free_bytes("MemFree: much\n"), None);
+    fn the_prepared_memory_fits_the_machine_and_the_container() {
+        let meminfo = "MemFree: 7 kB\nMemAvailable:        3072 kB\n";
+        assert_eq!(bytes_to_prepare(meminfo, &["max\n".to_owned()]), Some(2 << 20));
+        assert_eq!(bytes_to_prepare(meminfo, &["300\n".to_owned()]), Some(200));
+        assert_eq!(bytes_to_prepare("MemAvailable: 900000000 kB", &[]), Some(BYTES_MAX));
+        assert_eq!(bytes_to_prepare("", &[]), None);
+    }
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn only_a_page_of_each_piece_stays_in_use() {
+        use std::os::unix::fs::MetadataExt as _;
+
+        let used = scatter_pages(4 * PIECE).unwrap().metadata().unwrap().blocks() * 512;
+        assert!((4 * 4096..PIECE).contains(&used), "{used}");
     }
 }

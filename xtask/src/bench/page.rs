@@ -33,7 +33,7 @@ fn page(machine: &[(&str, String)], runs: u32, results: &Results) -> String {
     let mut text = format!(
         "# Performance\n\n\
          Klamm and Apache Kafka on one machine. Each has three nodes with both roles and the same properties: three replicas, \
-         `min.insync.replicas=2`, `acks=all`, loopback, one disk, no TLS. All other settings are defaults. `cargo xtask bench --against \
+         `min.insync.replicas=2`, `acks=all`, loopback, one disk, and no TLS unless a row names it. All other settings are defaults. `cargo xtask bench --against \
          kafka --write` writes this page. All numbers are from one call with {runs} runs, in which the systems alternate. Cells contain the \
          lowest value, the median and the highest value. Long measurements with little variation are only in the first run, so they have a \
          single value. The ratio's middle value is the ratio of the medians. Its lowest and highest values are from neighbouring runs.\n\n\
@@ -119,12 +119,12 @@ batch.size=131072 buffer.memory=67108864`.
 
 - Every run starts new nodes with empty disks. *Start* ends when every node lists all nodes in its metadata. Kafka's disks are formatted
   before. *Idle* follows before any load: the nodes are idle for 10 s, then measured for 15 s.
-- Then 1.5 million records are written as a warm-up. Before each measurement, all written data is synced to the disk, free memory except
-  0.5 GB is filled with cached file data, and the brokers must be idle. Before the measurement with `flush.messages=1`, the files of deleted
+- Then 1.5 million records are written as a warm-up. Before each measurement, all written data is synced to the disk, 4 GB of free memory are
+  used once, and the brokers must be idle. Before the measurement with `flush.messages=1`, the files of deleted
   topics must be gone as well (`log.segment.delete.delay.ms=1000` instead of a minute).
-- Cached file data fills the memory of every machine that has run for a day. On this virtual machine, the host takes back free memory, and the
-  first access to such a page costs 2.4 s/GB. That is 20 times as much as a page that the kernel takes from an old file. With three replicas,
-  it was more than all other costs of a record, and it occurred only in some runs.
+- On this virtual machine, the host takes back free memory, and the first access to such a page costs 2.4 s/GB. With three replicas, that is
+  more than all other costs of a record. Using the memory just before a measurement mostly avoids this. The machine also drops its page cache
+  at times, which still slows single runs of both systems.
 - Topics have twelve partitions, for the end-to-end measurement one. The records are JSON-like text, the same for both systems. Producers use
   `linger.ms=10`. For latencies they use 0 and at most five requests in flight, as Kafka's own producer does. At the fixed rate, four records
   are sent every 2 ms, as by Kafka's own benchmark. A record's latency starts at its planned sending time, so a delayed client hides nothing.

@@ -7,7 +7,6 @@ use std::time::Duration;
 use anyhow::ensure;
 
 use super::loads::Loaded;
-use super::memory::FullMemory;
 use super::meter::{Meter, REST_WITHIN, wait, wait_for_rest};
 use super::nodes::{Nodes, Programs, READY_WITHIN, System};
 use super::processes::{cpu_seconds, rss_bytes};
@@ -36,7 +35,6 @@ pub(super) struct Session<'a> {
     pub(super) programs: &'a Programs,
     pub(super) system: System,
     pub(super) folder: &'a Path,
-    pub(super) memory: &'a FullMemory,
     /// The names of the measurements to run.
     pub(super) wanted: &'a [&'static str],
     /// The factor for the number of records and the duration.
