@@ -72,7 +72,11 @@ fn build_static(root: &Path) -> Result<PathBuf> {
 }
 
 fn needed_glibc(version_info: &str) -> Option<u32> {
-    let minor = |word: &str| word.strip_prefix("GLIBC_2.")?.split('.').next()?.parse().ok();
+    let minor = |word: &str| match word {
+        // Packed relocations.
+        "GLIBC_ABI_DT_RELR" => Some(36),
+        _ => word.strip_prefix("GLIBC_2.")?.split('.').next()?.parse().ok(),
+    };
     version_info.split_whitespace().filter_map(minor).max()
 }
 
@@ -86,6 +90,7 @@ mod tests {
             needed_glibc("Name: GLIBC_2.2.5 Name: GLIBC_2.34 Name: GLIBC_2.9 Name: GCC_4.2.0"),
             Some(34)
         );
+        assert_eq!(needed_glibc("Name: GLIBC_2.34 Name: GLIBC_ABI_DT_RELR"), Some(36));
         assert_eq!(needed_glibc("No version information found in this file."), None);
     }
 }

@@ -1,0 +1,48 @@
+//! Adds linker options that lower the memory of an idle node, where this machine's linker and C library support them.
+
+#![expect(
+    clippy::disallowed_methods,
+    reason = "cargo passes a build script's input in the environment"
+)]
+
+use std::env::var;
+use std::error::Error;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+fn main() -> Result<(), Box<dyn Error>> {
+    println!("cargo::rerun-if-changed=code_order.ld");
+    // A program for another machine can't be tried here.
+    if var("CARGO_CFG_TARGET_OS")? != "linux" || var("HOST")? != var("TARGET")? {
+        return Ok(());
+    }
+    // The linker gets a copy, because cargo reuses this script's output after the sources have moved.
+    let folder = PathBuf::from(var("OUT_DIR")?);
+    let script = folder.join("code_order.ld");
+    fs::write(&script, include_str!("code_order.ld"))?;
+    let options = [
+        // Each start reads all relocations. Packing shrinks them by 1.7 MB, and needs glibc 2.36.
+        "-Wl,-z,pack-relative-relocs".to_owned(),
+        format!("-T{}", script.display()),
+    ];
+    for option in options {
+        if is_supported(&option, &folder)? {
+            println!("cargo::rustc-link-arg-bins={option}");
+        }
+    }
+    Ok(())
+}
+
+/// Links an empty program with this option, and runs it.
+fn is_supported(option: &str, folder: &Path) -> Result<bool, Box<dyn Error>> {
+    let (source, program) = (folder.join("probe.rs"), folder.join("probe"));
+    fs::write(&source, "fn main() {}")?;
+    let linked = Command::new(var("RUSTC")?)
+        .args(var("CARGO_ENCODED_RUSTFLAGS")?.split_terminator('\x1f'))
+        .args(var("RUSTC_LINKER").map(|linker| format!("-Clinker={linker}")))
+        .arg(format!("-Clink-arg={option}"))
+        .args([&source, Path::new("-o"), &program])
+        .output()?;
+    Ok(linked.status.success() && Command::new(&program).output().is_ok_and(|run| run.status.success()))
+}
