@@ -106,6 +106,7 @@ pub(super) const ROWS: &[Row] = &[
     row("txn-50x10000", "rate", "transactions of 10,000 records, 50 producers", "per second", AtLeast(3.0)),
     row("txn-50x10000", "cpu", "the same: broker CPU", "ms per transaction", AtMost(0.25)),
     row("txn-50x10000", "p99", "the same: p99 of a commit", "ms", AtMost(1.0 / 3.0)),
+    row("txn-50x10000", "rss", "the same: RSS of the largest node, at most", "MB", Goal::None),
     row("catch-up", "times", "producers while a consumer reads from the disk: p99, relative to p99 alone", "", Below(2.0)),
     row("catch-up", "p99", "the same: p99", "ms", Goal::None),
     row("catch-up", "mb", "the same: consumer", "MB/s", Goal::None),

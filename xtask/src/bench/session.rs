@@ -53,10 +53,11 @@ impl Session<'_> {
             one.wipe()?;
         }
         self.secured(results)?;
+        self.transactions(results)?;
         if self
             .wanted
             .iter()
-            .all(|name| *name == "start-one" || name.starts_with("tls-"))
+            .all(|name| *name == "start-one" || name.starts_with("tls-") || name.starts_with("txn-"))
         {
             return Ok(());
         }
@@ -80,8 +81,6 @@ impl Session<'_> {
             session: self,
             nodes: &nodes,
         };
-        // The internal topics of transactions would add 100 partitions to the restarts.
-        loaded.transactions(results)?;
         loaded.create_topics(results)?;
         self.many(&mut nodes, results)?;
         nodes.stop()?;

@@ -3,7 +3,9 @@
 use serde_json::Value;
 
 use super::loads::{Loaded, number};
+use super::nodes::Nodes;
 use super::results::Results;
+use super::session::{MB, NODES, Session};
 
 /// The name of each measurement, and its options of `klamm bench transactions`.
 const LOADS: [(&str, &str); 7] = [
@@ -27,12 +29,28 @@ const WARM_UP: [(&str, u64); 2] = [
 const SECONDS: u64 = 8;
 const RECORDS: u64 = 10_000_000;
 
-impl Loaded<'_> {
+impl Session<'_> {
+    /// Uses nodes of its own. The internal topics of transactions would otherwise add partitions and memory to the
+    /// other measurements.
     pub(super) fn transactions(&self, results: &mut Results) -> anyhow::Result<()> {
-        let wanted: Vec<_> = LOADS.into_iter().filter(|(name, _)| self.session.wants(name)).collect();
+        let wanted: Vec<_> = LOADS.into_iter().filter(|(name, _)| self.wants(name)).collect();
         if wanted.is_empty() {
             return Ok(());
         }
+        let mut nodes = Nodes::prepare(self.programs, self.system, &self.folder.join("transactions"), NODES)?;
+        nodes.start(0)?;
+        let loaded = Loaded {
+            session: self,
+            nodes: &nodes,
+        };
+        loaded.transactions(wanted, results)?;
+        nodes.stop()?;
+        nodes.wipe()
+    }
+}
+
+impl Loaded<'_> {
+    fn transactions(&self, wanted: Vec<(&'static str, &str)>, results: &mut Results) -> anyhow::Result<()> {
         self.on_topic("transactions", |topic| {
             for (options, seconds) in WARM_UP {
                 self.transact(topic, options, seconds)?;
@@ -46,6 +64,7 @@ impl Loaded<'_> {
                         ("rate", number(result, "transactionsPerSecond")),
                         ("cpu", cost.broker_cpu / all * 1e3),
                         ("p99", number(&result["commitMs"], "p99")),
+                        ("rss", cost.rss / MB),
                     ]
                 })?;
             }
