@@ -1,9 +1,9 @@
 //! Configures glibc's memory allocator for a node.
 //!
 //! A node uses buffers of 100 KiB to 1 MiB for a very short time. By default, glibc returns such memory to the kernel
-//! and requests it again, and each time the kernel clears every page. It also creates eight heaps per core, each with
-//! unused memory. Here, few heaps keep their free memory. At full load, this saves a sixth of the CPU time and a
-//! third of the memory.
+//! and requests it again, and each time the kernel clears every page. glibc also creates eight heaps per core, each
+//! with unused memory. This module limits the number of heaps and lets them keep their free memory. At full load, this
+//! saves a sixth of the CPU time and a third of the memory.
 
 #[cfg(target_env = "gnu")]
 use std::env::var_os;
@@ -16,11 +16,10 @@ const KEPT_BYTES: i32 = 16 << 20;
 const OWN_MAPPING_BYTES: i32 = 32 << 20;
 /// The node uses one heap for this many cores. That is enough, because threads have their own caches for small blocks.
 const CORES_PER_HEAP: usize = 2;
-/// The highest number of heaps, because each may keep [`KEPT_BYTES`].
+/// The maximum number of heaps. It is limited because each heap may keep [`KEPT_BYTES`] of free memory.
 const HEAPS_MAX: usize = 8;
 
-/// Applies the settings. This must happen before any thread starts. It does nothing with another C library than
-/// glibc.
+/// Applies the allocator settings. Call it before any thread starts. It does nothing unless the C library is glibc.
 #[cfg(target_env = "gnu")]
 #[expect(
     unsafe_code,

@@ -61,8 +61,8 @@ pub(crate) enum Command {
     Completion(CompletionArgs),
 }
 
-/// Runs a command. An error is printed to standard error, and the exit code is 1. `whole` describes the program with
-/// all its commands.
+/// Runs a command. On failure, prints the error to standard error and returns exit code 1. `whole` is clap's definition
+/// of the entire program, which shell completion needs.
 #[must_use]
 pub(crate) fn run(command: Command, whole: clap::Command) -> ExitCode {
     match execute(command, whole).and(admin::relay::finish()) {

@@ -9,7 +9,7 @@ use rpc::{ConnectionLimits, ConnectionSlot, GrpcServer};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::sleep;
 
-/// The pause after a failed accept. The usual cause is the limit of open files, so the next accept would also fail.
+/// The pause after a failed accept. The usual cause is the limit of open files, so an immediate retry would also fail.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 pub(crate) struct ControllerListener {

@@ -1,10 +1,11 @@
 //! Limits how many worker threads of the data plane's tokio runtime are active.
 //!
-//! tokio wakes another worker as soon as two tasks are ready. With few cores, that costs more time than it saves:
-//! with one active worker instead of four, the brokers needed a fifth less CPU time per GB, and a single record took
-//! a fifth less time. But one worker is too few for a large machine, or while a call on a hanging disk blocks it
-//! (promise DISK). So the runtime has all workers, and this module suspends those that aren't needed. A separate
-//! thread measures the load every few milliseconds and decides. `klamm.suspend.idle.threads.enable=false` turns it off.
+//! tokio wakes another worker as soon as two tasks are ready. With few cores, that costs more time than it saves. With
+//! one active worker instead of four, the brokers needed a fifth less CPU time per GB, and a single record took a fifth
+//! less time. But one worker is too few for a large machine, or while a call to a stalled disk blocks it (promise
+//! DISK). So the runtime starts the full number of workers, and this module suspends those that aren't needed. A
+//! separate thread measures the load every few milliseconds, and suspends or resumes workers.
+//! `klamm.suspend.idle.threads.enable=false` turns this off.
 //!
 //! * CREW-1: at least one worker is active.
 //! * CREW-2: if the active workers are busy or blocked, more are resumed: within 0.1 s under load, within 0.4 s when
@@ -21,21 +22,21 @@ use rustix::time::{ClockId, clock_gettime};
 use tokio::runtime::{Handle, RuntimeMetrics};
 use tokio::sync::Notify;
 
-/// The time between two measurements under load. Each takes 50 µs at most.
+/// The time between two load measurements while the process is busy. A measurement takes at most 50 µs.
 const INTERVAL: Duration = Duration::from_millis(20);
 /// The longest time between two measurements of an idle process.
 const INTERVAL_IDLE: Duration = Duration::from_millis(320);
-/// Below this number of used cores, the process is idle.
+/// The process counts as idle while it uses less CPU than this fraction of one core.
 const IDLE_CORES: f64 = 0.02;
 /// Workers are resumed only after this many overloaded measurements in a row, so that short peaks have no effect.
 const OVERLOADED_SAMPLES: u32 = 3;
-/// Above this load per active worker, more are needed.
+/// More workers are needed if the active ones use more than this fraction of a core each.
 const HIGH_LOAD: f64 = 0.75;
-/// If one worker fewer would have at most this load, a worker can be suspended.
+/// A worker can be suspended if the remaining ones would use less than this fraction of a core each.
 const LOW_LOAD: f64 = 0.4;
 /// The load must be low for this time before a worker is suspended.
 const LOW_LOAD_TIME: Duration = Duration::from_secs(1);
-/// The most attempts to suspend a worker, for each request of the thread that measures the load.
+/// How many times a task tries to suspend its worker after each request from the thread that measures the load.
 const ATTEMPTS: u32 = 32;
 
 /// A measurement of the runtime's workers.
@@ -43,12 +44,12 @@ const ATTEMPTS: u32 = 32;
 struct Sample {
     /// The time since the previous measurement.
     elapsed: Duration,
-    /// The CPU time of the process in this time.
+    /// The CPU time that the process used since the previous measurement.
     cpu: Duration,
     /// The number of active workers.
     active: usize,
-    /// The number of active workers that never waited for tasks in this time. Each is blocked in a call, or was
-    /// always busy.
+    /// The number of active workers that never waited for tasks since the previous measurement. Each was either blocked
+    /// in a call or busy throughout.
     occupied: usize,
 }
 
@@ -67,14 +68,14 @@ enum Change {
 struct Policy {
     /// The number of measurements in a row with too few active workers.
     overloaded: u32,
-    /// The time for which one worker fewer would have been enough.
+    /// How long the load has been low enough for one worker fewer.
     low_load: Duration,
 }
 
 impl Policy {
     fn decide(&mut self, sample: Sample) -> Change {
         let cores = sample.cores();
-        // An occupied worker may be blocked for long, so the others must be able to do all the work.
+        // An occupied worker may stay blocked for a long time, so the other workers must be able to do all the work.
         let available = sample.active.saturating_sub(sample.occupied);
         let is_overloaded = available == 0 || cores > HIGH_LOAD * available as f64;
         self.overloaded = if is_overloaded { self.overloaded + 1 } else { 0 };
@@ -156,8 +157,8 @@ impl Workers {
         (0..self.count).any(|worker| self.metrics.worker_thread_id(worker) == current)
     }
 
-    /// Assumes that the thread is a worker, because only tokio's unstable API can tell. So sometimes one worker more
-    /// than intended stays active.
+    /// Assumes that the current thread is a worker, because only tokio's unstable API can tell. As a result, an extra
+    /// worker sometimes stays active.
     #[cfg(not(tokio_unstable))]
     fn is_worker(&self) -> bool {
         true
@@ -206,10 +207,10 @@ impl Workers {
     }
 }
 
-/// Controls the workers of this runtime until the process exits.
+/// Starts the thread that suspends and resumes this runtime's workers until the process exits.
 ///
 /// # Errors
-/// The observing thread can't be started.
+/// The thread can't be started.
 pub(crate) fn watch(runtime: &Handle) -> io::Result<()> {
     start(runtime).map(drop)
 }

@@ -1,4 +1,4 @@
-//! Errors that a configuration key can solve, with advice for errors of the operating system.
+//! Errors that the operator can fix by changing a configuration key. Errors from the operating system get advice added.
 
 use std::fmt;
 use std::io;
@@ -8,7 +8,7 @@ use admin::explain::{add_user, causes, explain, io_kind};
 /// The standard library's text for `EACCES`.
 const DENIED: &str = "Permission denied (os error 13)";
 
-/// An error that a change of one configuration key can solve.
+/// An error that the operator can fix by changing one configuration key.
 #[derive(Debug, Clone)]
 pub(crate) struct SettingError {
     /// The key.
@@ -43,8 +43,8 @@ pub(crate) fn port_error(key: &'static str, error: &anyhow::Error) -> anyhow::Er
 /// The error for an unusable directory. `key` is the configuration key of the directory.
 pub(crate) fn directory_error(key: &'static str, error: &anyhow::Error) -> anyhow::Error {
     let mut what = explain(error);
-    // An offline directory's error has only the text of its `io::Error`. So `explain` couldn't recognise the missing
-    // permission, and hasn't added the user of this process.
+    // The error of an offline directory keeps only the text of its `io::Error`, not the kind. So `explain` didn't
+    // recognise the missing permission. Add the user of this process to the message here instead.
     if io_kind(error) != Some(io::ErrorKind::PermissionDenied) && what.contains(DENIED) {
         add_user(&mut what);
     }

@@ -1,6 +1,7 @@
-//! The file in the metadata directory in which `kafka-storage format --add-scram` leaves the users of a new cluster.
+//! The file in the metadata directory where `kafka-storage format --add-scram` stores the users of a new cluster.
 //!
-//! It has salts and derived keys, never passwords. The keys allow guessing passwords offline, so only the owner may read them.
+//! It holds salts and derived keys, never passwords. The keys allow guessing passwords offline, so only the file's
+//! owner may read it.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -13,7 +14,8 @@ use config::security::FirstUser;
 
 const NAME: &str = "klamm.bootstrap.scram";
 
-/// Replaces the file. Write `meta.properties` afterwards: that syncs the directory, and marks the format step as complete.
+/// Replaces the file. Write `meta.properties` afterwards: that syncs the directory, and marks the format step as
+/// complete.
 pub(crate) fn write(directory: &Path, users: &[FirstUser]) -> Result<()> {
     let path = directory.join(NAME);
     replace(&path, users).with_context(|| format!("can't write {}", path.display()))

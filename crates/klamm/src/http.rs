@@ -27,7 +27,8 @@ use crate::metrics::{MetricsFormat, NodeMetrics, ScrapeOptions};
 
 /// How long `/readyz` waits for the broker to apply new metadata, so that a brief lag doesn't make it unready.
 const CATCH_UP: Duration = Duration::from_millis(500);
-/// How long a request waits for the active controller. It is short, so that a missing controller is reported soon.
+/// How long an HTTP request waits for the active controller. It is short, so that a missing controller is reported
+/// soon.
 const STATUS_WAIT: Duration = Duration::from_secs(2);
 /// Maximum number of partitions that a response names.
 const NAMED: usize = 20;
@@ -126,8 +127,8 @@ impl NodeHealth {
         }
     }
 
-    /// Checks whether stopping this node would put a partition below its min ISR, or cost the quorum's majority
-    /// (STOP-1).
+    /// Checks whether stopping this node would put a partition below its min ISR, or leave the quorum without a
+    /// majority (STOP-1).
     async fn risks(&self) -> Result<StopRisks, String> {
         let (image, status) = match (self.broker.get(), self.controller.get()) {
             (Some(broker), _) => {
@@ -203,7 +204,8 @@ fn controller_not_ready(quorum: &MetadataQuorum, reasons: &mut Vec<String>) {
     reasons.extend(quorum.waiting_for());
 }
 
-/// A controller isn't ready until it has applied all committed metadata. Before that, it can't replace the active one.
+/// Reports a controller as not ready until it has applied all committed metadata. Until then, it can't take over from
+/// the active controller.
 async fn controller_behind(quorum: &MetadataQuorum) -> Option<String> {
     let committed = quorum.committed_elsewhere();
     let caught_up = async {

@@ -68,7 +68,7 @@ fn listen(address: SocketAddr, one_family: bool, backlog: u32) -> io::Result<Tcp
     if address.is_ipv6() {
         socket.set_only_v6(one_family)?;
     }
-    // A restarted node can bind its port while connections of the previous process are still closing.
+    // `SO_REUSEADDR` lets a restarted node bind its port while connections of the previous process are still closing.
     socket.set_reuse_address(true)?;
     socket.bind(&address.into())?;
     socket.listen(i32::try_from(backlog).unwrap_or(i32::MAX))?;

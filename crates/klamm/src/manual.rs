@@ -13,7 +13,7 @@ use config::{ConfigKey, ConfigType, DefaultValue, Support, UpdateMode, without_e
 
 use crate::metrics::{MetricEntry, Origin, catalog};
 
-/// The tables of broker keys in the order of `BROKER_TABLES`.
+/// The section titles for the tables of broker keys, in the order of `BROKER_TABLES`.
 const SUBJECTS: &[&str] = &[
     "Nodes and the metadata quorum",
     "Listeners, connections and requests",

@@ -1,4 +1,4 @@
-//! The node of `klamm server`: the [`::node`] crate over this machine's sockets, disks, clock and threads.
+//! Runs the [`::node`] crate for `klamm server`, with this machine's real sockets, disks, clock and threads.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -45,7 +45,8 @@ pub(crate) async fn start(config: ServerConfig) -> anyhow::Result<Node<Sockets>>
     Node::start(config, environment, sockets).await.map_err(advised)
 }
 
-/// Adds the configuration key to errors that a change of this key can solve, so that the message can show its line.
+/// Attaches the responsible configuration key to directory and port errors, so that the message can show where the key
+/// is set.
 pub(crate) fn advised(error: NodeError) -> anyhow::Error {
     match error {
         NodeError::Directory { key, refusal } => directory_error(key, &refusal.into()),
@@ -54,13 +55,14 @@ pub(crate) fn advised(error: NodeError) -> anyhow::Error {
     }
 }
 
-/// The machine's boot id. Unsynced writes survive the kill of a process, but not a reboot. Tests set the id to simulate
-/// a power cut.
+/// Reads the kernel's boot id, which shows whether the machine has rebooted. Unsynced writes survive a killed process,
+/// but not a reboot. Tests set `KLAMM_BOOT_ID` to simulate a power cut.
 fn boot_id() -> BootId {
     #[expect(clippy::disallowed_methods, reason = "the binary is where the environment is read")]
     let given = std::env::var("KLAMM_BOOT_ID").ok();
     let read = || std::fs::read_to_string(Path::new("/proc/sys/kernel/random/boot_id")).ok();
-    // With a random id, every start is treated like a start after a power cut. This is safe, but slow.
+    // If no boot id is available, use a random one. Every start is then treated like one after a power cut, which is
+    // safe but slow.
     let id = given
         .or_else(read)
         .unwrap_or_else(|| random_uuid(rand::random).to_string());

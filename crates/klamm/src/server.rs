@@ -24,11 +24,12 @@ use crate::systemd::report_start;
 /// The default log filter. It silences libraries whose warnings an operator can't act on.
 ///
 /// The Raft library warns of each lost heartbeat, and reports an orderly stop as an error. The network libraries warn
-/// of each stream that a silent peer left open. Klamm itself logs silent voters and peers, and why the process ends.
+/// of each stream that an unresponsive peer left open. Klamm has its own log lines for unresponsive voters and peers,
+/// and for the reason why the process exits.
 const DEFAULT_LOG: &str = "info,openraft=off,h2=error,hyper_util=error,tonic=error,tower=error,sled=error";
 
-/// The limit of blocking threads. Each request that waits for a stalled disk may hold one until the disk's directory
-/// goes offline. With too few threads, the runtime's workers would have to wait, too.
+/// The maximum number of blocking threads. Each request that waits for a stalled disk may hold one until that log
+/// directory goes offline. With too few threads, the runtime's workers would have to wait, too.
 const THREADS_MAX: usize = 4_096;
 
 /// Stop signals within this time count as one. The `timeout` command signals its child twice: directly, and through the
@@ -61,7 +62,8 @@ pub(crate) struct ServerArguments {
 }
 
 impl ServerArguments {
-    /// The settings of a node with these arguments, this working directory and these variables.
+    /// Reads the settings of a node that runs with these arguments, the working directory `directory` and the
+    /// environment `variables`.
     pub(crate) fn settings(&self, directory: &Path, variables: impl Iterator<Item = (String, String)>) -> Settings {
         let file = self.properties.as_ref().map(|file| directory.join(file));
         let source = SettingsSource {
@@ -136,7 +138,7 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
     outcome
 }
 
-/// Adds the configuration's file and line to an error that a change of one key can solve.
+/// If the error concerns one configuration key, adds the file and line where that key is set.
 fn located(error: anyhow::Error, gathered: &GatheredProperties) -> anyhow::Error {
     let Some(setting) = error.downcast_ref::<SettingError>() else {
         return error;
@@ -170,7 +172,8 @@ impl StopSignals {
         }
     }
 
-    /// Waits for Ctrl-C during a shutdown. As in Kafka, other signals don't shorten the shutdown.
+    /// Waits for a second Ctrl-C, which aborts the clean shutdown. As in Kafka, other signals don't shorten the
+    /// shutdown.
     async fn repeated(&mut self) {
         let one_wish = async {
             loop {

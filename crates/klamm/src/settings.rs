@@ -39,8 +39,8 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    /// Reads the file, then the environment, then the overrides; later values win. Variables in the values are replaced at the
-    /// end.
+    /// Reads the file, then the environment, then the overrides. Later values win. Finally, config providers replace
+    /// the `${...}` variables in the values.
     pub(crate) fn read(source: &SettingsSource<'_>, variables: impl IntoIterator<Item = (String, String)>) -> Self {
         let mut settings = Self::unread();
         let properties = settings.gather(source, variables.into_iter().collect());
@@ -48,7 +48,8 @@ impl Settings {
         settings
     }
 
-    /// The configuration in a file, for `kafka-storage`. As in Kafka, that tool doesn't need the node's JAAS file.
+    /// Reads a configuration file without its security settings, for `kafka-storage`. As in Kafka, that tool doesn't
+    /// need the node's JAAS file.
     pub(crate) fn without_security(file: &Path) -> Result<ServerConfig> {
         let mut settings = Self::unread();
         let source = SettingsSource {

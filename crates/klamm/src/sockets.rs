@@ -71,7 +71,8 @@ impl Ports for Sockets {
     }
 
     fn serve_controller(&self, bound: Self::Bound, controller: &Arc<Controller>, services: Services) -> io::Result<()> {
-        // As in Kafka, the controller's connections have their own limits. So clients can't block the quorum.
+        // As in Kafka, the controller's listeners have their own connection limits. So clients of the broker can't use
+        // up the connections that the quorum needs.
         let names = bound.iter().map(|(name, _)| name.as_str());
         let connections = ConnectionLimits::new(connection_limits(&self.config.defaults, names));
         let server = GrpcServer::start(services);
@@ -114,8 +115,8 @@ impl Ports for Sockets {
     }
 }
 
-/// Logs one line when the broker is unfenced and has applied the metadata that says so. The line has the three phrases of
-/// Kafka's log that Testcontainers' modules and start scripts wait for.
+/// Logs one line when the broker is unfenced and has applied the metadata that says so. The line has the three phrases
+/// of Kafka's log that Testcontainers' modules and start scripts wait for.
 fn log_when_serving(broker: &BrokerContext) -> impl Future<Output = ()> + use<> {
     let (mut session, mut applied) = (broker.session.clone(), broker.publisher.subscribe());
     let id = broker.host.local;

@@ -1,9 +1,11 @@
-//! Host names in the static binary.
+//! Restricts how the statically linked binary resolves host names.
 //!
-//! A static glibc still loads the modules that `/etc/nsswitch.conf` names, such as `mdns4` or `myhostname`. They belong to
-//! the machine's own glibc and can crash another one. So the static binary uses only the built-in `/etc/hosts` and DNS.
+//! A static glibc still loads the modules that `/etc/nsswitch.conf` names, such as `mdns4` or `myhostname`. They are
+//! built for the machine's glibc, and can crash the glibc inside this binary. So the static binary uses only the
+//! built-in lookups: `/etc/hosts` and DNS.
 
-/// Must run before other threads start. Does nothing in a dynamically linked binary.
+/// Limits host name lookups to `/etc/hosts` and DNS. Call it before other threads start. Does nothing in a dynamically
+/// linked binary.
 pub(crate) fn set_up() {
     #[cfg(all(target_os = "linux", target_env = "gnu", target_feature = "crt-static"))]
     #[expect(unsafe_code, reason = "no crate wraps this function of glibc's nss.h")]

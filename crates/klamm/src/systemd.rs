@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-/// After this time, a node that is still starting counts as started. The first node of a cluster waits for the others
-/// to start. `systemctl start` must return meanwhile, and systemd must not kill the node.
+/// After this time, systemd gets READY even if the node is still starting. The first node of a cluster waits for the
+/// others to start. Meanwhile, `systemctl start` must return, and systemd must not kill the node.
 const START_WAIT: Duration = Duration::from_secs(5);
 
 const SERVING: &str = "READY=1\nSTATUS=Started";

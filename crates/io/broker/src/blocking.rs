@@ -27,7 +27,7 @@ impl BlockingPool {
         Self::Threads(Arc::new(Semaphore::new(POOL_JOBS)))
     }
 
-    /// A pool of the same kind with its own limit of jobs.
+    /// Creates a separate pool of the same kind. Its jobs don't count against this pool's limit.
     #[must_use]
     pub fn another(&self) -> Self {
         match self {
@@ -44,7 +44,7 @@ impl BlockingPool {
         }
     }
 
-    /// Runs `work`; `None` when it panicked or the runtime is going down.
+    /// Runs `work`. Returns `None` if it panicked or the runtime is shutting down.
     pub async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
         match self {
             Self::Inline => Some(work()),

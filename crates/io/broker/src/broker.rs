@@ -1,7 +1,7 @@
 //! `Broker` starts all parts of a broker and connects them. The binary and the simulator use the same code.
 //!
-//! The order is: open the logs, create replicas and APIs, start the background tasks, then return the session that registers the
-//! broker.
+//! Startup opens the logs, creates the replicas and the APIs' state, and starts the background tasks. It then returns
+//! the controller session, which registers the broker.
 
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -48,8 +48,8 @@ const DELETIONS_DEPTH: usize = 16_384;
 /// thousands of busy partitions, followers are served from the page cache.
 const TAILS_BYTES: usize = 64 << 20;
 
-/// A registration that is refused as a duplicate is retried for this many session timeouts. A dead process's session
-/// ends after one timeout, so a session that lasts longer belongs to another running process.
+/// A registration that is refused as a duplicate is retried for this many session timeouts. The session of a dead
+/// process expires after one timeout. A longer refusal means that another running process has this broker id.
 const DUPLICATE_SESSIONS: u32 = 3;
 
 /// Everything that a broker needs from outside: disk, network, clock, configuration.
@@ -94,7 +94,7 @@ pub struct Broker {
 }
 
 impl Broker {
-    /// Opens and recovers the logs, then starts everything except the session and the listeners.
+    /// Opens and recovers the logs, then starts everything except the controller session and the listeners.
     ///
     /// # Errors
     /// The data directories can't be used.
@@ -282,7 +282,7 @@ impl Broker {
         Arc::clone(&self.context.transaction_calls) as _
     }
 
-    /// A receiver that sees every change of the session's state.
+    /// A receiver that sees every state change of the session with the controller.
     #[must_use]
     pub fn session(&self) -> watch::Receiver<SessionState> {
         self.session.clone()
@@ -310,7 +310,8 @@ impl Broker {
         written.await.unwrap_or(Ok(()))
     }
 
-    /// Starts a controlled shutdown. [`SessionState::may_stop`] turns true when the controller has moved the leaderships.
+    /// Starts a controlled shutdown. [`SessionState::may_stop`] turns true when the controller has moved the
+    /// leaderships.
     pub fn begin_shutdown(&self) {
         self.shutdown.send_replace(true);
     }

@@ -16,7 +16,7 @@ use crate::metrics::BrokerMetrics;
 /// Shared by all partitions of a broker.
 #[derive(Debug)]
 pub struct BrokerShared {
-    /// This broker.
+    /// This broker's id.
     pub local: BrokerId,
     /// This broker's epoch, or [`BrokerEpoch::NONE`] before registration.
     pub broker_epoch: AtomicI64,
@@ -35,11 +35,12 @@ pub struct BrokerShared {
     pub proposals: mpsc::Sender<TopicIdPartition>,
     /// Set when an ISR proposal didn't fit into `proposals`. The ISR reporter then scans all partitions.
     pub proposals_overflowed: AtomicBool,
-    /// Partitions whose log needs a sync before the periodic one.
+    /// Queue of partitions whose log needs an fsync before the next periodic one.
     pub flushes: mpsc::Sender<FlushRequest>,
     /// Files to delete after `file.delete.delay.ms`.
     pub deletions: mpsc::Sender<DeletionTask>,
-    /// Notified when a directory is full: deletions no longer wait for their delay.
+    /// Notified when a data directory is full. Queued files are then deleted without waiting for
+    /// `file.delete.delay.ms`.
     pub hurry: Notify,
     /// Until when this broker can be sure that it isn't fenced, and so still leads its partitions.
     pub lease: SessionLease,
@@ -62,12 +63,13 @@ pub struct FlushRequest {
     pub within: Duration,
 }
 
-/// Minimum time between two warnings about too many open files or too little memory. Every append and flush would log
-/// one.
+/// Minimum time between two warnings about too many open files or too little memory. Without it, every failed append
+/// and flush would log a warning.
 const LIMIT_WARNING_MS: u64 = 10_000;
 
 impl BrokerShared {
-    /// Warns that the system refuses files or memory to this process. Clients retry, so only this line shows the cause.
+    /// Warns that the process has run out of file descriptors or memory. Clients just retry, so only this warning shows
+    /// the cause.
     pub(crate) fn warn_of_limit(&self, error: &LogError) {
         let now = self.clock.now().0;
         let told = self.limit_warned_at.load(Ordering::Relaxed);
@@ -78,7 +80,7 @@ impl BrokerShared {
         }
     }
 
-    /// Queues files for deletion. If the queue is full, the next start deletes them.
+    /// Queues files for deletion. If the queue is full, the files stay until the broker's next startup deletes them.
     pub(crate) fn delete_later(&self, deletion: Option<DeletionTask>) {
         if let Some(deletion) = deletion {
             let _ = self.deletions.try_send(deletion);

@@ -56,7 +56,7 @@ pub struct BrokerContext {
 }
 
 impl BrokerContext {
-    /// This broker's metadata, for logins.
+    /// A function that returns this broker's current metadata, in which logins look up users.
     #[must_use]
     pub fn images(&self) -> Images {
         let host = Arc::clone(&self.host);
@@ -101,7 +101,7 @@ pub struct ClientConnection {
     pub port: u16,
     /// The client's identity.
     pub principal: Principal,
-    /// Whether the client may manage delegation tokens: it has proved its identity, and not with a token.
+    /// Whether the client may manage delegation tokens. It must have authenticated, but not with a delegation token.
     pub may_use_tokens: bool,
     /// The connection's id, unique in this process.
     pub id: u64,

@@ -11,7 +11,7 @@ pub struct Fault {
     pub reason: String,
 }
 
-/// Takes fault reports. The binary ends the process with the first one.
+/// Receives reports of fatal faults. The first report makes the process exit.
 #[derive(Debug, Clone)]
 pub struct FaultSink(Arc<watch::Sender<Option<Fault>>>);
 

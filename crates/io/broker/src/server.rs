@@ -18,8 +18,8 @@ pub struct BrokerServer {
 }
 
 impl BrokerServer {
-    /// Starts on bound sockets, each with its listener's name. `internal` serves other nodes, on the listeners that brokers
-    /// use among each other.
+    /// Starts serving the bound sockets, each given with its listener's name. `internal` handles the gRPC calls of
+    /// other nodes.
     ///
     /// Clients are served once the broker is unfenced (LISTEN-1).
     #[must_use]

@@ -21,9 +21,10 @@ pub struct ControllerConfig {
     pub session_timeout: Duration,
     /// `broker.heartbeat.interval.ms`, at most 250 ms and at most an eighth of the session timeout.
     pub heartbeat_interval: Duration,
-    /// This node's `inter.broker.listener.name`. It stands in for that of release 0.1 brokers, which register none.
+    /// This node's `inter.broker.listener.name`. It is assumed for brokers of release 0.1, which don't register their
+    /// own.
     pub inter_broker_listener: String,
-    /// Static defaults that decisions use, such as `num.partitions`.
+    /// Cluster defaults from the static configuration, such as `num.partitions`.
     pub defaults: ControlDefaults,
     /// Validates topic and broker configurations.
     pub config_rules: Arc<dyn ConfigRules + Send + Sync>,
@@ -49,13 +50,15 @@ impl fmt::Debug for ControllerConfig {
     }
 }
 
-/// Maximum number of leaderships moved by one decision. It bounds the number of clients that must reconnect at once.
+/// Maximum number of leaderships that one preferred leader election moves. It limits how many clients must reconnect at
+/// once.
 const REBALANCE_MOVES: u32 = 500;
 /// Pause before a failed write of a new cluster's first records is retried.
 const BOOTSTRAP_RETRY: Duration = Duration::from_millis(50);
 
 impl Controller {
-    /// Follows the quorum's leadership until the node stops, and starts the active controller's work in each term.
+    /// Watches the quorum's leadership until the node stops. Starts the active controller's work whenever this node
+    /// becomes active.
     pub(crate) async fn watch_leadership(self: Arc<Self>) {
         let mut leadership = self.quorum().leadership();
         let mut acting: Option<(u64, tokio::task::JoinHandle<()>)> = None;
@@ -72,8 +75,8 @@ impl Controller {
                 }
                 if let Some(term) = term {
                     tracing::info!(term, "this node is the active controller");
-                    // Only the previous active controller is passed on. Its silence suggests that the broker on the
-                    // same node is dead.
+                    // Pass on the previous active controller. If it has gone silent, the broker on the same node is
+                    // probably dead, too.
                     let deposed = before.take();
                     acting = Some((term, tokio::spawn(Arc::clone(&self).act(term, deposed))));
                 }

@@ -7,7 +7,7 @@ use types::MetadataOffset;
 
 use crate::raft::{AppliedImage, MetadataQuorum};
 
-/// Records in one snapshot chunk. It stays far below the message size limit.
+/// Number of records in one snapshot chunk. It keeps a chunk far below the message size limit.
 const SNAPSHOT_CHUNK_RECORDS: usize = 2_000;
 
 /// The metadata to send to a broker that has everything up to `sent`. Also returns this controller's applied offset.

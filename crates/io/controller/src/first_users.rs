@@ -1,4 +1,5 @@
-//! The SCRAM users in a node's configuration (KIP-900). Only a new cluster gets them, so a deleted user never returns.
+//! The SCRAM users in a node's configuration (KIP-900). They are created only in a new cluster, so a restart can't
+//! bring back a deleted user.
 
 use std::sync::Once;
 
@@ -23,7 +24,7 @@ impl Default for FirstUsers {
 }
 
 impl FirstUsers {
-    /// Draws a salt for each user.
+    /// Generates a random salt for each user.
     pub fn new(users: &[FirstUser], mut random_salt: impl FnMut() -> Uuid) -> Self {
         Self {
             with_salts: users.iter().map(|user| (user.clone(), random_salt())).collect(),

@@ -21,7 +21,8 @@ use types::{BrokerEpoch, BrokerId};
 
 use crate::service::Controller;
 
-/// Timeout for connecting to a broker's address. A broker whose network drops the packets starts this much later.
+/// Timeout for connecting to a broker's address. If the network drops the packets, the broker is unfenced this much
+/// later.
 const TRY_TIMEOUT: Duration = Duration::from_millis(200);
 /// Pause between two attempts at an address that refuses. It doubles up to `RETRY_MAX`.
 const RETRY: Duration = Duration::from_secs(1);

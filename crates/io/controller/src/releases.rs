@@ -27,8 +27,9 @@ fn level_of(status: &QuorumStatusReply) -> Option<Level> {
 }
 
 impl Controller {
-    /// Waits until the cluster's level is known, and checks this node's release against it (LEVEL-3).
-    /// It asks the `configured` controllers, because a node whose release is far too old or too new receives no log.
+    /// Waits until the cluster's format level is known, and checks that this node's release supports it (LEVEL-3). It
+    /// also asks the `configured` controllers, because a node whose release is far too old or too new receives no
+    /// metadata.
     ///
     /// # Errors
     /// This node's release is too old or too new.

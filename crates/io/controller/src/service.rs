@@ -126,9 +126,9 @@ impl Controller {
         leadership.active.then_some(leadership.term)
     }
 
-    /// Waits up to [`APPLIED_EVERYWHERE`] until every unfenced broker has applied `offset`. Only the response waits,
-    /// not the writer. Returns the time that is left. The requesting broker may be fenced, so it waits up to that long
-    /// for its own metadata to catch up.
+    /// Waits up to [`APPLIED_EVERYWHERE`] until every unfenced broker has applied `offset`. This delays only the
+    /// response, not other writes. Returns the unused part of that time. The requesting broker may be fenced and so not
+    /// waited for. It then spends the rest waiting for its own metadata.
     async fn applied_everywhere(&self, offset: MetadataOffset) -> Duration {
         let deadline = Instant::now() + APPLIED_EVERYWHERE;
         let mut progress = self.sessions.progress();
@@ -147,8 +147,8 @@ impl Controller {
             tokio::select! {
                 changed = progress.changed() => if changed.is_err() { return Duration::ZERO },
                 () = sleep_until(deadline) => {
-                    // After a fail-over the sessions, and with them the brokers' applied offsets, belong to the new
-                    // controller.
+                    // After a failover, the brokers report their offsets to the new controller. This timeout then says
+                    // nothing about them, so it isn't logged.
                     if self.active_term().is_none() {
                         return Duration::ZERO;
                     }

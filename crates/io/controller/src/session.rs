@@ -1,4 +1,5 @@
-//! A broker's session on the active controller: registration, heartbeats, the metadata stream, and fencing at its end.
+//! A broker's session on the active controller: registration, heartbeats, the metadata stream, and fencing when the
+//! session ends.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,7 +32,7 @@ const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 /// Pause before the controller submits a failed fencing request again.
 const FENCE_RETRY: Duration = Duration::from_millis(50);
 /// Pause between two attempts to connect to a broker whose stream is closed. A killed process closes its listener
-/// within milliseconds. The pause doubles up to `REDIAL_MAX`, to spare a process that is still alive.
+/// within milliseconds. The pause doubles up to `REDIAL_MAX`, so that a live process isn't flooded with connections.
 const REDIAL: Duration = Duration::from_millis(2);
 const REDIAL_MAX: Duration = Duration::from_millis(50);
 /// Timeout for connecting to a broker's port. A timeout, unlike a refusal, doesn't prove that the broker is dead.
@@ -140,10 +141,9 @@ impl Controller {
         else {
             return;
         };
-        // Every controller checks the cluster id, active or not. A broker of another cluster needs to see how many
-        // controllers refuse it.
-        // Compare the broker's release with the cluster's level, not with this controller's release, which may be
-        // wrong.
+        // Every controller checks the cluster id, active or not, because a broker of another cluster counts the
+        // controllers that refuse it. The broker's release is compared with the cluster's format level. It isn't
+        // compared with this controller's release, which may itself be the wrong one.
         let checked = self.identity.check_cluster(hello.header.as_ref());
         let header = match checked.and_then(|header| self.check_level(header)) {
             Ok(header) => header.clone(),
@@ -180,7 +180,8 @@ impl Controller {
             let epoch = BrokerEpoch(header.broker_epoch);
             return match image.broker(broker) {
                 Some(registration) if registration.epoch == epoch => Ok((epoch, applied)),
-                // A deposed controller may lack the newest registration. Its refusal would stop a healthy broker.
+                // Confirm the leadership before refusing. A deposed controller may lack the newest registration, and
+                // its refusal would stop a healthy broker.
                 _ if self.quorum.read_barrier().await.is_err() => Err(ToBroker::NotActive(self.not_active())),
                 _ => Err(refused(
                     ErrorCode::StaleBrokerEpoch,
@@ -383,7 +384,8 @@ impl Controller {
             if heartbeat.applied_offset > epoch.0 {
                 self.try_inter_broker_address(registration).await;
             }
-            // The offline replicas must be committed first, because unfencing a broker elects leaders.
+            // Unfence only a broker with no offline replicas left to report. Unfencing elects leaders, so the metadata
+            // must show those replicas as offline first.
             let request = UnfenceBrokerRequest {
                 broker_id: broker.0,
                 broker_epoch: epoch.0,
@@ -401,8 +403,8 @@ impl Controller {
         Some(reply)
     }
 
-    /// How long the broker may treat this response as proof that it isn't fenced (LEASE-1). A controller without a
-    /// majority still answers for a while, although its successor may have fenced the broker.
+    /// How long the broker may treat this response as proof that it isn't fenced (LEASE-1). The limit is needed because
+    /// a deposed controller keeps answering for a while, although its successor may have fenced the broker.
     fn lease_ms(&self) -> u32 {
         millis(self.quorum.undisputed_for().min(self.config.session_timeout))
     }

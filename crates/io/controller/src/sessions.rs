@@ -5,8 +5,9 @@
 //! SESS-1: a broker is fenced when its session times out. It is fenced at once when its stream is closed *and* its port
 //! refuses connections, because a closed stream alone proves nothing.
 //!
-//! SESS-2: a broker that was fenced at once may return as the same incarnation. Then it never died, and something else
-//! on the network refused the connection. For the next minute, only the session timeout fences that broker.
+//! SESS-2: a broker that was fenced for a refused connection may return with the same broker epoch. Then it never died,
+//! and something else on the network refused the connection. For the next minute, only the session timeout fences that
+//! broker.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -144,7 +145,7 @@ impl Sessions {
     }
 
     /// Begins a term as the active controller, without sessions. `deposed` is the broker on the previous active
-    /// controller's node, with the last contact over Raft.
+    /// controller's node, and the time of the last Raft contact with that node.
     pub(crate) fn begin_term(&self, deposed: Option<(BrokerId, Instant)>) {
         let mut state = self.state.lock();
         state.term_began = Some(Instant::now());
@@ -156,8 +157,8 @@ impl Sessions {
         self.state.lock().term_began
     }
 
-    /// The start of the session timeout for a broker that has no session in this term. For the previous controller's
-    /// broker it is the last contact over Raft. For any other broker it is now.
+    /// The time from which the session timeout runs for a broker without a session in this term. For the broker on the
+    /// previous active controller's node, it is the last Raft contact. For any other broker it is now.
     pub(crate) fn last_sign(&self, broker: BrokerId) -> Instant {
         let state = self.state.lock();
         let deposed = state.deposed.filter(|(deposed, _)| *deposed == broker);

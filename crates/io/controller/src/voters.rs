@@ -1,7 +1,7 @@
 //! Quorum operations for operators: DescribeQuorum, and adding and removing voters (KIP-595, KIP-853).
 //!
-//! Offsets are those of the metadata log, as in Kafka, and the same for voters and observers. Brokers outside the
-//! quorum are listed as observers, as in Kafka. Their sessions supply the data.
+//! As in Kafka, the offsets of voters and observers are positions in the metadata log. Brokers outside the quorum are
+//! listed as observers, with the offsets from their sessions.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -53,7 +53,8 @@ impl Controller {
         self.status_of_active(None, deadline).await
     }
 
-    /// As [`Self::ask_active`]. If another controller is active, it adds the digest of its image at `digest_offset`.
+    /// Like [`Self::ask_active`]. If another controller is active, its reply includes the checksum of its image at
+    /// `digest_offset`.
     pub(crate) async fn status_of_active(
         &self,
         digest_offset: Option<MetadataOffset>,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use metadata::proto::MetadataRecord;
 use metadata::proto::metadata_record::Record;
 
-/// Sums since the start of the process. They grow only on the active controller.
+/// Totals since the process started. They grow only while this node is the active controller.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct WriteTotals {
     /// Committed Raft entries.

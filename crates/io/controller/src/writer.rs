@@ -8,8 +8,8 @@
 //! - WRITE-2: a response without records waits until a majority confirms this leadership (ReadIndex). So a deposed
 //!   controller answers nothing.
 //! - WRITE-3: a controller that loses leadership drops all decisions that aren't committed.
-//! - WRITE-4: a batch that is in flight at that moment is answered when its outcome is known. So a short stall of the
-//!   controller fails no request.
+//! - WRITE-4: a batch that is in flight when leadership is lost is answered once its outcome is known. So a short stall
+//!   of the controller fails no request.
 
 use std::sync::Arc;
 

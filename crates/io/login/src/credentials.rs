@@ -1,10 +1,11 @@
 //! Finds the SCRAM credential of a user or of a delegation token.
 //!
-//! The metadata decides. A controller's listener has two more sources, because controllers must log in to each other
-//! before they can get metadata:
-//! - While it has no metadata, it accepts the cluster's first users. Their connections end when the metadata arrives.
-//! - It always accepts the user and password of its own login. Otherwise a controller that has missed a change of this
-//!   user could never receive it, and deleting the user would stop the quorum for good.
+//! Credentials normally come from the metadata. A controller's listener has two more sources, because controllers must
+//! log in to each other before they can get metadata:
+//! - Until it has metadata, it accepts the users configured for a new cluster. Their connections are closed when the
+//!   metadata arrives.
+//! - It always accepts the user and password with which it logs in itself. Otherwise a controller that missed a change
+//!   of this user could never receive that change. Also, deleting the user would stop the quorum permanently.
 
 use std::collections::HashMap;
 use std::io;
@@ -17,7 +18,7 @@ use sasl::scram::{ITERATIONS, ScramCredential, ScramMechanism, token_password};
 
 use crate::failure::Failure;
 
-/// The most credentials of delegation tokens that are cached. A full cache is emptied.
+/// Maximum number of cached delegation token credentials. A full cache is cleared.
 const DERIVED_TOKENS_MAX: usize = 4_096;
 
 /// Returns the current metadata image of the broker or controller that owns a listener.
@@ -25,8 +26,8 @@ pub type Images = Arc<dyn Fn() -> Arc<MetadataImage> + Send + Sync>;
 
 #[derive(Debug, Default)]
 pub(crate) struct ScramCredentials {
-    /// The SCRAM users of a new cluster. Empty on a broker's listener. Their keys are derived at the first login, to
-    /// keep the start short.
+    /// The SCRAM users of a new cluster. Empty on a broker's listener. Their keys are derived at the first login, so
+    /// that startup stays fast.
     pub(crate) first_users: Vec<(FirstUser, OnceLock<ScramCredential>)>,
     /// The user with which this node logs in to the same listener on other nodes.
     pub(crate) own_user: Option<String>,

@@ -1,5 +1,5 @@
-//! The greeting of a node, after its login and before gRPC. It proves `klamm.cluster.secret` with SCRAM, and tells a
-//! refused node the reason.
+//! The greeting, a short exchange between two nodes after the login and before gRPC. With SCRAM, both prove that they
+//! know `klamm.cluster.secret`. A refused node learns the reason.
 //!
 //! ```text
 //! caller: NODE, "+" and SCRAM's first message if it has a secret
@@ -7,7 +7,8 @@
 //! server: "+" and SCRAM's signature, or "-" and the reason
 //! ```
 //!
-//! Each message is a bare frame. On PLAINTEXT without a secret there is no greeting, as in release 0.1.
+//! Each message is a frame without a Kafka header. On PLAINTEXT without a secret there is no greeting, as in release
+//! 0.1.
 
 use std::io;
 use std::sync::Arc;

@@ -5,8 +5,8 @@
 //!                                                          → or a node's greeting, then gRPC
 //! ```
 //!
-//! [`NodeSecurity`] holds everything that a node loads at its start. `listener` runs the steps up to the principal,
-//! with `exchange` for SASL's frames and `mechanisms` for the credentials. `nodes` admits other nodes.
+//! [`NodeSecurity`] holds the keystores and logins that a node loads at startup. `listener` authenticates a connection,
+//! using `exchange` for SASL's frames and `mechanisms` for the credentials. `nodes` admits other nodes.
 //!
 //! - LOGIN-1: before a login has succeeded, only ApiVersions and the two SASL APIs are answered.
 //! - LOGIN-2: logins in progress are limited in number, time and memory.

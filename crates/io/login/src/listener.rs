@@ -97,8 +97,8 @@ impl SecuredListener {
         api_versions: ApiVersions<'_>,
     ) -> Option<Authenticated> {
         let _ = tcp.set_nodelay(true);
-        // A connection counts as a pending login only after it has sent its first byte. `readable` wouldn't wait
-        // for it, because tokio treats a socket as readable from the accept until the first read.
+        // A connection counts as a pending login only after it has sent its first byte. `peek` waits for that byte.
+        // `readable` wouldn't, because tokio treats a newly accepted socket as readable until the first read.
         timeout(DEADLINE, tcp.peek(&mut [0])).await.ok()?.ok()?;
         let mut attempt = Attempt::default();
         // The login's future is boxed, so that its memory is freed afterwards. The connection's task lives much longer.

@@ -1,4 +1,4 @@
-//! The metrics of logins and certificates. A node without secured listeners has no series of them.
+//! The metrics of logins and certificates. A node without TLS or SASL listeners exports none of these series.
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;

@@ -1,4 +1,5 @@
-//! Loads a node's keystores, truststores, keys and logins at its start, so that a wrong setting fails the start.
+//! Loads a node's keystores, truststores, keys and logins at startup, so that a wrong setting is reported before the
+//! node runs.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -21,7 +22,7 @@ use crate::nodes::NodeRules;
 use crate::pending::PendingLogins;
 use crate::reload::Stores;
 
-/// A node's keystores, keys and logins, loaded at its start. The default has no TLS, SASL or authorization.
+/// A node's keystores, keys and logins, loaded at startup. The default has no TLS, SASL or authorization.
 #[derive(Debug, Default)]
 pub struct NodeSecurity {
     /// The metrics of all listeners.
@@ -36,7 +37,7 @@ pub struct NodeSecurity {
     listeners: BTreeMap<String, Arc<SecuredListener>>,
 }
 
-/// A security setting can't be used. The text names its key.
+/// A security setting can't be used. The error message names the configuration key.
 #[derive(Debug, Error)]
 pub enum SecurityError {
     /// Settings contradict each other.
@@ -54,7 +55,7 @@ pub enum SecurityError {
 }
 
 impl NodeSecurity {
-    /// Loads everything that the configuration names.
+    /// Loads the keystores, truststores, OAuth keys and node logins from the configuration.
     ///
     /// # Errors
     /// The first setting that can't be used.

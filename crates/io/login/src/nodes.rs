@@ -1,9 +1,9 @@
 //! Decides which peers may call the internal services. No byte of a refused peer reaches gRPC.
 //!
-//! - NODE-1: with an authorizer, the peer is a super user or has `ClusterAction` on the cluster, for as long as it is
-//!   connected. Before this node has metadata, only super users pass.
-//! - NODE-2: on an SSL listener, the peer shows a certificate of the truststore, also with `ssl.client.auth=none`.
-//!   With SASL, the user is the proof.
+//! - NODE-1: with an authorizer, the peer must be a super user or have `ClusterAction` on the cluster, for as long as
+//!   it is connected. Until this node has metadata, only super users are admitted.
+//! - NODE-2: on an SSL listener, the peer must present a trusted certificate, even with `ssl.client.auth=none`. With
+//!   SASL, its login is enough.
 //! - NODE-3: with `klamm.cluster.secret.required`, the peer proves that it knows the secret.
 
 use std::net::{IpAddr, SocketAddr};
@@ -24,7 +24,7 @@ use crate::{NodeSecurity, greeting};
 
 /// The first byte of an HTTP/2 connection. A Kafka request that began with it would be larger than 1 GB.
 const HTTP2: u8 = b'P';
-/// The delay before a node is refused. It slows down retries and guesses of the secret.
+/// The delay before a node is refused. It slows down retries and attempts to guess the cluster secret.
 const REFUSAL_DELAY: Duration = Duration::from_millis(100);
 
 /// The proofs that a peer must give before it may call this node's internal services.

@@ -1,7 +1,8 @@
 //! Limits the logins in progress on one listener (LOGIN-2).
 //!
-//! A login waits for a place, first come first served. While all places are taken, slow logins end early. So peers that
-//! never finish only delay the others. One address gets at most half of the places, so it can't delay other addresses.
+//! Logins beyond the limit wait for a free slot, in order of arrival. While all slots are taken, slow logins are
+//! aborted early. So peers that never finish can only delay the others. One IP address gets at most half of the slots,
+//! so it can't delay other addresses.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -14,14 +15,16 @@ use tokio::time::{Instant, sleep};
 
 use crate::failure::Failure;
 
-/// The most logins in progress on a listener. With the default limit of a SASL frame, they need at most 256 MiB.
+/// Maximum number of concurrent logins on a listener. With the default size limit of a SASL frame, they need at most
+/// 256 MiB.
 const PLACES: usize = 512;
 const PLACES_PER_ADDRESS: usize = PLACES / 2;
 /// A login must finish within this time. Java's clients give up after 10 to 30 s.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(30);
 /// A login must finish within this time while the listener is at its limit of concurrent logins.
 const DEADLINE_WHEN_FULL: Duration = Duration::from_secs(2);
-/// How often a slow login checks whether the listener is at its limit of concurrent logins, and must end it early.
+/// How often a slow login checks whether the listener is at its limit of concurrent logins. If so, the login is
+/// aborted.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Debug)]

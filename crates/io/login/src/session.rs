@@ -38,7 +38,7 @@ impl Session {
     /// Checks that the session is still valid, so that the next request may be served.
     ///
     /// # Errors
-    /// Why the connection must be closed.
+    /// The session has expired, or its user or token is no longer valid. The caller must close the connection.
     pub fn check(&self) -> Result<(), &'static str> {
         let reason = if self.ends_at.is_some_and(|at| at < Instant::now()) {
             "the session has expired, and the client didn't authenticate again"

@@ -17,10 +17,11 @@ use crate::environment::NodeEnvironment;
 use crate::error::{NodeError, NodeFault};
 use crate::ports::Ports;
 
-/// The time limit of a controlled shutdown. Without it, the process would never stop if no other replica can take over
-/// one of its partitions.
+/// The timeout of a controlled shutdown. Without it, the broker would never stop if one of its partitions has no other
+/// possible leader.
 const CONTROLLED_SHUTDOWN: Duration = Duration::from_secs(20);
-/// A controlled shutdown gives up after this time without an active controller, because no leadership can move.
+/// A controlled shutdown is abandoned after this time without an active controller, because only that controller can
+/// move leaderships.
 const CONTROLLER_MISSING: Duration = Duration::from_secs(1);
 
 /// A running broker and its listeners.
@@ -110,7 +111,7 @@ impl<P: Ports> BrokerRole<P> {
         }
     }
 
-    /// Moves the leaderships, then closes the listeners, then the logs.
+    /// Shuts the broker down: moves its leaderships to other brokers, closes the listeners, and then closes the logs.
     pub(crate) async fn stop(mut self, ports: &P) -> Result<(), NodeError> {
         self.broker.begin_shutdown();
         if timeout(CONTROLLED_SHUTDOWN, leaderships_moved(&mut self.session)).await != Ok(true) {

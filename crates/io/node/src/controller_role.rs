@@ -28,7 +28,7 @@ pub(crate) async fn start<P: Ports>(
     let listeners = &config.listeners.controller;
     let advertised = controller_listeners(config, &environment.host_name);
     let first = advertised.first().ok_or(NodeError::NoControllerListener)?;
-    // The listeners are bound before the quorum starts: voters that form a new cluster wait until each of them answers.
+    // Bind the listeners before the quorum starts, because the voters of a new cluster wait until all of them answer.
     let bound = ports.bind(listeners).await.map_err(NodeError::Port)?;
     let mut quorum_config = QuorumConfig::new(
         config.node_id,

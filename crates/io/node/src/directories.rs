@@ -1,7 +1,8 @@
 //! Checks that a node's directories belong to it, before anything in them is used.
 //!
-//! DIR-1: a node starts only on directories of its own cluster and its own id, and its error names the file that says otherwise. The
-//! metadata log's directory gets Kafka's `meta.properties`, too, so that Kafka's tools find the directory id of the voter.
+//! DIR-1: a node starts only on directories with its own cluster id and node id. Otherwise the error names the file
+//! with the conflicting id. The metadata log's directory also gets Kafka's `meta.properties`, so that Kafka's tools
+//! find the voter's directory id.
 
 use std::path::{Path, PathBuf};
 
@@ -71,8 +72,8 @@ pub(crate) fn named_cluster(config: &ServerConfig, files: &dyn FileSystem) -> Re
     Ok(named)
 }
 
-/// Refuses the metadata log of an Apache Kafka node that has run. Klamm can't read it, and without it the topic ids of the other logs
-/// are unknown. A directory that was only formatted has no records in a segment.
+/// Refuses a metadata log that Apache Kafka has written. Klamm can't read it, and without it the topic ids of the other
+/// logs are unknown. A directory that was only formatted is accepted, because it has no records in a segment.
 fn refuse_kafkas_metadata(files: &dyn FileSystem, directory: &Path) -> Result<(), DirectoryRefusal> {
     let log = directory.join(METADATA_LOG);
     // Without a metadata log there is nothing to refuse. Other errors are reported when the directory is opened.
@@ -145,7 +146,8 @@ pub(crate) fn check_not_empty(config: &ServerConfig, files: &dyn FileSystem) -> 
     }
 }
 
-/// Converts an error of the metadata quorum's start. An error about the directory gets its configuration key.
+/// Converts an error from the metadata quorum's startup. An error about the directory is prefixed with the directory's
+/// configuration key.
 pub(crate) fn quorum_error(config: &ServerConfig, files: &dyn FileSystem, error: QuorumError) -> NodeError {
     let directory = &config.metadata_log_dir;
     let is_in_meta_properties = |cluster: &ClusterId| {
@@ -187,7 +189,8 @@ pub(crate) fn broker_error(config: &ServerConfig, error: LogManagerError) -> Nod
     }
 }
 
-/// Writes the quorum's directory id, and the cluster's id once it is known, beside the metadata log.
+/// Writes the quorum's directory id to `meta.properties` in `metadata.log.dir`, and also the cluster id once it is
+/// known.
 pub(crate) fn write_quorum_identity(
     config: &ServerConfig,
     files: &dyn FileSystem,

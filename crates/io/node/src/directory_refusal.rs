@@ -69,7 +69,7 @@ pub enum DirectoryRefusal {
         .0.display()
     )]
     KafkasMetadata(PathBuf),
-    /// An empty directory, where `klamm.empty.log.dirs.enable=false` forbids one.
+    /// The directory is empty, which `klamm.empty.log.dirs.enable=false` forbids.
     #[error(
         "No `meta.properties` found in {}: mount its disk. If the directory is new, start the node once with \
          klamm.empty.log.dirs.enable=true",

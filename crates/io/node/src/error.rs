@@ -1,4 +1,4 @@
-//! Why a node doesn't start, and why a running one ends by itself.
+//! The errors that prevent a node from starting, or force a running node to stop.
 
 use std::io;
 use std::time::Duration;

@@ -1,10 +1,10 @@
-//! Puts a node together from its roles: the metadata quorum with the controller, and the broker.
+//! Assembles a node from its roles: the metadata quorum with the controller, and the broker.
 //!
-//! `klamm server` and the simulation both start their nodes with [`Node::start`], so the simulation tests the assembly that ships.
-//! [`NodeEnvironment`] holds what differs between them: network, disk, clock, randomness and threads. [`Ports`] is how a node is
-//! reached: sockets in the binary, simulated connections in the simulation.
+//! `klamm server` and the simulation both start their nodes with [`Node::start`], so the simulation tests the
+//! production startup code. [`NodeEnvironment`] holds what differs between them: network, disk, clock, randomness and
+//! threads. [`Ports`] accepts a node's connections: real sockets in the server, simulated ones in the simulation.
 //!
-//! Signals, the command line, HTTP and the end of the process belong to the binary; faults belong to the simulation.
+//! The binary handles signals, the command line, HTTP and the process exit. The simulation injects the faults.
 
 mod addresses;
 mod broker_role;

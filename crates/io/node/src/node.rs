@@ -16,7 +16,7 @@ use crate::error::{NodeError, NodeFault};
 use crate::ports::Ports;
 use crate::{controller_role, directories};
 
-/// A node with one role or both.
+/// A running node: a broker, a controller, or both.
 #[derive(Debug)]
 pub struct Node<P: Ports> {
     ports: Arc<P>,
@@ -92,8 +92,8 @@ impl<P: Ports> Node<P> {
         }
     }
 
-    /// Shuts down cleanly. The leaderships move first. Then the listeners close, then the logs, and last this node's
-    /// member of the quorum.
+    /// Shuts down cleanly. The broker first hands over its leaderships, and then closes its listeners and logs. The
+    /// node's quorum member stops last.
     ///
     /// # Errors
     /// When no log directory could be closed.

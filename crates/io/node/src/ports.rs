@@ -39,7 +39,7 @@ pub trait Ports: Debug + Send + Sync + 'static {
     /// When the runtime can't take over a listener.
     fn serve_controller(&self, bound: Self::Bound, controller: &Arc<Controller>, services: Services) -> io::Result<()>;
 
-    /// Serves clients, and other brokers with `services`.
+    /// Serves the broker's listeners. `services` handles the calls of other brokers.
     fn serve_broker(&self, bound: Self::Bound, broker: &Arc<BrokerContext>, services: Services) -> Self::Serving;
 
     /// Stops accepting connections, and sends the outstanding responses.

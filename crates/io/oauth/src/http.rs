@@ -16,7 +16,7 @@ use tokio::net::TcpStream;
 use crate::OAuthError;
 use crate::error::quote;
 
-/// The limit for a JWKS, a token response and a token file.
+/// Maximum size of a JWKS, a token response or a token file.
 pub(crate) const MAX_DOCUMENT_BYTES: usize = 1 << 20;
 
 /// The timeouts for requests to the identity provider.

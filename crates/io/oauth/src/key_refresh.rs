@@ -19,7 +19,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 const MAX_INTERVAL: Duration = Duration::from_hours(24 * 365);
 const QUEUED_REQUESTS: usize = 1024;
 
-/// A login's request to read the keys again. The login waits until the request is dropped.
+/// A login's request to reread the identity provider's keys. The login waits until the refresh task drops this value.
 #[derive(Debug)]
 struct Request {
     now_ms: i64,

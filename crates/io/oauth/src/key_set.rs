@@ -9,7 +9,7 @@ use crate::OAuthError;
 use crate::error::quote;
 use crate::jwt::Jwt;
 
-/// The most keys that are tried to verify a token without a key id (`kid`).
+/// Maximum number of keys that are tried for a token without a key id (`kid`).
 const MAX_CANDIDATES: usize = 8;
 
 /// The keys of a JWKS that can verify signatures.
@@ -66,7 +66,7 @@ impl KeySet {
     }
 }
 
-/// The token's algorithm, if its header is acceptable.
+/// The token's signature algorithm. Fails if it is unknown or symmetric, or if the header has critical extensions.
 pub(crate) fn algorithm(jwt: &Jwt<'_>) -> Result<Algorithm, OAuthError> {
     if !jwt.header["crit"].is_null() {
         return Err(OAuthError::refusal(
@@ -127,7 +127,8 @@ impl Key {
     }
 }
 
-/// Removes the leading zero that Java's `BigInteger` writes, because aws-lc refuses it.
+/// Decodes an integer of an RSA key. Removes the leading zero that Java's `BigInteger` writes, because aws-lc rejects
+/// it.
 fn integer(base64: &str) -> Option<Vec<u8>> {
     Some(
         URL_SAFE_NO_PAD

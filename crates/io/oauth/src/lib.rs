@@ -1,7 +1,7 @@
 //! Validates and retrieves OAuth tokens (KIP-255, KIP-768). A listener has a [`Validator`], a client a [`Retriever`].
 //!
-//! OAUTH-1: with a JWKS, a token counts only with an asymmetric signature by one of its keys. Keys and URLs in the
-//! token's header are never used.
+//! OAUTH-1: with a JWKS, a token is valid only if it has an asymmetric signature from one of the JWKS's keys. Keys and
+//! URLs in the token's header are never used.
 
 mod claims;
 mod error;

@@ -1,4 +1,4 @@
-//! A document in a file or on a server.
+//! Reads a JWKS or a token from a file or over HTTP.
 
 use std::fmt;
 use std::path::{Path, PathBuf};

@@ -54,7 +54,7 @@ struct Cached {
 }
 
 impl Retriever {
-    /// Checks the settings. It sends no request.
+    /// Creates a retriever and validates its settings, without contacting the identity provider.
     pub fn new(setting: &Setting<TokenSource>) -> Result<Self, OAuthError> {
         Self::with(setting, Patience::DEFAULT)
     }

@@ -1,4 +1,4 @@
-//! Kafka's unsigned tokens for development. JAAS options configure both sides.
+//! Kafka's unsigned OAuth tokens, meant for development. JAAS options configure how they are created and validated.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! The limits on connections to a node. Kafka's protocol and gRPC share ports, so connections of both count.
+//! The limits on connections to a node. Kafka's protocol and gRPC share ports, so both kinds of connection count
+//! towards the limits.
 //!
 //! The rules are those of Kafka's `ConnectionQuotas`: a limit for all listeners together, one for each listener, and
 //! one for each address.
@@ -82,7 +83,7 @@ impl ConnectionLimits {
     /// Counts a new connection, or refuses it.
     ///
     /// # Errors
-    /// The key of the limit that is reached.
+    /// A limit is reached. The error is the configuration key of that limit.
     pub fn open(self: &Arc<Self>, listener: &str, address: IpAddr) -> Result<ConnectionSlot, &'static str> {
         self.open_within(false, listener, address)
     }
@@ -92,7 +93,7 @@ impl ConnectionLimits {
     /// applies.
     ///
     /// # Errors
-    /// The key of the limit that is reached.
+    /// A limit is reached. The error is the configuration key of that limit.
     pub fn open_protected(self: &Arc<Self>, listener: &str, address: IpAddr) -> Result<ConnectionSlot, &'static str> {
         self.open_within(true, listener, address)
     }

@@ -1,4 +1,5 @@
-//! Selects the address of a controller in a message. A node connects to the first of its own `controller.listener.names`.
+//! Selects one of the addresses that a message lists for a controller. A node connects on the first listener in its own
+//! `controller.listener.names`.
 
 use crate::PeerAddress;
 use crate::proto::{ChangeVotersCall, ControllerListener, NotActive, QuorumReplica};

@@ -10,8 +10,8 @@ use tokio::time::sleep;
 
 use crate::connections::ConnectionLimits;
 
-/// The pause before a failed name is resolved again. A short failure of the name server must not remove the host's
-/// limit.
+/// The pause before a failed DNS lookup is retried. Lookups are retried because a short failure of the name server must
+/// not remove the host's limit.
 const AGAIN: Duration = Duration::from_secs(30);
 
 /// The per-host limits whose host is an IP address, and so needs no DNS lookup.

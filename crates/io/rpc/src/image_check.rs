@@ -1,7 +1,7 @@
 //! Compares this node's metadata image with that of the active controller, by a digest at the same offset.
 //!
-//! Images differ only because of a bug, for example if two releases replay a record differently. The node reports it and
-//! keeps running, because the active controller may be the wrong one.
+//! Images differ only because of a bug, for example if two releases replay a record differently. The node reports it
+//! and keeps running, because the wrong image may be the active controller's.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,7 +14,7 @@ use types::MetadataOffset;
 
 /// The pause between two comparisons. An image that was found equal isn't compared again.
 const INTERVAL: Duration = Duration::from_secs(10);
-/// Computing a digest yields to other tasks after this many records, so that large metadata delays no heartbeat.
+/// Computing a digest yields to other tasks after this many records, so that a large image doesn't delay heartbeats.
 const RECORDS_A_TURN: usize = 256;
 
 /// Periodically compares this node's metadata image with that of the active controller.
@@ -30,7 +30,7 @@ impl ImageCheck {
         self.differs.load(Ordering::Relaxed)
     }
 
-    /// The CRC-32C of the image's snapshot records. All releases must agree on it.
+    /// The CRC-32C of the image's snapshot records. Every release must compute the same digest for the same image.
     pub async fn digest(&self, image: &MetadataImage) -> u32 {
         let mut last = self.last_digest.lock().await;
         if let Some((_, digest)) = last.filter(|(offset, _)| *offset == image.offset()) {

@@ -1,10 +1,10 @@
 //! The internal transport between nodes.
 //!
-//! `Network` has the calls to other nodes. The simulator replaces it: its network carries the same typed messages,
-//! without gRPC and sockets. `Services` has the handlers for these calls. `grpc` is the real implementation.
+//! `Network` defines the calls to other nodes. The simulator's implementation carries the same typed messages, without
+//! gRPC and sockets. `Services` has the handlers for these calls. `grpc` is the real implementation.
 //!
-//! Every call has a [`proto::PeerHeader`]. [`PeerIdentity::check`] compares its cluster and release. The crate `login` has
-//! authenticated the connection before.
+//! Every call has a [`proto::PeerHeader`]. [`PeerIdentity::check`] compares the cluster id and release in that header
+//! with this node's. By then, the crate `login` has authenticated the connection.
 
 mod address;
 mod connections;

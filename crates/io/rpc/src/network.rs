@@ -43,7 +43,7 @@ pub enum NetworkError {
     },
 }
 
-/// The result of a plain connection attempt, which shows whether a process is running.
+/// The result of a TCP connection attempt, which shows whether the peer's process is running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DialOutcome {
     /// The connection was refused. No process listens on the port.
@@ -84,7 +84,7 @@ pub trait Network: Debug + Send + Sync + 'static {
         deadline: Duration,
     ) -> Result<ChangeVotersReply, NetworkError>;
 
-    /// Opens a broker's session. `deadline` only applies to the opening.
+    /// Opens a broker's session with a controller. `deadline` only limits the time to open it.
     async fn session(
         &self,
         to: &PeerAddress,
@@ -107,6 +107,6 @@ pub trait Network: Debug + Send + Sync + 'static {
         deadline: Duration,
     ) -> Result<Link<TransactionCall, TransactionReply>, NetworkError>;
 
-    /// Tries to open a plain connection to the address.
+    /// Tries to open a TCP connection to the address, to find out whether a process listens there.
     async fn dial(&self, to: &PeerAddress, deadline: Duration) -> DialOutcome;
 }

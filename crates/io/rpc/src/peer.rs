@@ -40,8 +40,8 @@ pub enum PeerRefusal {
         /// This node's cluster.
         ours: String,
     },
-    /// The peer's release and this node's have no format level in common, or the peer doesn't support the cluster's
-    /// level.
+    /// The peer's release shares no format level with this node's release, or doesn't support the cluster's level. A
+    /// level is the set of formats that all nodes of a cluster write.
     #[error("node {0} can't join: {1}")]
     Level(BrokerId, LevelMismatch),
     /// The call has no header.
@@ -60,7 +60,7 @@ impl PeerIdentity {
         }
     }
 
-    /// The same identity with another release than this build's. The simulation uses it to imitate older nodes.
+    /// Returns this identity with a different release. The simulation uses it to imitate older nodes.
     #[must_use]
     pub fn with_release(self, release: Release) -> Self {
         Self {
@@ -112,11 +112,11 @@ impl PeerIdentity {
         }
     }
 
-    /// Checks only the caller's release. This is for Raft messages, which carry their own cluster id. One kind of Raft
-    /// message asks for this cluster's id, so it must pass without one.
+    /// Checks only the caller's release. Raft messages use this check, because they carry their own cluster id. One
+    /// Raft message asks for the cluster id, so it must be accepted without one.
     ///
     /// # Errors
-    /// Why the call is refused.
+    /// `NoHeader` if the call has no header. `Level` if the caller's release is incompatible with this node's.
     pub fn check_release<'a>(&self, header: Option<&'a PeerHeader>) -> Result<&'a PeerHeader, PeerRefusal> {
         let header = header.ok_or(PeerRefusal::NoHeader)?;
         let theirs = Release::from_message(header.release.as_ref());
@@ -129,7 +129,8 @@ impl PeerIdentity {
     /// Checks a caller. A node without a cluster id is accepted, because it needs these calls to find its cluster.
     ///
     /// # Errors
-    /// Why the call is refused.
+    /// `NoHeader` if the call has no header. `Level` if the caller's release is incompatible with this node's.
+    /// `OtherCluster` if the caller has a different cluster id.
     pub fn check<'a>(&self, header: Option<&'a PeerHeader>) -> Result<&'a PeerHeader, PeerRefusal> {
         self.check_cluster(Some(self.check_release(header)?))
     }
@@ -137,7 +138,7 @@ impl PeerIdentity {
     /// Checks the caller's cluster id, but not its release. This is for calls that ask whether a node may join.
     ///
     /// # Errors
-    /// Why the call is refused.
+    /// `NoHeader` if the call has no header. `OtherCluster` if the caller has a different cluster id.
     pub fn check_cluster<'a>(&self, header: Option<&'a PeerHeader>) -> Result<&'a PeerHeader, PeerRefusal> {
         let header = header.ok_or(PeerRefusal::NoHeader)?;
         let node = BrokerId(header.node_id);

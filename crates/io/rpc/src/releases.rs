@@ -13,7 +13,7 @@ use crate::{Network, PeerAddress, PeerIdentity};
 /// The timeout for asking a controller for its release. Without an answer, the release is reported as unknown.
 const DEADLINE: Duration = Duration::from_secs(1);
 
-/// Asks each controller of the quorum, voter or not, for its release. The calls go to their `listener`.
+/// Asks each controller of the quorum, voter or not, for its release. `listener` names the controller listener to call.
 pub async fn controller_releases(
     network: &dyn Network,
     identity: &PeerIdentity,

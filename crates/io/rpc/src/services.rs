@@ -1,4 +1,4 @@
-//! The internal services of a node. Which ones it has depends on its roles.
+//! The internal services of a node. The node's roles (broker, controller) decide which services it runs.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::proto::{
 #[error("{0}")]
 pub struct CallRefused(pub String);
 
-/// The messages of the metadata quorum.
+/// Handles the Raft messages of the metadata quorum.
 #[async_trait]
 pub trait RaftService: Debug + Send + Sync + 'static {
     /// Handles a message.
@@ -28,10 +28,10 @@ pub trait RaftService: Debug + Send + Sync + 'static {
     async fn call(&self, call: RaftCall) -> Result<RaftReply, CallRefused>;
 }
 
-/// The requests to the controller, and the sessions of brokers.
+/// Handles requests to the controller, and broker sessions.
 #[async_trait]
 pub trait ControllerService: Debug + Send + Sync + 'static {
-    /// Handles a request, or names the active controller.
+    /// Handles a request. A controller that isn't active names the active controller instead.
     ///
     /// # Errors
     /// The peer isn't allowed to call.
@@ -43,7 +43,7 @@ pub trait ControllerService: Debug + Send + Sync + 'static {
     /// The peer isn't allowed to call.
     async fn quorum_status(&self, call: QuorumStatusCall) -> Result<QuorumStatusReply, CallRefused>;
 
-    /// Changes the quorum's voters, or names the active controller.
+    /// Changes the quorum's voters. A controller that isn't active names the active controller instead.
     ///
     /// # Errors
     /// The peer isn't allowed to call.

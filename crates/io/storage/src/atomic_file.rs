@@ -1,7 +1,7 @@
 //! Small files that are replaced as a whole: checkpoints, `meta.properties` and markers.
 //!
-//! The new content is written to a temporary file, synced, and renamed. So readers see the old content or the new one, also after a power
-//! cut.
+//! The new content is written to a temporary file, synced, and renamed. So readers see the old content or the new one,
+//! even after a power cut.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use crate::file_system::{FileSystem, OpenMode};
 /// Size limit for a file that is read whole. Klamm's checkpoints and lists are never larger.
 const MAX_WHOLE_FILE_BYTES: u64 = 64 << 20;
 
-/// Replaces the content of `path`, durably: temporary file, sync, rename, sync of the directory.
+/// Durably replaces the content of `path`. It writes and syncs a temporary file, renames it, and syncs the directory.
 ///
 /// # Errors
 /// The disk's error. `path` then has its old content or the new one.
@@ -43,7 +43,7 @@ fn write_beside(file_system: &dyn FileSystem, path: &Path, content: &[u8]) -> io
 /// The whole content of a file. `None` when there is no such file.
 ///
 /// # Errors
-/// The disk's error; `InvalidData` above 64 MiB.
+/// `InvalidData` if the file is larger than 64 MiB. Otherwise the disk's error.
 pub fn read_file(file_system: &dyn FileSystem, path: &Path) -> io::Result<Option<Vec<u8>>> {
     let file = match file_system.open(path, OpenMode::READ) {
         Ok(file) => file,
@@ -66,7 +66,7 @@ pub fn read_file(file_system: &dyn FileSystem, path: &Path) -> io::Result<Option
 /// The text of a file. `None` when there is no such file.
 ///
 /// # Errors
-/// The disk's error; `InvalidData` when it isn't UTF-8.
+/// `InvalidData` if the file isn't UTF-8 or is larger than 64 MiB. Otherwise the disk's error.
 pub fn read_text(file_system: &dyn FileSystem, path: &Path) -> io::Result<Option<String>> {
     match read_file(file_system, path)? {
         None => Ok(None),
@@ -76,8 +76,8 @@ pub fn read_text(file_system: &dyn FileSystem, path: &Path) -> io::Result<Option
     }
 }
 
-/// Creates a directory and its missing ancestors, durably. All ancestors are synced even if the directory exists: an earlier process may
-/// have created it, and died before the sync.
+/// Creates a directory and its missing ancestors, durably. All ancestors are synced even if the directory exists: an
+/// earlier process may have created it, and died before the sync.
 ///
 /// # Errors
 /// The disk's error. When the directory existed, ancestors that this user may not sync are skipped.

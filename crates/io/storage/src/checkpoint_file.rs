@@ -1,6 +1,7 @@
-//! Kafka's checkpoint text: a line with the version, a line with the number of entries, and a line for each entry.
+//! The format of Kafka's checkpoint files: a line with the version, a line with the number of entries, and a line for
+//! each entry.
 //!
-//! Reading is strict. A text with any error counts as missing, and the caller derives the content from the logs.
+//! Reading is strict. A file with any error is treated as missing, and the caller derives the content from the logs.
 
 /// Renders a checkpoint of version 0.
 pub(crate) fn encode<I>(entries: I) -> String

@@ -1,4 +1,4 @@
-//! The state of a data directory, shared by all its users.
+//! Whether a data directory is online, full or offline. All logs in the directory share this state.
 //!
 //! ```text
 //! online ⇄ full          full: no room for records; reads go on, and so do small writes, which use the reserve
@@ -6,13 +6,15 @@
 //!      offline           a read, write or sync failed or hangs; the directory stays offline until the process restarts
 //! ```
 //! - HEALTH-1: offline is final. A failed or hanging write may have lost bytes, so it is never retried (promise DISK).
-//!   The incarnation file is removed, so that the next start counts as unclean. If the disk refuses the removal,
-//!   [`DirectoryHealth::is_wrongly_marked`] is true.
-//! - HEALTH-2: a directory becomes full before its reserve is released, so that records don't take the room.
-//! - HEALTH-3: a full directory is online again only after [`DirectoryHealth::resume`], because its owner has to write checkpoints first.
+//!   The incarnation file is removed, so that the next startup assumes an unclean shutdown. If the disk refuses the
+//!   removal, [`DirectoryHealth::is_wrongly_marked`] is true.
+//! - HEALTH-2: a directory is marked as full before its reserved disk space is freed, so that records can't use that
+//!   space.
+//! - HEALTH-3: a full directory is online again only after [`DirectoryHealth::resume`], because the broker has to write
+//!   its checkpoints first.
 //!
-//! This module has no clock. Each running disk call has a numbered ticket. If the oldest ticket stays the same for a
-//! long time, its call hangs.
+//! This module has no clock. Each running disk call has a numbered ticket. The caller polls the oldest ticket. If that
+//! stays the same for a long time, its disk call is hanging.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -37,9 +39,9 @@ const OFFLINE: u8 = 2;
 
 /// No writes are lost, so the incarnation file (`klamm.incarnation`) may stay.
 const MARK_RIGHT: u8 = 0;
-/// Writes are lost, but the incarnation file may still exist. The next start might not notice the loss.
+/// Writes are lost, but the incarnation file may still exist. The next startup might not notice the loss.
 const MARK_WRONG: u8 = 1;
-/// Writes are lost, and the incarnation file is removed, so the next start counts as unclean.
+/// Writes are lost, and the incarnation file is removed, so the next startup assumes an unclean shutdown.
 const MARK_GONE: u8 = 2;
 
 /// The state of a data directory. The module's documentation shows the transitions.
@@ -47,7 +49,7 @@ const MARK_GONE: u8 = 2;
 pub enum DirectoryStatus {
     /// Reads and writes work.
     Online,
-    /// There is no room for records.
+    /// The disk is full. Appends are refused, but reads still work.
     Full,
     /// The disk has failed.
     Offline,
@@ -143,7 +145,7 @@ impl DirectoryHealth {
         self.status() == DirectoryStatus::Full
     }
 
-    /// The reason why the directory is offline, else an empty text.
+    /// Why the directory is offline. The string is empty if it isn't offline.
     #[must_use]
     pub fn reason(&self) -> &str {
         self.reason.get().map_or("", String::as_str)
@@ -161,7 +163,8 @@ impl DirectoryHealth {
         }
     }
 
-    /// As [`Self::fail`], for a write or sync that hangs. It doesn't block, so the incarnation file exists until [`Self::unmark`].
+    /// Takes the directory offline because a write or sync hangs. This call must not block, so it leaves the removal of
+    /// the incarnation file to [`Self::unmark`].
     pub fn fail_hanging(&self, reason: &str) {
         self.lose_writes();
         self.fail(reason);
@@ -172,7 +175,7 @@ impl DirectoryHealth {
     pub(crate) fn fail_change(&self, reason: &str) {
         let first = self.go_offline(reason);
         self.lose_writes();
-        // Remove the file before calling the listener, because the listener may end the process.
+        // Remove the incarnation file before calling the listener, because the listener may end the process.
         let is_removed = self.is_wrongly_marked() && self.remove_mark();
         if first {
             self.changed();
@@ -190,14 +193,14 @@ impl DirectoryHealth {
             .compare_exchange(MARK_RIGHT, MARK_WRONG, Ordering::AcqRel, Ordering::Acquire);
     }
 
-    /// Whether writes are lost, and the next start may not notice it, because the incarnation file still exists.
+    /// Whether writes are lost that the next startup may not notice, because the incarnation file still exists.
     #[must_use]
     pub fn is_wrongly_marked(&self) -> bool {
         self.mark.load(Ordering::Acquire) == MARK_WRONG
     }
 
-    /// Removes the incarnation file after lost writes, durably. Blocks on the disk. A failure doesn't call the
-    /// listener, which would retry for ever.
+    /// Removes the incarnation file after lost writes, durably. Blocks on the disk. A failure isn't reported to the
+    /// `on_change` listener, because the listener would retry for ever.
     pub fn unmark(&self) {
         if self.is_wrongly_marked() && self.remove_mark() {
             let _ = self.sync_names();
@@ -281,13 +284,13 @@ impl DirectoryHealth {
         }
     }
 
-    /// Whether the last append took long. If so, the next append should run on a thread that may block.
+    /// Whether the last append was slow. If so, the next append should run on a thread that may block.
     #[must_use]
     pub fn is_slow(&self) -> bool {
         self.slow.load(Ordering::Relaxed)
     }
 
-    /// Records whether an append took long.
+    /// Records whether the last append was slow.
     pub fn note_slow(&self, slow: bool) {
         // All threads read the flag, so it is written only when it changes.
         if self.is_slow() != slow {
@@ -307,7 +310,8 @@ impl DirectoryHealth {
         PendingCall(free)
     }
 
-    /// The sequence number of the oldest running disk call. If a later check returns the same, that call still runs.
+    /// The sequence number of the oldest running disk call. If a later check returns the same, that call is still
+    /// running.
     #[must_use]
     pub fn oldest_pending(&self) -> Option<u64> {
         self.tickets

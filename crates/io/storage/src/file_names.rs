@@ -9,7 +9,8 @@ pub(crate) const INDEX: &str = "index";
 pub(crate) const TIME_INDEX: &str = "timeindex";
 pub(crate) const TXN_INDEX: &str = "txnindex";
 pub(crate) const SNAPSHOT: &str = "snapshot";
-/// Suffix for a deleted segment's files until they are removed. It keeps a start from loading a half-removed segment.
+/// Suffix for a deleted segment's files until they are removed. It prevents a half-removed segment from being loaded at
+/// startup.
 pub(crate) const DELETED: &str = "deleted";
 /// Added to the suffix of an unfinished compacted segment.
 pub(crate) const CLEANED: &str = "cleaned";
@@ -26,7 +27,7 @@ pub(crate) fn segment_file(directory: &Path, base_offset: Offset, suffix: &str) 
     directory.join(format!("{:020}.{suffix}", base_offset.0))
 }
 
-/// The base offset of a file name with this suffix.
+/// Parses the base offset from a segment file's name. Returns `None` if the name doesn't have this suffix.
 pub(crate) fn parse_segment_file(name: &str, suffix: &str) -> Option<Offset> {
     let digits = name.strip_suffix(suffix)?.strip_suffix('.')?;
     if digits.len() != 20 || !digits.bytes().all(|byte| byte.is_ascii_digit()) {

@@ -1,10 +1,11 @@
 //! The file system as this crate uses it. The real disk and the simulated one implement it.
 //!
-//! Every implementation keeps these rules, and the conformance suite in `testing` checks them:
+//! Every implementation follows these rules, and the conformance suite in `testing` checks them:
 //! - FS-1: written bytes are visible to all readers at once. They survive the end of the process, but not a power cut.
-//! - FS-2: bytes of a file survive a power cut once `sync_data` returned `Ok`. After an `Err` they may be lost: reads may go on returning
-//!   them, and later syncs succeed without writing them.
-//! - FS-3: names that were created, renamed or removed survive a power cut once `sync_dir` of their directory returned `Ok`.
+//! - FS-2: bytes of a file survive a power cut once `sync_data` returned `Ok`. After an `Err` they may be lost: reads
+//!   may go on returning them, and later syncs succeed without writing them.
+//! - FS-3: names that were created, renamed or removed survive a power cut once `sync_dir` of their directory returned
+//!   `Ok`.
 //! - FS-4: a rename replaces its target in one step.
 
 use std::fmt::Debug;
@@ -46,20 +47,21 @@ impl OpenMode {
     };
 }
 
-/// Length and times of a file.
+/// A file's size and timestamps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FileStat {
-    /// Its length.
+    /// The file's size in bytes.
     pub size_bytes: u64,
-    /// When its content changed last. `None` when the file system doesn't record it.
+    /// When the file's content was last modified. `None` when the file system doesn't record it.
     pub changed: Option<TimestampMs>,
-    /// When the file was created, in nanoseconds. `None` if the file system doesn't record it. A copy has its own time.
+    /// When the file was created, in nanoseconds. `None` if the file system doesn't record it. A copy of the file has a
+    /// different creation time.
     pub created_ns: Option<u64>,
 }
 
 /// An open file with positional reads and writes. It is closed when the last handle is dropped.
 pub trait File: Debug + Send + Sync {
-    /// Reads `buffer.len()` bytes at `position`. Fewer mean the end of the file.
+    /// Reads `buffer.len()` bytes at `position`. Returns a smaller count only at the end of the file.
     ///
     /// # Errors
     /// The disk's error.
@@ -69,7 +71,8 @@ pub trait File: Debug + Send + Sync {
     /// 5.10 return 0 for bytes that aren't in memory (readv(2), BUGS).
     ///
     /// # Errors
-    /// `WouldBlock` if some bytes aren't in memory, or if the system doesn't know. Otherwise the disk's error.
+    /// `WouldBlock` if some bytes aren't in memory, or if the system doesn't support non-blocking reads. Otherwise the
+    /// disk's error.
     fn read_cached_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize>;
 
     /// Writes all of `bytes` at `position`, extending the file where needed.
@@ -97,10 +100,10 @@ pub trait File: Debug + Send + Sync {
     /// The disk's error.
     fn set_len(&self, length: u64) -> io::Result<()>;
 
-    /// Extends the file to `length` bytes, and reserves room for them on the disk.
+    /// Extends the file to `length` bytes, and reserves disk space for them.
     ///
     /// # Errors
-    /// The disk's error. Some of the room may be reserved then.
+    /// The disk's error. Part of the space may have been reserved.
     fn allocate(&self, length: u64) -> io::Result<()>;
 
     /// Sets [`FileStat::changed`]. Compaction uses it, so that a rewritten segment keeps its modification time.
@@ -175,7 +178,7 @@ pub trait FileSystem: Debug + Send + Sync {
     /// `NotFound` when it is missing, else the disk's error.
     fn remove_dir_all(&self, path: &Path) -> io::Result<()>;
 
-    /// Makes a directory's names durable (FS-3).
+    /// Syncs a directory, so that creations, renames and removals in it are durable (FS-3).
     ///
     /// # Errors
     /// The disk's error.

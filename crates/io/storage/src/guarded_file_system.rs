@@ -1,10 +1,10 @@
 //! The file system of a data directory. Every call checks and updates the directory's state ([`DirectoryHealth`]).
 //!
 //! - GUARD-1: nothing is read or written in an offline directory.
-//! - GUARD-2: any call that meets a fault of the disk takes the directory offline.
-//! - GUARD-3: on a full disk, records (`.log` files) are refused. Any other write that finds no room releases the
-//!   reserve, and is repeated once with the same bytes at the same position. That is safe, because no caller has been
-//!   told that the write succeeded.
+//! - GUARD-2: any call that hits a disk fault takes the directory offline.
+//! - GUARD-3: on a full disk, records (`.log` files) are refused. Any other write that finds the disk full frees the
+//!   reserved disk space, and is retried once with the same bytes at the same position. That is safe, because no caller
+//!   has been told that the write succeeded.
 //! - GUARD-4: calls that change the disk are tracked while they run, to detect one that hangs. Removals aren't tracked,
 //!   because they may take long on a healthy disk.
 
@@ -104,7 +104,8 @@ fn holds_records(path: &Path) -> bool {
     name.extension().is_some_and(|extension| extension == LOG)
 }
 
-/// Whether the disk has failed. Other errors come from a wrong call, or from limits of the process.
+/// Whether the error means that the disk has failed. Other errors come from an invalid call or from the process's
+/// resource limits.
 fn is_disk_fault(error: &io::Error) -> bool {
     let caller = matches!(
         error.kind(),

@@ -1,7 +1,7 @@
 //! The log of one partition on disk, and the log directories that partitions are in.
 //!
-//! Files and formats are Kafka's: `kafka-dump-log.sh` reads them. The rules of replication, such as the high watermark, are in the crate
-//! `partition`.
+//! Files and formats are Kafka's: `kafka-dump-log.sh` reads them. The rules of replication, such as the high watermark,
+//! are in the crate `partition`.
 //!
 //! The crate is synchronous, and has neither tasks nor a clock. The *owner* of a [`Log`] is the code that uses it, such
 //! as the broker. The owner passes the time, holds a lock per log, and runs slow work ([`PreparedRead`], [`FlushTask`],

@@ -1,4 +1,4 @@
-//! The topic's configuration, as far as one partition's log uses it.
+//! The topic settings that a partition's log uses.
 
 use std::time::Duration;
 
@@ -9,18 +9,18 @@ pub struct CompactionConfig {
     pub min_dirty_millionths: u32,
     /// `min.compaction.lag.ms`: younger records aren't compacted.
     pub min_lag_ms: i64,
-    /// `max.compaction.lag.ms`: older records are compacted whatever the ratio. `i64::MAX` turns it off.
+    /// `max.compaction.lag.ms`: older records are compacted regardless of the dirty ratio. `i64::MAX` turns it off.
     pub max_lag_ms: i64,
     /// `delete.retention.ms`: how long tombstones stay.
     pub delete_retention_ms: i64,
-    /// An active segment of this size is rolled, so that it can be compacted, though `segment.bytes` isn't reached.
+    /// The size at which the active segment is rolled so that it can be compacted, even if it is below `segment.bytes`.
     pub roll_bytes: Option<u64>,
 }
 
 /// Limits of one log. The defaults are Kafka's.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogConfig {
-    /// `segment.bytes`: a segment that an append would make larger is rolled first.
+    /// `segment.bytes`: the active segment is rolled before an append that would take it above this size.
     pub segment_bytes: u32,
     /// `segment.ms`: an active segment older than this is rolled at the next append.
     pub segment_ms: i64,
@@ -40,7 +40,8 @@ pub struct LogConfig {
     pub compaction: Option<CompactionConfig>,
     /// `file.delete.delay.ms`: how long the files of a deleted segment stay, with `.deleted` names.
     pub file_delete_delay: Duration,
-    /// `flush.messages`: a sync is due with this many unsynced records. With 1, replicas acknowledge only synced records.
+    /// `flush.messages`: the log is synced once it has this many unsynced records. With 1, replicas acknowledge only
+    /// synced records.
     pub flush_messages: Option<i64>,
     /// `flush.ms`: the longest time that a record stays unsynced. No acknowledgement waits for that sync.
     pub flush_ms: Option<i64>,
@@ -76,7 +77,8 @@ impl LogConfig {
         self.flush_messages == Some(1)
     }
 
-    /// The time until a log with this many unsynced records has to be synced. `None` leaves it to the periodic sync of all logs.
+    /// The time until a log with this many unsynced records has to be synced. `None` means no deadline, so the periodic
+    /// sync of all logs covers it.
     #[must_use]
     pub fn sync_within(&self, unsynced: i64) -> Option<Duration> {
         if unsynced <= 0 {

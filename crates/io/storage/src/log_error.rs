@@ -12,9 +12,9 @@ use crate::room;
 
 /// Why an operation on a log failed: an offset out of range, invalid input, or a fault of the disk.
 ///
-/// After a change has failed with `Storage`, the log takes no more changes (`Poisoned`), and the owner takes the log directory offline
-/// (promise DISK). Reads below the log end go on. Lack of room is the exception: the append or flush was undone, and may be tried again
-/// ([`LogError::is_passing`]).
+/// After a change has failed with `Storage`, the log takes no more changes (`Poisoned`), and the owner takes the log
+/// directory offline (promise DISK). Reads below the log end still work. A full disk is the exception: it doesn't
+/// poison the log, and the append or flush may be retried ([`LogError::is_passing`]).
 #[derive(Debug, Error)]
 pub enum LogError {
     /// The disk failed.
@@ -120,14 +120,14 @@ impl LogError {
         }
     }
 
-    /// Whether the disk had no room, or the process too many open files. The log is as it was before, and the same operation may succeed
-    /// later.
+    /// Whether the error is temporary: the disk is full, or the process is out of file handles or memory. The log is as
+    /// it was before, and the same operation may succeed later.
     #[must_use]
     pub fn is_passing(&self) -> bool {
         matches!(self, Self::Storage { source, .. } if room::is_full(source) || is_process_limit(source))
     }
 
-    /// Whether the disk had no room.
+    /// Whether the operation failed because the disk is full.
     #[must_use]
     pub fn is_full(&self) -> bool {
         matches!(self, Self::Storage { source, .. } if room::is_full(source))

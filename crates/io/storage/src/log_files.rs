@@ -53,26 +53,27 @@ impl LogFiles {
         self.file_system.open(&path, OpenMode::READ).during("open", &path)
     }
 
-    /// The names in the directory.
+    /// Lists the file names in the log's directory.
     pub(crate) fn names(&self) -> Result<Vec<String>, LogError> {
         self.file_system
             .read_dir(&self.directory)
             .during("list", &self.directory)
     }
 
-    /// Makes the names in the directory durable.
+    /// Syncs the log's directory, so that creations, renames and removals of files are durable.
     pub(crate) fn sync_names(&self) -> Result<(), LogError> {
         self.file_system
             .sync_dir(&self.directory)
             .during("sync", &self.directory)
     }
 
-    /// Removes a file. A missing file is no error.
+    /// Removes a file. A missing file isn't an error.
     pub(crate) fn remove(&self, path: &Path) -> Result<(), LogError> {
         ignore_not_found(self.file_system.remove_file(path)).during("remove", path)
     }
 
-    /// Removes the files of a segment, the `.log` first: indexes without a `.log` are removed at the next start.
+    /// Removes the files of a segment. The `.log` goes first, because startup removes any indexes that a crash leaves
+    /// without a `.log`.
     pub(crate) fn remove_segment(&self, base_offset: Offset) -> Result<(), LogError> {
         for suffix in [LOG, INDEX, TIME_INDEX, TXN_INDEX] {
             self.remove(&self.path(base_offset, suffix))?;

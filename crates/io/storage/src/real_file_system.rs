@@ -110,13 +110,13 @@ impl File for RealFile {
     }
 }
 
-/// Reserves room by writing bytes, on file systems that can't reserve any. The bytes are random because some file systems compress:
-/// zeroes take no room on ZFS.
+/// Reserves disk space by writing bytes, on file systems without `fallocate`. The bytes are random, because zeroes take
+/// no space on a compressing file system such as ZFS.
 fn fill(file: &fs::File, length: u64) -> io::Result<()> {
     let mut position = file.metadata()?.len();
     let mut start = [0; 64];
     if position > 0 && file.read_at(&mut start, 0)? > 0 && start == [0; 64] {
-        // An earlier release has filled the file with zeroes, which may take no room. Overwrite them.
+        // An earlier release has filled the file with zeroes, which may take no disk space. Overwrite them.
         position = 0;
     }
     let mut noise = vec![0; 64 << 10];

@@ -1,6 +1,6 @@
 //! A full disk: how to recognise it, and a reserve for small writes that must not fail.
 //!
-//! A full disk is no fault: nothing is lost, and writes may succeed later.
+//! A full disk isn't a disk fault, because nothing is lost, and writes may succeed later.
 //!
 //! ROOM-1: a sync never reports a full disk. If the disk fills up during a sync, written bytes are lost, so the sync
 //! reports a fault.
@@ -20,7 +20,7 @@ pub fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 
-/// ROOM-1: turns lack of room or memory during a sync into a fault, because written bytes are lost.
+/// ROOM-1: turns a lack of disk space or memory during a sync into a fault, because written bytes are lost.
 pub(crate) fn lost_by_sync(error: io::Error) -> io::Error {
     if is_full(&error) || is_process_limit(&error) {
         return io::Error::other(format!("sync failed, written data may be lost: {error}"));
@@ -28,7 +28,7 @@ pub(crate) fn lost_by_sync(error: io::Error) -> io::Error {
     error
 }
 
-/// A file that reserves room on the disk. It is emptied when a small write, such as a checkpoint, finds the disk full.
+/// A file that reserves disk space. It is emptied when a small write, such as a checkpoint, finds the disk full.
 #[derive(Debug)]
 pub struct Reserve {
     file_system: Arc<dyn FileSystem>,
@@ -41,7 +41,7 @@ impl Reserve {
     /// The name of the reserve file. Kafka's tools and Klamm's ignore a file of this name.
     pub const FILE_NAME: &'static str = "klamm.reserve";
 
-    /// A reserve of `bytes` in a directory. It holds no room yet.
+    /// Creates a reserve of `bytes` for a directory, without allocating the space yet.
     #[must_use]
     pub fn new(file_system: Arc<dyn FileSystem>, directory: &Path, bytes: u64) -> Self {
         Self {
@@ -55,7 +55,7 @@ impl Reserve {
     /// Allocates the reserved disk space, unless it is already allocated.
     ///
     /// # Errors
-    /// The disk's error, mostly lack of room. Nothing is reserved then.
+    /// The disk's error, usually because the disk is full. No space is then reserved.
     pub fn hold(&self) -> io::Result<()> {
         let mut held = self.held.lock();
         if *held {
@@ -71,7 +71,7 @@ impl Reserve {
         Ok(())
     }
 
-    /// Frees the room. Returns false when none was reserved.
+    /// Frees the reserved disk space. Returns false when none was reserved.
     pub fn release(&self) -> bool {
         let mut held = self.held.lock();
         let released = *held
@@ -88,7 +88,7 @@ impl Reserve {
     /// bytes, because the free space that the file system reports ignores quotas.
     ///
     /// # Errors
-    /// The disk's error. The room may not be reserved then.
+    /// The disk's error. The reserve may then be unallocated.
     pub fn probe(&self, more: u64) -> io::Result<()> {
         let mut held = self.held.lock();
         *held = false;

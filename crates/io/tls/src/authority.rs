@@ -12,7 +12,8 @@ use x509_parser::time::ASN1Time;
 use crate::TlsError;
 
 const DAY: Duration = Duration::from_hours(24);
-/// The validity of issued certificates. Apple's systems refuse server certificates with more than 825 days.
+/// How many days an issued certificate is valid. Apple's systems refuse server certificates that are valid for more
+/// than 825 days.
 const VALID_DAYS: u32 = 820;
 
 /// A certificate authority whose key exists only in memory. All keys are ECDSA P-256.
@@ -38,7 +39,8 @@ impl Authority {
         self.0.pem()
     }
 
-    /// A keystore in PEM for a server or a client: a new key, then its chain. `hosts` are names or IP addresses.
+    /// Issues a certificate for a server or a client. Returns a PEM keystore with a new key, followed by its chain.
+    /// `hosts` are names or IP addresses.
     pub fn issue(&self, common_name: &str, hosts: &[&str]) -> Result<String, TlsError> {
         let issue = || -> Result<String, rcgen::Error> {
             let mut params = params(common_name, hosts)?;

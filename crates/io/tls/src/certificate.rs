@@ -1,4 +1,4 @@
-//! The facts of one X.509 certificate.
+//! Parses an X.509 certificate, and reads its names and dates.
 
 use std::fmt;
 use std::net::IpAddr;

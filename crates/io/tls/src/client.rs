@@ -57,7 +57,7 @@ impl Client {
         }
     }
 
-    /// Like [`crate::Server::refresh`].
+    /// Reloads the keystore and truststore if they have changed, like [`crate::Server::refresh`].
     pub fn refresh(&self, config: &TlsConfig) -> Result<bool, TlsError> {
         self.setup.refresh(config)
     }

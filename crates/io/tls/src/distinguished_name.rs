@@ -10,7 +10,7 @@ pub(crate) fn text(name: &X509Name<'_>) -> String {
     components.join(",")
 }
 
-/// The components in a form for comparisons, which ignore case, repeated spaces and the type of strings.
+/// Normalises a name's components, so that comparisons ignore case, repeated spaces and the ASN.1 string type.
 pub(crate) fn canonical(name: &X509Name<'_>) -> Vec<String> {
     name.iter()
         .map(|rdn| {
@@ -59,8 +59,8 @@ fn keyword(oid: &str) -> Option<&'static str> {
     })
 }
 
-/// Decodes a string. Java 17 reads all types as UTF-8 and replaces invalid bytes, so that different users can get
-/// the same name. Here, a BMPString and a T61String in Latin-1 keep their characters.
+/// Decodes an ASN.1 string. Java 17 reads all types as UTF-8 and replaces invalid bytes, so that different users can
+/// get the same name. Here, a BMPString and a T61String in Latin-1 keep their characters.
 pub(crate) fn string(value: &Any<'_>) -> Option<String> {
     let utf8 = || str::from_utf8(value.data).ok().map(str::to_owned);
     match value.tag() {

@@ -1,11 +1,11 @@
-//! Errors of the settings and of handshakes.
+//! Errors in the TLS settings, and errors of handshakes.
 
 use std::fmt::Display;
 use std::io;
 
 use rustls::AlertDescription;
 
-/// A setting or a store can't be used. The text names the key and the file.
+/// A setting or a store can't be used. The message names the configuration key and the file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct TlsError(String);
@@ -58,7 +58,8 @@ impl HandshakeError {
         }
     }
 
-    /// Creates a refusal. The text may quote the peer's certificate, so its control characters must not reach a log.
+    /// Creates a refusal. The text may quote the peer's certificate, so control characters are replaced before they can
+    /// reach a log.
     pub(crate) fn refusal(text: impl Display) -> Self {
         const MAX_CHARS: usize = 2000;
         let printable = |c: char| if c.is_control() { char::REPLACEMENT_CHARACTER } else { c };

@@ -3,7 +3,8 @@
 //! [`Server`] and [`Client`] load the `stores`, run the `handshake` with rustls, and check the peer's certificate
 //! (`trust`). The result is a [`Stream`]. Nothing here is initialised before its first use.
 //!
-//! * TLS-1: a session ticket is valid only with the stores that issued it. Nodes neither get nor use tickets.
+//! * TLS-1: a session ticket is valid only until the keystore or truststore is reloaded. Nodes neither get nor use
+//!   tickets.
 //! * TLS-2: a server computes its handshakes on separate threads, one for clients and one for nodes.
 //! * TLS-3: a reload takes effect completely or not at all. Open connections are not affected.
 

@@ -1,4 +1,4 @@
-//! Replaces the stores while a node runs (TLS-3).
+//! Reloads the keystore and truststore while a node runs (TLS-3).
 
 use std::sync::Arc;
 

@@ -93,7 +93,7 @@ impl Server {
         self.0.successor(config, &Sources::read(config)?).map(drop)
     }
 
-    /// When the first certificate of the keystore expires, in Unix seconds.
+    /// The earliest expiry time of any certificate in the keystore, in Unix seconds.
     #[must_use]
     pub fn expires_at(&self) -> i64 {
         self.0.current().keystore.expires_at()

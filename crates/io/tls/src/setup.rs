@@ -62,7 +62,7 @@ impl Setup {
         })
     }
 
-    /// The keys for TLS session tickets (TLS-1). They are created at the first handshake and not at the start, because
+    /// The keys for TLS session tickets (TLS-1). They are created at the first handshake and not at startup, because
     /// seeding the random number generator is slow.
     pub(crate) fn ticketer(&self) -> Option<Arc<dyn ProducesTickets>> {
         self.ticketer.get_or_init(|| Ticketer::new().ok()).clone()

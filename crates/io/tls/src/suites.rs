@@ -23,7 +23,7 @@ static PREFERRED: [SupportedCipherSuite; 9] = [
     cipher_suite::TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
 ];
 
-/// The enabled versions and suites. Each version has a suite.
+/// The enabled TLS versions and cipher suites. Each enabled version has at least one enabled suite.
 #[derive(Debug)]
 pub(crate) struct Suites {
     pub(crate) provider: Arc<CryptoProvider>,

@@ -1,7 +1,7 @@
 //! The response to an `ApiVersions` request with an unsupported version (KIP-511).
 //!
-//! Clients newer than Kafka 4.4 start with a version above 5. They all understand version 0, and repeat the request in
-//! a version from its range. So this response must equal Kafka's: error 35, one entry, response header 0.
+//! Clients newer than Kafka 4.4 start with a version above 5. They all understand a version 0 response, and retry with
+//! a version from the range that it lists. So this response must equal Kafka's: error 35, one entry, response header 0.
 
 use bytes::{BufMut, BytesMut};
 use kafka_protocol::messages::ApiKey;
@@ -10,8 +10,8 @@ use types::ErrorCode;
 use crate::apis::served_api;
 use crate::response::ResponseFrame;
 
-/// A frame of version 0 with `UNSUPPORTED_VERSION` and only the range of `ApiVersions`, like Kafka's
-/// `ApiVersionsRequest.getErrorResponse`.
+/// Builds a version 0 response with `UNSUPPORTED_VERSION` that lists only the versions of `ApiVersions`. It matches
+/// Kafka's `ApiVersionsRequest.getErrorResponse`.
 #[must_use]
 pub fn api_versions_fallback(correlation_id: i32) -> ResponseFrame {
     let key = ApiKey::ApiVersions as i16;

@@ -1,7 +1,8 @@
 //! The APIs that this crate supports, and the versions of their headers.
 //!
-//! The ranges are those of Apache Kafka 4.4, as far as the codec has them. Nothing else is left out, because a client
-//! that pins a Kafka version needs its whole range. The broker chooses which APIs it advertises.
+//! The ranges are those of Apache Kafka 4.4, as far as the codec (`kafka-protocol`) supports them. No other version is
+//! left out, because a client that is pinned to a Kafka release may use any version of that release. The broker chooses
+//! which APIs it advertises.
 
 pub use kafka_protocol::messages::ApiKey;
 

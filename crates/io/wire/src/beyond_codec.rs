@@ -1,8 +1,9 @@
-//! Versions that Kafka 4.4 has and the codec lacks. Their bytes are converted to or from the newest version that the
-//! codec has.
+//! API versions that Kafka 4.4 has and the codec (`kafka-protocol`) lacks. Their bytes are converted to or from the
+//! newest version that the codec has.
 //!
-//! BEYOND-1: the decode guard has checked a request in its own version, and responses come from the codec, so all
-//! lengths are valid. The conversion checks them all the same, and returns an error instead of a panic.
+//! BEYOND-1: all lengths are valid here. The decode guard has already validated each request in its original version,
+//! and responses come from the codec. The conversion still checks the lengths, and returns an error instead of
+//! panicking.
 //!
 //! | API | version | addition | conversion |
 //! | --- | --- | --- | --- |
@@ -10,7 +11,8 @@
 //! | OffsetCommit, OffsetFetch (requests) | 10 | topic ids instead of names | a reserved name stands for the id, see [`topic_reference`] |
 //! | ApiVersions | 5 | the cluster and node that the client expects (KIP-1242) | removed, see [`expected_node`] |
 //! | DescribeLogDirs | 5 | whether a directory is cordoned | always false |
-//! | DeleteGroups | 3 | a message for each group | always empty |
+//! | DeleteGroups | 3 | an error message for each group | always null |
+//! | AddRaftVoter | 1 | `ack_when_committed` | removed, because Klamm always responds after the commit |
 //! | WriteTxnMarkers | 2 | the transaction version of each marker (KIP-1228) | a tagged field, see [`marker_transaction_version`] |
 //! | TxnOffsetCommit | 6 | topic ids instead of names (KIP-1319) | a reserved name, which the response repeats |
 
@@ -83,7 +85,8 @@ pub(crate) fn request_codec_version(api_key: i16, version: i16) -> i16 {
 }
 
 /// Replaces the null metrics of a PushTelemetry request by empty ones, before the decode guard checks the request.
-/// Clients without metrics send either. A request with metrics isn't copied, because it may have a megabyte.
+/// Clients without metrics may send either form. A request with metrics isn't copied, because it may be a megabyte in
+/// size.
 pub(crate) fn without_null_metrics(api_key: i16, body: Bytes) -> Bytes {
     let is_null = api_key == ApiKey::PushTelemetry as i16 && body.get(BEFORE_METRICS) == Some(&0);
     if !is_null {

@@ -2,9 +2,9 @@
 //!
 //! The operator's commands use it with Klamm and with Apache Kafka. Brokers use gRPC among each other.
 //!
-//! The client trusts its broker more than a broker trusts its clients, so the codec decodes responses without a decode
-//! guard. Three checks detect a wrong peer before decoding: the limit on the frame size, the connection's first bytes,
-//! and the correlation id.
+//! The client trusts its broker more than a broker trusts its clients, so responses are decoded without the validation
+//! (decode guard) that requests get. Three checks detect a wrong peer before decoding: the limit on the frame size, the
+//! connection's first bytes, and the correlation id.
 
 use std::time::Duration;
 
@@ -18,11 +18,11 @@ use types::ErrorCode;
 
 use crate::{ClientError, ConnectError, Connector, FrameError, FrameReader, NotKafka, Opened};
 
-/// The largest accepted response. Kafka's own clients have no limit. The metadata of a hundred thousand partitions has
-/// 10 MB.
+/// The largest accepted response. Kafka's own clients have no limit. A Metadata response for a hundred thousand
+/// partitions takes 10 MB.
 const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
 
-/// The timeout that replaces a requested one which is so long that it would overflow the clock.
+/// The timeout to use if the requested one is so long that the deadline would overflow.
 const TIMEOUT_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The client's software name in `ApiVersions`.
@@ -57,15 +57,16 @@ impl Client {
     /// Connects to `address` (`host:port`) and requests the supported versions. `timeout` applies to both together.
     ///
     /// # Errors
-    /// See [`ClientError`].
+    /// A [`ClientError`] if connecting or the `ApiVersions` exchange fails or times out.
     pub async fn connect(address: &str, client_id: &str, timeout: Duration) -> Result<Self, ClientError> {
         Self::connect_with(&Connector::default(), address, client_id, timeout).await
     }
 
-    /// Like [`Client::connect`], with the connector's TLS and SASL. The client logs in again before its session ends.
+    /// Like [`Client::connect`], with the connector's TLS and SASL. The client logs in again before its SASL session
+    /// expires.
     ///
     /// # Errors
-    /// See [`ClientError`].
+    /// A [`ClientError`] if connecting, logging in or the `ApiVersions` exchange fails or times out.
     pub async fn connect_with(
         connector: &Connector,
         address: &str,

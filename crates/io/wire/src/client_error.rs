@@ -85,7 +85,8 @@ pub enum ClientError {
         /// The newest requested version.
         max: i16,
     },
-    /// The request can't be encoded in the common version, mostly because a field is newer than the broker.
+    /// The request can't be encoded in the newest version that both sides support, usually because the broker is too
+    /// old for one of its fields.
     #[error(
         "the broker is too old for this request: it cannot be encoded in {api} version {version}, the newest that both support ({reason})"
     )]

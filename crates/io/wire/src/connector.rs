@@ -34,7 +34,7 @@ pub enum ConnectError {
     /// A keystore or a truststore can't be used.
     #[error(transparent)]
     Stores(#[from] TlsError),
-    /// No token could be retrieved.
+    /// No OAuth token could be retrieved.
     #[error(transparent)]
     Token(#[from] oauth::OAuthError),
     /// The connection failed.
@@ -43,10 +43,10 @@ pub enum ConnectError {
     /// The TLS handshake failed.
     #[error(transparent)]
     Tls(#[from] HandshakeError),
-    /// The server's answer couldn't be read.
+    /// The server's response couldn't be read during the login.
     #[error("the login was interrupted ({0}); compare security.protocol with the listener's")]
     Interrupted(FrameError),
-    /// The server's SASL message is wrong.
+    /// The server's SASL message is invalid.
     #[error("the login failed: {0}")]
     Sasl(#[from] sasl::SaslError),
     /// The server refused the mechanism or the credentials.
@@ -89,7 +89,7 @@ impl Connector {
     /// Creates a connector, and loads the client's keystore and truststore. Blocks on file I/O.
     ///
     /// # Errors
-    /// A store or a setting can't be used.
+    /// The keystore, the truststore or an OAuth setting can't be used.
     pub fn new(security: &ClientSecurity) -> Result<Self, ConnectError> {
         Self::with_tls(security, tls::Client::new)
     }
@@ -97,7 +97,7 @@ impl Connector {
     /// Like [`Self::new`], for calls to the internal services of another node.
     ///
     /// # Errors
-    /// A store or a setting can't be used.
+    /// The keystore, the truststore or an OAuth setting can't be used.
     pub fn for_node(security: &ClientSecurity) -> Result<Self, ConnectError> {
         Self::with_tls(security, tls::Client::for_node)
     }
@@ -131,7 +131,7 @@ impl Connector {
     pub async fn open(&self, address: &str, client_id: &str) -> Result<Opened, ConnectError> {
         let tcp = TcpStream::connect(address).await?;
         // Without TCP_NODELAY, a small request may wait for the acknowledgement of the previous one. A failure to set
-        // the option only costs time.
+        // the option is ignored, because it only adds latency.
         let _ = tcp.set_nodelay(true);
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         self.log_in(tcp, host, client_id).await
@@ -153,7 +153,8 @@ impl Connector {
         })
     }
 
-    /// Logs in again while no request is in flight. Returns the time for the next login.
+    /// Repeats the SASL login. No request may be in flight. Returns when the next login is due, or `None` if the
+    /// session doesn't expire.
     ///
     /// # Errors
     /// See [`ConnectError`].

@@ -1,7 +1,7 @@
 //! Encodes Fetch responses without copying their records.
 //!
-//! The codec would copy all record batches to one buffer. Here, only the other fields are in one buffer. The frame
-//! consists of slices of this buffer and of the log's own slices with the records (WIRE-3):
+//! The codec would copy all record batches into one buffer. This encoder writes only the other fields into a buffer.
+//! The frame alternates between slices of that buffer and the record slices from the log (WIRE-3):
 //!
 //! ```text
 //! | size, header, topic, partition 0, records length | batches ... | tags, partition 1, records length | batches ... |
@@ -25,7 +25,7 @@ const API_KEY: i16 = ApiKey::Fetch as i16;
 pub struct FetchResponse {
     /// The throttle time in milliseconds.
     pub throttle_time_ms: i32,
-    /// The error of the whole request (v7 and up), mostly about its fetch session.
+    /// The error of the whole request (v7 and up). It usually concerns the fetch session.
     pub error: ErrorCode,
     /// The fetch session, 0 for none (v7 and up, KIP-227).
     pub session_id: i32,
@@ -51,7 +51,7 @@ pub struct FetchTopic {
 pub struct FetchPartition {
     /// The partition.
     pub index: PartitionIndex,
-    /// The error, or `None`.
+    /// The partition's error code, or `ErrorCode::None`.
     pub error: ErrorCode,
     /// The high watermark, exclusive; -1 with an error.
     pub high_watermark: Offset,
@@ -65,7 +65,7 @@ pub struct FetchPartition {
     pub preferred_read_replica: Option<BrokerId>,
     /// The point from which the follower's log diverges (v12 and up, KIP-595).
     pub diverging_epoch: Option<FetchEpochEnd>,
-    /// The current leader, if the error means that it is another broker (v12 and up, KIP-951).
+    /// The current leader, if the error tells the client to use another broker (v12 and up, KIP-951).
     pub current_leader: Option<FetchLeader>,
     /// The snapshot to fetch instead (v12 and up). Only Kafka's metadata quorum uses it.
     pub snapshot_id: Option<FetchSnapshotId>,
@@ -108,7 +108,8 @@ pub struct FetchAbortedTransaction {
     pub first_offset: Offset,
 }
 
-/// The largest epoch that both logs may share, and its end in the leader's log.
+/// The largest leader epoch that the follower's and the leader's logs may share, and its end offset in the leader's
+/// log.
 pub type FetchEpochEnd = EpochEnd;
 
 /// The current leader and its epoch, as far as this broker knows.
@@ -138,7 +139,7 @@ pub struct FetchNodeEndpoint {
     pub host: String,
     /// Its advertised port on this listener.
     pub port: i32,
-    /// `broker.rack`.
+    /// The broker's `broker.rack`.
     pub rack: Option<String>,
 }
 

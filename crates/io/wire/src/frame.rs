@@ -1,12 +1,12 @@
-//! Reads frames from a connection. A frame is an int32 size and this many bytes.
+//! Reads frames from a connection. A frame is an int32 size, followed by that many bytes.
 //!
 //! Memory use depends on the received bytes, never on the declared size (WIRE-1). A connection that announces 100 MB
 //! and sends nothing costs one small buffer. Reserved memory isn't touched before bytes arrive for it. If several
 //! frames arrive together, one read splits them without copies. A large frame gets the reader's whole buffer, so that
 //! the frame's owner can reuse the memory.
 //!
-//! Other protocols are recognized, because a wrong port is a common mistake of operators. Otherwise a browser, a health
-//! check or a TLS client on a plaintext port would seem to send a frame of a gigabyte.
+//! The reader recognizes HTTP and TLS, because operators often mix up ports. Otherwise it would read the first bytes
+//! from a browser, a health check or a TLS client as a frame size of about a gigabyte.
 
 use bytes::{Buf, Bytes, BytesMut};
 use thiserror::Error;
@@ -19,8 +19,8 @@ pub const SOCKET_REQUEST_MAX_BYTES_DEFAULT: usize = 100 * 1024 * 1024;
 const SIZE_BYTES: usize = 4;
 /// The buffer space for one read while the size of the next frame is unknown. Most requests fit into it.
 const READ_BYTES: usize = 8 * 1024;
-/// The buffer grows by at most this factor times the bytes of the frame that have arrived. So a client must send 4 KiB
-/// before 1 MiB, a producer's usual batch, is reserved for it.
+/// The buffer grows by at most this many bytes for each received byte of the frame. So a client must send 4 KiB before
+/// the reader reserves 1 MiB, a producer's usual batch size.
 const GROWTH: usize = 256;
 /// The largest step by which the buffer grows for a large frame.
 const GROWTH_BYTES_MAX: usize = 1024 * 1024;
@@ -34,7 +34,7 @@ pub enum FrameError {
         /// The size in the prefix.
         size: i32,
     },
-    /// The size is beyond `socket.request.max.bytes`.
+    /// The size exceeds `socket.request.max.bytes`.
     #[error("a frame of {size} bytes exceeds the limit of {max_bytes} (socket.request.max.bytes on a broker)")]
     TooLarge {
         /// The size in the prefix.
@@ -56,10 +56,10 @@ pub enum FrameError {
     Io(#[from] std::io::Error),
 }
 
-/// Another protocol on a Kafka port.
+/// Another protocol that the peer speaks instead of Kafka's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum NotKafka {
-    /// The HTTP/2 preface: gRPC, for instance a broker's RPC client.
+    /// The HTTP/2 preface. gRPC clients send it, for example a broker's RPC client.
     #[error("the peer speaks HTTP/2 (gRPC) to a Kafka listener; check the port")]
     Http2,
     /// An HTTP/1 request.
@@ -71,8 +71,8 @@ pub enum NotKafka {
 }
 
 impl NotKafka {
-    /// Recognizes a protocol by the first four bytes that a client or a server sends. They can't be the size of a valid
-    /// first frame. Even the smallest, 0x15030000, would mean 352 MB.
+    /// Recognizes a protocol by the first four bytes that a client or a server sends. None of these byte patterns is a
+    /// plausible size for a first frame: even the smallest, 0x15030000, would mean 352 MB.
     fn of(start: [u8; SIZE_BYTES]) -> Option<Self> {
         match &start {
             b"PRI " => Some(Self::Http2),
@@ -153,7 +153,8 @@ impl FrameReader {
         }
     }
 
-    /// Like [`FrameReader::next`], but reads no byte beyond the frame. After a login, another reader takes over.
+    /// Like [`FrameReader::next`], but reads no byte beyond the frame. Logins use it, because another reader takes over
+    /// the connection afterwards.
     ///
     /// # Errors
     /// See [`FrameError`]. The end of the stream is an error, too.
@@ -193,9 +194,10 @@ impl FrameReader {
         }
     }
 
-    /// The room for the next read: at most the missing part of the frame, and at most [`GROWTH`] times the received
-    /// part. Each step may copy the received part. So there should be few steps, and none for the last bytes of a large
-    /// frame. Small frames, and those of unknown size, get the room for one read.
+    /// How many bytes to reserve for the next read: [`GROWTH`] times the received part, clamped between `READ_BYTES`
+    /// and `GROWTH_BYTES_MAX`, and at most the missing part of the frame. Growing the buffer may copy the received
+    /// part. So it should grow in few steps, and not again just for the last bytes of a large frame. Small frames, and
+    /// those of unknown size, get `READ_BYTES`.
     fn room(&mut self) -> Result<usize, FrameError> {
         let arrived = self.buffer.len();
         let Some(size) = self.size()? else {

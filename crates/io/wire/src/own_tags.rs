@@ -3,6 +3,6 @@
 /// Marks a broker in a DescribeCluster response if its inter-broker address refuses connections. The tag has no value.
 pub const UNREACHABLE_BROKER_TAG: i32 = 10_000;
 
-/// In a DescribeQuorum request, asks for the releases of all nodes. In the response, its value is a `ClusterVersions`
-/// message of `proto/controller.proto`.
+/// In a DescribeQuorum request, this tag asks for the Klamm release of each node. In the response, its value is a
+/// `ClusterVersions` message of `proto/controller.proto`.
 pub const VERSIONS_TAG: i32 = 10_001;

@@ -1,7 +1,7 @@
 //! Decodes requests from frames.
 //!
-//! The codec allocates by counts that the client declares. So every body passes the decode guard first (WIRE-1,
-//! WIRE-2). Bytes after the last field are ignored, as in Kafka's parser.
+//! The codec allocates arrays with the lengths that the client declares. So the decode guard checks every body first
+//! (WIRE-1, WIRE-2). Bytes after the last field are ignored, as in Kafka's parser.
 
 use bytes::{Buf, Bytes};
 use kafka_protocol::messages::ApiKey;
@@ -69,8 +69,8 @@ pub enum MalformedReason {
 
 /// Reads the header, and advances `frame` to the body.
 ///
-/// For an `ApiVersions` request of an unsupported version, only the first 8 bytes are read. The client may use a header
-/// that doesn't exist yet, and it always gets the fallback response (KIP-511).
+/// For an `ApiVersions` request of an unsupported version, only the first 8 bytes are read. A newer client may use a
+/// header format that this broker doesn't know. It always gets the fallback response (KIP-511).
 ///
 /// # Errors
 /// [`DecodeError::UnknownApi`] for a key that Kafka doesn't have, [`DecodeError::Malformed`] for an invalid header.

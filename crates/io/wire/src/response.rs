@@ -126,10 +126,10 @@ pub fn encode_response<T: Encodable + Message>(
 
 /// The size of the size prefix.
 pub(crate) const SIZE_BYTES: usize = 4;
-/// The largest size of the size prefix and the header: a correlation id, and empty tagged fields.
+/// The maximum combined size of the size prefix and the response header (a correlation id and empty tagged fields).
 pub(crate) const HEADER_BYTES_MAX: usize = SIZE_BYTES + 4 + 1;
 
-/// Writes an empty size prefix and the response header.
+/// Writes a placeholder for the size prefix, then the response header.
 pub(crate) fn put_header(buffer: &mut BytesMut, header_version: i16, correlation_id: i32) {
     buffer.put_i32(0);
     buffer.put_i32(correlation_id);
@@ -138,7 +138,7 @@ pub(crate) fn put_header(buffer: &mut BytesMut, header_version: i16, correlation
     }
 }
 
-/// The value of the size prefix for this many bytes after it.
+/// Converts a frame's length to the int32 of its size prefix. Fails above 2 GiB.
 pub(crate) fn frame_size(api_key: i16, length_bytes: usize) -> Result<i32, EncodeError> {
     i32::try_from(length_bytes).map_err(|_| EncodeError::TooLong { api_key, length_bytes })
 }

@@ -1,7 +1,8 @@
 //! The client's half of a SASL login: SaslHandshake, then SaslAuthenticate for each message of the mechanism.
 //!
-//! Both use version 1, which Kafka has since 2.2, so no ApiVersions is needed. The server isn't trusted yet, and the
-//! codec allocates by declared counts. So the two responses are read here (WIRE-1).
+//! Both requests use version 1, which Kafka has supported since 2.2, so no ApiVersions request is needed. This module
+//! parses the two responses itself. The codec would allocate whatever sizes the server declares, and the server isn't
+//! trusted yet (WIRE-1).
 
 use std::io;
 use std::sync::{Arc, OnceLock};
@@ -53,8 +54,8 @@ pub fn scram_nonce() -> String {
     Alphanumeric.sample_string(&mut rand::rng(), 24)
 }
 
-/// Runs [`ScramClient::prove`] on a thread that may block. Only that thread locks the password. An async task could
-/// hold the lock for ever, because Klamm's commands block their runtime in calls of librdkafka.
+/// Runs [`ScramClient::prove`] on a blocking thread, and locks the password only there. An async task might never
+/// release the lock, because Klamm's commands block their runtime while they call librdkafka.
 ///
 /// # Errors
 /// The server's challenge is malformed.
@@ -80,7 +81,7 @@ impl SaslClient {
         })
     }
 
-    /// Logs in, and returns the time for the next login.
+    /// Logs in. Returns when the next login is due, or `None` if the session doesn't expire.
     pub(crate) async fn log_in(&self, stream: &mut Stream, client_id: &str) -> Result<Option<Instant>, ConnectError> {
         let token = match &self.tokens {
             Some(tokens) => tokens.token().await?,
@@ -148,7 +149,7 @@ impl Exchange<'_> {
         Err(ConnectError::Refused(reason))
     }
 
-    /// Sends a message of the mechanism, and returns the server's.
+    /// Sends one SASL message in a SaslAuthenticate request, and returns the server's SASL message.
     async fn authenticate(&mut self, message: &[u8]) -> Result<Bytes, ConnectError> {
         let size = i32::try_from(message.len()).map_err(io::Error::other)?;
         let (error, mut rest) = self
@@ -167,7 +168,7 @@ impl Exchange<'_> {
         Ok(answer)
     }
 
-    /// Returns the response's error code, and the fields after it.
+    /// Sends a request. Returns the response's error code, and the fields after it.
     async fn call(&mut self, api: ApiKey, body: &[u8]) -> Result<(ErrorCode, Bytes), ConnectError> {
         let mut request = Vec::new();
         request.put_i16(api as i16);

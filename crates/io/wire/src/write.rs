@@ -10,13 +10,14 @@ use tokio::io::{AsyncWrite, AsyncWriteExt};
 
 use crate::response::ResponseFrame;
 
-/// The most slices in one write. The kernel accepts 1024, but they must fit into an array on the stack.
+/// The maximum number of slices in one write. The kernel accepts 1024, but the array of slices is on the stack and must
+/// stay small.
 const SLICES_MAX: usize = 64;
 
-/// Writes a size and a small message without a header, and flushes.
+/// Writes a small message with a size prefix but without a Kafka header, and flushes.
 ///
 /// # Errors
-/// The error of the sink.
+/// Writing to `sink` or flushing it fails.
 pub async fn write_bare_frame<W: AsyncWrite + Unpin + ?Sized>(sink: &mut W, message: &[u8]) -> io::Result<()> {
     let size = i32::try_from(message.len()).map_err(io::Error::other)?;
     sink.write_all(&[&size.to_be_bytes(), message].concat()).await?;
@@ -28,12 +29,13 @@ pub async fn write_bare_frame<W: AsyncWrite + Unpin + ?Sized>(sink: &mut W, mess
 /// Not cancel-safe: after a partial frame, the connection can't be used any more.
 ///
 /// # Errors
-/// The error of the sink, or `WriteZero` if it accepts no more bytes.
+/// Writing to `sink` or flushing it fails. The error is `WriteZero` if `sink` accepts no more bytes.
 pub async fn write_frame<W: AsyncWrite + Unpin>(sink: &mut W, frame: ResponseFrame) -> io::Result<()> {
     let mut chunks = frame.chunks;
     let mut pending: &mut [Bytes] = &mut chunks;
     loop {
-        // Written slices are removed. So a write of 0 bytes never means an empty slice, but always a closed connection.
+        // Skip the slices that are fully written. A write of 0 bytes then always means a closed connection, never an
+        // empty slice.
         while pending.first().is_some_and(Bytes::is_empty) {
             pending = pending.get_mut(1..).unwrap_or_default();
         }

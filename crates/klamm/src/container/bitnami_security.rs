@@ -40,7 +40,7 @@ struct User {
 
 /// How nodes log in on the inter-broker listener, or on the controllers' listener.
 struct NodeLogin {
-    /// The variable with the password.
+    /// The name of the environment variable that holds the password.
     variable: String,
     mechanism: Option<Mechanism>,
     user: Option<User>,

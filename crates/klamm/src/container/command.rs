@@ -12,7 +12,7 @@ use config::Properties;
 use super::variables::{DATA_VOLUME, Mounts, NodeVariables};
 use crate::node_tools::server_command;
 
-/// The places where the images read a mounted configuration. The first file that exists counts.
+/// The paths at which Kafka's container images look for a mounted configuration. The first file that exists is used.
 const FILES: [&str; 3] = [
     "/mnt/shared/config/server.properties",
     "/bitnami/kafka/config/server.properties",
@@ -30,7 +30,8 @@ pub(crate) enum ContainerCommand {
 
 impl ContainerCommand {
     pub(crate) fn run(self) -> Result<()> {
-        // A file that this user can't reach must be an error. Otherwise the node would start with the defaults.
+        // An inaccessible file counts as present, so that reading it fails. Otherwise the node would silently start
+        // with the defaults.
         let file = FILES
             .into_iter()
             .map(Path::new)

@@ -11,7 +11,8 @@ use crate::settings::read_secret;
 
 const SECRETS: &str = "etc/kafka/secrets";
 
-/// Variables that name a file in [`SECRETS`]. A location is the file's path, and a password is its content.
+/// Variables that name a file in [`SECRETS`], each with the key that it sets. A location key gets the file's path, and
+/// a password key gets the file's content.
 const SECRET_FILES: [(&str, &str); 5] = [
     ("KAFKA_SSL_KEYSTORE_FILENAME", "ssl.keystore.location"),
     ("KAFKA_SSL_KEYSTORE_CREDENTIALS", "ssl.keystore.password"),

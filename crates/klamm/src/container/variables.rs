@@ -1,4 +1,5 @@
-//! Translates the variables of Kafka's images into those of `klamm server`, and adds the images' defaults.
+//! Translates the environment variables of Kafka's container images into those of `klamm server`, and adds the images'
+//! defaults.
 //!
 //! Variables win over the mounted file, and both win over the defaults.
 
@@ -36,7 +37,7 @@ pub(super) struct Mounts {
     pub(super) file: Properties,
     /// Whether `server.properties` is mounted at one of the paths that Bitnami's image uses.
     pub(super) is_bitnamis_file: bool,
-    /// Whether a node has used [`DATA_VOLUME`].
+    /// Whether [`DATA_VOLUME`] already holds a node's data, that is, a `meta.properties` file.
     pub(super) has_data: bool,
     /// The root of the container's file system.
     pub(super) root: PathBuf,
@@ -51,7 +52,7 @@ pub(super) struct NodeVariables {
     /// Whether the node also listens on port 9092 (`--keep-default-port`). The container's published port may map to
     /// 9092 instead of the advertised port.
     pub(super) keeps_default_port: bool,
-    /// The images' variables for TLS and SASL that have no effect.
+    /// The names of the TLS and SASL variables that are set but have no effect.
     pub(super) unused: Vec<String>,
     pub(super) mounts: Mounts,
 }
@@ -79,7 +80,8 @@ impl NodeVariables {
         node.set_default("log.dirs", &directory);
         if is_bitnami {
             node.set_default("controller.listener.names", "CONTROLLER");
-            // Bitnami's default is one replica. Clusters keep the safer default of three.
+            // Bitnami's default is one replica for the offsets topic. That applies only with a single voter. Larger
+            // clusters keep the safer default of three.
             if node.get(VOTERS).is_some_and(|voters| !voters.contains(',')) {
                 node.set_default(OFFSETS_REPLICAS, "1");
             }
@@ -93,7 +95,7 @@ impl NodeVariables {
         Ok(node)
     }
 
-    /// The properties of the file and the variables together.
+    /// The mounted file's properties, overridden by the environment variables.
     pub(super) fn properties(&self) -> Properties {
         let mut properties = self.mounts.file.clone();
         properties.merge(properties_from_environment(&self.variables));
@@ -141,8 +143,8 @@ impl NodeVariables {
         self.variables != given
     }
 
-    /// Without `listeners`, the node listens on the advertised ports of all interfaces. A controller also listens on its
-    /// port in the list of voters.
+    /// Sets `listeners` if it is missing: the node listens on each advertised port, on all interfaces. A controller
+    /// also listens on its port in the list of voters.
     fn derive_listeners(&mut self) {
         if self.get("listeners").is_some() {
             return;
@@ -197,14 +199,16 @@ impl NodeVariables {
             && !has("super.users", "User:ANONYMOUS")
     }
 
-    /// A node without roles and without a quorum is a broker and its own controller.
+    /// Configures a node that has neither roles nor quorum settings as a cluster of one: a broker that is its own
+    /// controller.
     fn form_single_node(&mut self) -> Result<()> {
         let id = self.node_id().unwrap_or_else(|| "1".to_owned());
         let zookeeper = self.variables.get("KAFKA_ZOOKEEPER_CONNECT").cloned();
         let zookeeper = zookeeper.or_else(|| self.get("zookeeper.connect"));
         self.replaces_zookeeper = zookeeper.is_some();
         self.set_default(OFFSETS_REPLICAS, "1");
-        // Several such brokers would each form a cluster, and clients would see different data in each.
+        // Refuse a node that seems to be one of several brokers. Each would form its own cluster, and clients would see
+        // different data on each.
         ensure!(
             ["0", "1"].contains(&id.as_str()) && self.get(OFFSETS_REPLICAS).as_deref() == Some("1"),
             "node {id} seems to be one of several brokers, but has no controllers (ZooKeeper isn't supported): set \

@@ -17,7 +17,7 @@ use processes::{Layout, LocalCluster, NodeOptions, PortChoice};
 use super::secure_clients;
 use super::supervisor::{ANSWER_WITHIN, Supervisor};
 
-/// The preferred first port.
+/// The first client port, unless the user chooses another one or it is in use.
 const DEFAULT_PORT: u16 = 9092;
 /// The pause between two checks of the nodes. It limits the precision of the reported failover time.
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
@@ -117,8 +117,8 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
     cluster.stop()
 }
 
-/// Prepares the files for `--secure`. An existing cluster can't switch that option on or off, because the first users
-/// are created only with a new cluster.
+/// Prepares the certificates and passwords for `--secure`. An existing cluster can't switch that option on or off,
+/// because the initial SCRAM users are created only together with the cluster.
 fn security(arguments: &DevArguments, layout: &Layout, data: &Path) -> anyhow::Result<Option<LocalSecurity>> {
     let is_secured = data.join(local_security::FOLDER).exists();
     let is_new = !is_secured && !data.join("node1.properties").exists();

@@ -12,12 +12,12 @@ use anyhow::{Result, ensure};
 use processes::LocalCluster;
 use tokio::runtime::Runtime;
 
-/// A node is started again after this time, even if the others haven't taken over.
+/// A node that has exited is restarted after this time, even if the other nodes haven't taken over its partitions.
 const FAILOVER_WITHIN: Duration = Duration::from_secs(10);
 /// The time limit for one Metadata request.
 pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
-/// The state of a node that has exited and isn't ready again.
+/// The state of a node from its exit until it is ready again.
 #[derive(Debug, Clone, Copy)]
 enum Outage {
     /// The other nodes are taking over its partitions.
@@ -26,7 +26,7 @@ enum Outage {
     Starting,
 }
 
-/// The outages of a cluster, by node id.
+/// Tracks the outages of a cluster's nodes, and restarts the nodes.
 #[derive(Debug)]
 pub(super) struct Supervisor {
     outages: BTreeMap<i32, Outage>,
@@ -43,7 +43,7 @@ impl Supervisor {
         })
     }
 
-    /// Advances each node's outage, from the failover to the restart. Fails when no node is left that can run.
+    /// Advances each node's outage, from the failover to the restart. Fails if no node is running any more.
     pub(super) fn check(&mut self, cluster: &mut LocalCluster) -> Result<()> {
         self.note_exits(cluster)?;
         for (id, outage) in self.outages.clone() {
@@ -99,7 +99,8 @@ impl Supervisor {
             let (_, metadata) = self.runtime.block_on(Brokers::of(&connection)).ok()?;
             let partitions = metadata.topics.iter().flat_map(|topic| &topic.partitions);
             let leaders: Vec<i32> = partitions.map(|partition| partition.leader_id.0).collect();
-            // Metadata lists a dead broker for some seconds after it was fenced.
+            // Metadata responses still list a dead broker for some seconds after it was fenced. So ask separately which
+            // brokers are unfenced.
             let unfenced = self.runtime.block_on(unfenced_brokers(&connection)).ok()?;
             if unfenced.contains(&id) || leaders.contains(&id) {
                 return None;

@@ -1,4 +1,5 @@
-//! The list of all metrics, for `docs/metrics.md` and for the tests of the files that name metrics.
+//! The list of all metrics. It is used to generate `docs/metrics.md`, and to test that dashboards, alerts and docs name
+//! only existing metrics.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -30,7 +31,7 @@ pub(crate) struct MetricEntry {
 /// All metrics, ordered by name.
 pub(crate) fn catalog() -> Vec<MetricEntry> {
     let broker = BrokerMetrics::default();
-    // A metric with labels is encoded only if it has a series, so this adds one.
+    // A metric with labels is encoded only if it has a series, so add a sample series to each.
     let api = ApiLabels { api: "Produce" };
     broker.requests.get_or_create(&api).inc();
     broker.request_seconds.get_or_create(&api).observe(Duration::ZERO);

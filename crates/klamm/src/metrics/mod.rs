@@ -1,4 +1,4 @@
-//! `/metrics`: Klamm's own metrics, and the names of Kafka's exporters (`table`).
+//! `/metrics`: Klamm's own metrics, and metrics under the names that the JMX exporter and kafka_exporter use (`table`).
 
 #[cfg(test)]
 mod catalog;

@@ -38,7 +38,7 @@ impl NodeMetrics {
         }
     }
 
-    /// The metrics as OpenMetrics. It must run on a thread of the runtime's blocking pool.
+    /// Collects all metrics and encodes them as OpenMetrics text. Call it on a thread of the runtime's blocking pool.
     pub(crate) fn scrape(
         &mut self,
         config: &ServerConfig,
@@ -99,7 +99,8 @@ fn broker_state(broker: Option<&Arc<BrokerContext>>) -> BrokerState {
         return BrokerState::Starting;
     };
     let image = host.image.load();
-    // The image may still have the registration of the previous process.
+    // Compare the broker epoch, because the metadata image may still hold this broker's registration from before a
+    // restart.
     match image.broker(host.local).filter(|own| own.epoch == host.broker_epoch()) {
         Some(own) if own.in_controlled_shutdown => BrokerState::PendingControlledShutdown,
         Some(own) if !own.fenced => BrokerState::Running,

@@ -1,8 +1,9 @@
-//! The query parameters of `/metrics`, with which a scrape chooses the names of the metrics.
+//! The query parameters of `/metrics`. They select which metrics a scrape returns, and how they are named.
 
 use super::row::Origin;
 
-/// The ending of the name of a JMX meter such as `BytesInPerSec`. It depends on the rules of the exporter.
+/// The suffix of the Prometheus name of a JMX meter such as `BytesInPerSec`. Dashboards expect different suffixes,
+/// depending on the rules of their JMX exporter.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum MeterNames {
     /// The name ends like `bytesin_total`.
@@ -22,7 +23,8 @@ pub(crate) struct ScrapeOptions {
 }
 
 impl ScrapeOptions {
-    /// Other parameters than `without` and `meters` are ignored, because some scrapers add their own.
+    /// Parses the query string. Parameters other than `without` and `meters` are ignored, because some scrapers add
+    /// their own.
     pub(crate) fn parse(query: &str) -> Result<Self, String> {
         let mut options = Self::default();
         for parameter in query.split('&') {

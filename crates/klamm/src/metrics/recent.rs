@@ -10,7 +10,7 @@ use controller::WriteTotals;
 /// Recent rates and averages cover at least this time. It is the default of Kafka's `metrics.sample.window.ms`.
 const WINDOW: Duration = Duration::from_secs(30);
 
-/// Sums since the start of the process.
+/// Cumulative counters since the process started, as read at one scrape.
 #[derive(Debug, Clone)]
 pub(super) struct Totals {
     pub(super) at: Instant,
@@ -45,8 +45,8 @@ impl Baselines {
         }
     }
 
-    /// Returns the earlier totals to subtract from `now`. They are at least [`WINDOW`] old, or from the process's
-    /// start.
+    /// Returns the earlier totals to subtract from `now`. They are at least [`WINDOW`] old. If no scrape is that old,
+    /// they are the zero totals from the start of the process.
     pub(super) fn advance(&mut self, now: &Totals) -> Totals {
         if now.at.duration_since(self.newer.at) >= WINDOW {
             self.older = std::mem::replace(&mut self.newer, now.clone());

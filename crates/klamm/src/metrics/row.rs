@@ -1,7 +1,7 @@
 //! One row of the metrics table (`table`), and the code that turns the row into series.
 //!
-//! SERIES-1: a fact about the cluster, a partition or a group is reported by one node. So sums over all nodes are
-//! right.
+//! SERIES-1: only one node reports each value about the cluster, a partition or a group. So a sum over all nodes counts
+//! nothing twice.
 
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};

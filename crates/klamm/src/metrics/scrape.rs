@@ -34,7 +34,7 @@ impl ControllerSnapshot {
         }
     }
 
-    /// Kafka's name for the node's part in the quorum.
+    /// Kafka's name for this node's Raft state in the metadata quorum.
     pub(super) fn state(&self) -> &'static str {
         let votes = self.status.voters.iter().any(|voter| voter.node_id == self.local);
         match self.status.leader {
@@ -64,8 +64,8 @@ pub(super) struct Scrape {
 }
 
 impl Scrape {
-    /// The image, if this is the unfenced broker with the lowest id. That broker reports the series that belong to no
-    /// partition leader.
+    /// Returns the metadata image if this node is the unfenced broker with the lowest id. That broker reports the
+    /// cluster-wide series, and those of partitions without a leader.
     pub(super) fn image_if_first(&self) -> Option<&MetadataImage> {
         let broker = self.broker.as_ref()?;
         let first = broker.image.brokers().find(|broker| !broker.fenced)?;

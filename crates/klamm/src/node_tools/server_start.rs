@@ -62,14 +62,16 @@ pub(super) fn run(words: &[OsString]) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// The command `klamm server`. `kafka-server-stop` finds nodes by these two words.
+/// Builds the command that runs `klamm server`. `kafka-server-stop` recognizes nodes by these two words in their
+/// command line.
 pub(crate) fn server_command() -> Result<Command> {
     let mut command = Command::new(std::env::current_exe().context("can't find this program")?);
     command.arg0("klamm").arg("server");
     Ok(command)
 }
 
-/// `logs` beside the tool's directory, as in Kafka. A tool that was called without a path uses the working directory.
+/// The default of `LOG_DIR`: `../logs`, relative to the tool's directory, as in Kafka. A tool that was called without a
+/// path uses `logs` in the working directory.
 fn default_log_directory(program: &Path) -> PathBuf {
     match program.parent().filter(|bin| !bin.as_os_str().is_empty()) {
         Some(bin) => bin.join("../logs"),

@@ -1,4 +1,5 @@
-//! `kafka-server-stop`: signals the nodes on this machine. Like Kafka's script, it doesn't wait for their end.
+//! `kafka-server-stop`: signals the nodes on this machine. Like Kafka's script, it doesn't wait for the processes to
+//! exit.
 
 use std::ffi::OsString;
 use std::fs;
@@ -73,7 +74,8 @@ impl Arguments {
     }
 }
 
-/// The properties of the node with this directory in `/proc`. `None` if the process isn't a node, or has ended.
+/// Reads the configuration of a running node. `process` is its directory in `/proc`. Returns `None` if the process
+/// isn't a node, or has exited.
 fn node_properties(process: &Path) -> Option<Properties> {
     let read = |name| Some(String::from_utf8_lossy(&fs::read(process.join(name)).ok()?).into_owned());
     let command_line = read("cmdline")?;

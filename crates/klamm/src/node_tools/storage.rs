@@ -1,6 +1,7 @@
 //! `kafka-storage`: `random-uuid`, `format` and `info`.
 //!
-//! A node needs no formatted directories. `format` only stores the id and the first SCRAM users for a new cluster.
+//! A Klamm node starts without formatted directories. `format` only stores the cluster id and the initial SCRAM users
+//! of a new cluster.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -147,7 +148,7 @@ impl Format {
         Ok(())
     }
 
-    /// The directories without `meta.properties`. The others must belong to this node.
+    /// Returns the directories without `meta.properties`. Fails if a formatted directory belongs to another node.
     fn blank_directories<'a>(&self, config: &'a ServerConfig) -> Result<Vec<&'a PathBuf>> {
         let (mut blank, mut other_cluster) = (Vec::new(), None);
         for directory in directories(config) {

@@ -10,11 +10,12 @@ use crate::{Operation, Resource, ResourceType};
 
 /// Stands for every resource of a type, every user, or every host.
 pub const WILDCARD: &str = "*";
-/// The longest resource name, principal or host. It bounds the depth of the index, and the size of a metadata record.
+/// The maximum length of a resource name, principal or host. It bounds the depth of the ACL tree, and the size of a
+/// metadata record.
 pub const NAME_BYTES_MAX: usize = 2_048;
 
 coded_enum! {
-    /// How an ACL names its resources.
+    /// How an ACL's resource name is matched against resources.
     PatternType {
         /// The whole name, or [`WILDCARD`].
         Literal = 3 "LITERAL",

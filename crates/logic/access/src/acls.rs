@@ -53,12 +53,13 @@ impl Acls {
         Arc::ptr_eq(&self.trees, &other.trees)
     }
 
-    /// All ACLs in order. Those of one resource pattern are adjacent.
+    /// All ACLs in sorted order. ACLs with the same resource pattern are adjacent.
     pub fn iter(&self) -> impl Iterator<Item = &Acl> {
         self.all.iter().map(AsRef::as_ref)
     }
 
-    /// A superset of the ACLs that the filter matches, in order. It is small if the filter names one resource pattern.
+    /// The ACLs that the filter may match, in sorted order. If the filter needs an exact resource name, only ACLs with
+    /// that name are returned. Otherwise all ACLs are.
     pub fn candidates<'a>(&'a self, filter: &AclFilter) -> impl Iterator<Item = &'a Acl> {
         let name = filter.exact_name();
         let lowest = Acl {

@@ -1,11 +1,11 @@
-//! The decision on one action of one client.
+//! Decides whether a client may perform an operation on a resource.
 
 // This pure crate uses `core::net`, which has addresses but, unlike `std::net`, no sockets.
 use core::net::IpAddr;
 
 use crate::{Acls, Operation, Permission, Principal, Resource, ResourceType, Verdict, WILDCARD};
 
-/// The client that an action is decided for.
+/// The client that asks to perform an action.
 #[derive(Debug, Clone, Copy)]
 pub struct Requester<'a> {
     /// The client's identity.
@@ -23,10 +23,11 @@ pub struct Action<'a> {
     pub resource: Resource<'a>,
 }
 
-/// A placeholder for a resource that has no ACLs of its own. Kafka's `authorizeByResourceType` uses the same name.
+/// A resource name that is assumed to have no ACLs of its own. `authorize_any` uses it to test access to an arbitrary
+/// resource. Kafka's `authorizeByResourceType` uses the same name.
 const UNUSED_NAME: &str = "hardcode";
 
-/// Decides as Kafka's `StandardAuthorizer` does.
+/// Authorizes actions with the same rules as Kafka's `StandardAuthorizer`.
 #[derive(Debug, Clone)]
 pub struct StandardAuthorizer {
     super_users: Vec<String>,
@@ -34,7 +35,8 @@ pub struct StandardAuthorizer {
 }
 
 impl StandardAuthorizer {
-    /// `super_users` are names without `User:`. `allows_without_acl` is `allow.everyone.if.no.acl.found`.
+    /// Creates an authorizer. `super_users` are names without `User:`. `allows_without_acl` is the value of
+    /// `allow.everyone.if.no.acl.found`.
     #[must_use]
     pub fn new(super_users: Vec<String>, allows_without_acl: bool) -> Self {
         Self {
@@ -49,7 +51,8 @@ impl StandardAuthorizer {
         self.super_users.contains(&principal.name)
     }
 
-    /// Decides by the ACLs of the resource's name, of its prefixes and of `*`. Any DENY wins, then any ALLOW.
+    /// Authorizes an action, using the ACLs on the resource's exact name, on its prefixes and on `*`. A matching DENY
+    /// wins over any ALLOW.
     ///
     /// It runs for every topic of a produce or fetch request, so it doesn't allocate.
     pub fn decide<'a>(&self, acls: &'a Acls, requester: Requester<'_>, action: Action<'_>) -> Verdict<'a> {
@@ -69,8 +72,8 @@ impl StandardAuthorizer {
         verdict
     }
 
-    /// Whether the client may perform the operation on at least one resource of the type, existing or not. This check can
-    /// scan all ACLs, like Kafka's `authorizeByResourceType`.
+    /// Whether the client may perform the operation on at least one resource of the type, existing or not. This check
+    /// can scan all ACLs, like Kafka's `authorizeByResourceType`.
     #[must_use]
     pub fn authorize_any(
         &self,

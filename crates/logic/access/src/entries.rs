@@ -1,4 +1,4 @@
-//! The ACLs of one resource pattern, prepared for decisions.
+//! The ACLs of one resource pattern, indexed for fast authorization.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use crate::{Acl, Operation, Permission, Requester, Verdict, WILDCARD};
 /// Up to this number of ACLs, a scan is faster than a binary search.
 const SCANNED_MAX: usize = 4;
 
-/// The ACLs of one resource pattern. Both lists are sorted by user, so that the ACLs of other users cost little.
+/// The ACLs of one resource pattern. Both lists are sorted by user, so authorization can skip other users' ACLs.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Entries {
     of_everyone: Vec<Entry>,
@@ -48,7 +48,7 @@ impl Entries {
         }
     }
 
-    /// Updates the verdict so far with these ACLs. A DENY is final.
+    /// Updates `verdict` with those of these ACLs that match the client and the operation. A DENY is never overwritten.
     #[inline]
     pub(crate) fn apply<'a>(&'a self, requester: Requester<'_>, operation: Operation, verdict: &mut Verdict<'a>) {
         if self.is_empty() {
@@ -92,8 +92,8 @@ fn order(left: &Acl, right: &Acl) -> Ordering {
     (left.user(), left).cmp(&(right.user(), right))
 }
 
-/// The bits of the operations that an ACL decides. An ALLOW of Read, Write, Delete or Alter implies Describe, and one
-/// of AlterConfigs implies DescribeConfigs. A DENY implies nothing.
+/// A bit set of the operations that an ACL allows or denies. Allowing Read, Write, Delete or Alter also allows
+/// Describe. Allowing AlterConfigs also allows DescribeConfigs. A DENY implies no further operation.
 fn decided_operations(acl: &Acl) -> i32 {
     use Operation::{All, Alter, AlterConfigs, Delete, Describe, DescribeConfigs, Read, Write};
     let implied = match (acl.permission, acl.operation) {

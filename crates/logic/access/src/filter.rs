@@ -2,7 +2,8 @@
 
 use crate::{Acl, Operation, PatternType, Permission, ResourceType};
 
-/// Kafka's `AclBindingFilter`. `None` matches every value. A `*` matches only ACLs that have `*`.
+/// Kafka's `AclBindingFilter`. A field that is `None` matches every value. `*` isn't a wildcard here: it matches only
+/// ACLs that literally have `*`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AclFilter {
     /// The type of the resource.
@@ -13,7 +14,7 @@ pub struct AclFilter {
     pub pattern: PatternFilter,
     /// The principal, with its type.
     pub principal: Option<String>,
-    /// The host, as the ACL writes it.
+    /// The host, compared as text with the ACL's host.
     pub host: Option<String>,
     /// The operation.
     pub operation: Option<Operation>,

@@ -5,7 +5,7 @@ use core::net::IpAddr;
 
 use crate::WILDCARD;
 
-/// A set of addresses. An IPv4 client of an IPv6 socket counts with its IPv4 address, as in Java.
+/// A set of client addresses. An IPv4 client on an IPv6 socket is matched by its IPv4 address, as in Java.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum HostPattern {
     Any,

@@ -1,7 +1,8 @@
 //! Access control: which client may perform which operation on which resource.
 //!
-//! The broker's API table lists the [`Rule`]s of each request. The [`StandardAuthorizer`] decides on one [`Action`] of
-//! one [`Requester`], by the [`Acls`] in the cluster's metadata. All enums have the codes and names of Kafka's.
+//! The broker's API table lists the [`Rule`]s of each request. The [`StandardAuthorizer`] decides whether a
+//! [`Requester`] may perform an [`Action`], using the [`Acls`] in the cluster's metadata. All enums use Kafka's codes
+//! and names.
 
 mod acl;
 mod acls;

@@ -1,4 +1,4 @@
-//! What a request needs for each resource that it names.
+//! The permission that a request needs on each resource that it names.
 
 use crate::{Operation, ResourceType};
 

@@ -20,7 +20,8 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    /// Visits the ACLs of all prefixes of `name`, including the whole name. Returns those of exactly this name.
+    /// Calls `visit` with the prefixed ACLs of each prefix of `name`, including the whole name. Returns the literal
+    /// ACLs of `name`.
     #[inline]
     pub(crate) fn walk<'a>(&'a self, name: &str, mut visit: impl FnMut(&'a Entries)) -> Option<&'a Entries> {
         let (mut node, mut rest) = (self, name.as_bytes());

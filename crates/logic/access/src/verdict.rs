@@ -4,13 +4,13 @@ use std::fmt;
 
 use crate::{Acl, Permission};
 
-/// The rule that decides on an action.
+/// Whether an action is allowed, and why.
 #[must_use]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict<'a> {
     /// Allowed, because the client is in `super.users`.
     SuperUser,
-    /// This ACL allows or denies.
+    /// This ACL matched. Its permission says whether the action is allowed or denied.
     Acl(&'a Acl),
     /// Denied: the resource has ACLs, but none for this client and operation.
     NoMatch,

@@ -7,8 +7,8 @@ use crate::value;
 
 /// The default of `interval.ms`.
 pub const DEFAULT_INTERVAL_MS: i32 = 300_000;
-/// The most `match` patterns of a subscription. Their number and size are limited, because every client is matched
-/// against them.
+/// The maximum number of `match` patterns in a subscription. Their number and size are limited, because every client is
+/// matched against them.
 const PATTERNS_MAX: usize = 32;
 const PATTERN_BYTES_MAX: usize = 1_000;
 const COMPILED_BYTES_MAX: usize = 64 << 10;
@@ -62,7 +62,7 @@ pub enum ClientMetricsError {
 /// A subscription.
 #[derive(Debug, Clone)]
 pub struct ClientMetricsSubscription {
-    /// The time between two pushes of a client.
+    /// How often a client pushes its metrics.
     pub interval_ms: i32,
     /// Prefixes of metric names. `*` means all metrics, an empty list none.
     pub metrics: Vec<String>,
@@ -110,7 +110,8 @@ impl ClientMetricsSubscription {
         Ok(subscription)
     }
 
-    /// Checks a new configuration. Unlike a stored one, it can't have empty entries in `metrics`.
+    /// Checks a new configuration. It is stricter than `parse`, which reads stored configurations: it also refuses
+    /// empty entries in `metrics`.
     ///
     /// # Errors
     /// The first error, with the code that Kafka returns.

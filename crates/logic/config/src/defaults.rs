@@ -1,4 +1,4 @@
-//! A broker's configuration in three layers. Topics take the settings that they don't set themselves from here.
+//! A broker's configuration in three layers. It provides the defaults for settings that a topic doesn't override.
 //!
 //! Values set at run time for this broker come first, then those for all brokers. Both are metadata records (KIP-226).
 //! The broker's properties file follows, and finally the tables' defaults.
@@ -9,7 +9,7 @@ use crate::sources::properties::Properties;
 use crate::topic_keys::{BrokerSynonym, SynonymUnit, broker_synonyms, topic_key};
 use crate::{broker_keys, value};
 
-/// A broker's configuration as text, in layers. Each value is valid by itself.
+/// A broker's configuration as text, in layers. Each value is validated on its own, not in combination with the others.
 ///
 /// `Default` is a broker without any settings.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -54,7 +54,8 @@ impl BrokerDefaults {
         }
     }
 
-    /// A copy with the dynamic values of `scope` replaced by unchecked ones. It serves to check a change as a whole.
+    /// A copy in which `configs` replace the dynamic values of `scope`, without validation. The caller then validates
+    /// the resulting configuration as a whole.
     pub(crate) fn replacing<K, V>(&self, scope: BrokerScope, configs: impl IntoIterator<Item = (K, V)>) -> Self
     where
         K: AsRef<str>,

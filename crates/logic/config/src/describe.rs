@@ -1,8 +1,8 @@
 //! The entries of DescribeConfigs for topics, groups, brokers and all brokers together: values, sources, synonyms.
 //!
-//! The order is Kafka's (KIP-226): the topic's own value, this broker's, all brokers', the properties file's, the
-//! table's default. A secret never has a value here, so no caller can leak it. `apis/configs/describe_configs` encodes the
-//! entries, and filters them by the requested names.
+//! The order of precedence is Kafka's (KIP-226): the topic's own value, this broker's dynamic value, the cluster-wide
+//! dynamic value, the properties file, the built-in default. Entries never contain a secret's value, so no caller can
+//! leak it. `apis/configs/describe_configs` encodes the entries, and filters them by the requested names.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -285,7 +285,7 @@ fn names_for(name: &'static str) -> Vec<&'static str> {
         )
 }
 
-/// A value in the form that Kafka returns: trimmed, and lists without blanks.
+/// Normalizes a value as Kafka does: trims it, removes the whitespace around list entries, and lower-cases booleans.
 fn normalized(kind: ConfigType, text: &str) -> String {
     match kind {
         ConfigType::List => value::list(text).join(","),

@@ -1,6 +1,6 @@
 //! Defaults that differ from Apache Kafka's, with the reason. `docs/differences.md` lists them, too.
 
-/// A key with another default than in Kafka.
+/// A key whose default differs from Kafka's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DifferentDefault {
     /// The broker key.

@@ -1,7 +1,7 @@
 //! Checks changes of a broker's configuration at run time (KIP-226).
 //!
-//! The new values are layered over the properties file, and the result must pass the checks of a start. In addition, a
-//! change can at most double or halve the size of a thread pool, as in Kafka.
+//! The new values are layered over the properties file, and the result must pass the same checks as at startup. In
+//! addition, a change can at most double or halve the size of a thread pool, as in Kafka.
 
 use crate::broker_keys::{broker_key, nearest_broker_key};
 use crate::defaults::BrokerDefaults;
@@ -74,10 +74,10 @@ pub fn validate_broker_config(key: &str, value: &str, scope: BrokerScope) -> Res
 }
 
 impl BrokerDefaults {
-    /// Checks the configuration that results if these values replace all those of a broker resource.
+    /// Checks the configuration that would result if `configs` replaced all dynamic values of `scope`.
     ///
     /// # Errors
-    /// The first error that the current configuration doesn't have.
+    /// The first error that the change introduces. Errors that the current configuration already has are ignored.
     pub fn check_change<K, V>(
         &self,
         scope: BrokerScope,

@@ -106,7 +106,7 @@ pub fn validate_group_configs<'a>(
         let (Some((kind, rest)), Ok(number)) = (key.split_once('.'), value.trim().parse::<i64>()) else {
             continue;
         };
-        // The limit of `num.standby.replicas` is named `max.standby.replicas`.
+        // The broker key that limits `num.standby.replicas` ends in `max.standby.replicas`, without `num.`.
         let rest = rest.strip_prefix("num.").unwrap_or(rest);
         let low = broker_value(&format!("group.{kind}.min.{rest}")).unwrap_or(i64::MIN);
         let high = broker_value(&format!("group.{kind}.max.{rest}")).unwrap_or(i64::MAX);

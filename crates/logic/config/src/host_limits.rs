@@ -2,7 +2,7 @@
 
 use crate::value;
 
-/// The valid pairs in a text. An IPv6 address may be in brackets.
+/// Parses `host:limit` pairs, and skips invalid ones. An IPv6 address may be in brackets.
 pub fn host_limits(text: &str) -> impl Iterator<Item = (&str, i64)> {
     value::list(text).into_iter().filter_map(host_limit)
 }

@@ -1,13 +1,13 @@
 //! One row of a configuration table: a key's name, type, default, validator and update mode.
 //!
-//! The tables (`broker_keys`, `topic_keys`) are constants of `ConfigKey`. Parsing at start, checks of dynamic changes,
-//! DescribeConfigs and the documentation use the same rows, so these can't disagree.
+//! The tables (`broker_keys`, `topic_keys`) are constant lists of `ConfigKey`. Parsing at startup, checks of dynamic
+//! changes, DescribeConfigs and the documentation all use the same rows, so they can't disagree.
 
 use crate::error::ConfigError;
 use crate::validator::Validator;
 use crate::value;
 
-/// Kafka's types of configuration values. The numbers of DescribeConfigs are in `wire_code`.
+/// Kafka's types of configuration values. `wire_code` gives the code of each type in DescribeConfigs responses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum ConfigType {
     /// `true` or `false`.
@@ -22,7 +22,7 @@ pub enum ConfigType {
     Long,
     /// A floating point number.
     Double,
-    /// Texts separated by commas.
+    /// A comma-separated list of strings.
     List,
     /// The name of a Java class. Klamm stores and describes it, but can't load it.
     Class,

@@ -2,14 +2,15 @@
 //!
 //! - Text: [`decode_text`] and [`decode_properties`] decode files. [`Properties`] parses `server.properties`, and
 //!   [`properties_from_environment`] maps `KAFKA_*` variables to keys.
-//! - Sources: [`GatheredProperties`] remembers where each key was set. [`resolve_providers`] replaces `${...}` in values.
-//! - Tables: [`broker_keys`], [`topic_keys`] and [`group_keys`] have a [`ConfigKey`] for each key. [`differences`] lists
-//!   the defaults that differ from Kafka's.
+//! - Sources: [`GatheredProperties`] remembers where each key was set. [`resolve_providers`] replaces `${...}` in
+//!   values.
+//! - Tables: [`broker_keys`], [`topic_keys`] and [`group_keys`] have a [`ConfigKey`] for each key. [`differences`]
+//!   lists the defaults that differ from Kafka's.
 //! - Types: [`ServerConfig`] is the checked configuration of a node, [`TopicSettings`] that of a topic.
 //! - Security: [`security`] has the settings of TLS, SASL and authorization, also for clients.
 //! - DescribeConfigs: [`describe`] has the entries of its responses.
 //!
-//! The caller reads the files and the environment. No text causes a panic.
+//! The caller reads the files and the environment. No input makes this crate panic.
 
 mod allowed_values;
 pub mod broker_keys;

@@ -1,8 +1,8 @@
 //! A node's listeners: where it listens, which addresses it advertises, and which role uses which listener.
 //!
 //! The rules are Kafka's (KIP-103, KIP-631). Names are unique and map to security protocols. Controllers use the
-//! listeners in `controller.listener.names`, brokers the others. A node can't advertise 0.0.0.0. An empty host stays
-//! empty here, because only the shell that binds the listener knows the machine's name.
+//! listeners in `controller.listener.names`, and brokers use the others. A node can't advertise 0.0.0.0. An empty host
+//! stays empty here, because this crate does no I/O and doesn't know the machine's name.
 
 use std::fmt;
 
@@ -24,7 +24,7 @@ pub enum SecurityProtocol {
 }
 
 impl SecurityProtocol {
-    /// The protocol with this name, in any case.
+    /// Parses a protocol name, ignoring case.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         match text.to_ascii_uppercase().as_str() {
@@ -63,8 +63,8 @@ impl SecurityProtocol {
 /// A host and a port.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Endpoint {
-    /// A name or an address, IPv6 without brackets. An empty host means all interfaces, or this machine's name if it is
-    /// advertised.
+    /// A host name or an IP address, IPv6 without brackets. In `listeners`, an empty host means all interfaces. In
+    /// `advertised.listeners`, it means this machine's name.
     pub host: String,
     /// The port. 0 lets the operating system choose.
     pub port: u16,
@@ -95,8 +95,8 @@ impl Endpoint {
         matches!(self.host.as_str(), "0.0.0.0" | "::")
     }
 
-    /// Whether a socket bound to this endpoint keeps another from binding `other`. That needs the same port, and one of
-    /// three cases: the hosts are equal, `other` is a wildcard, or this host is the wildcard of `other`'s IP family.
+    /// Whether binding this endpoint prevents binding `other`. The ports must be equal, and one of three cases must
+    /// apply: the hosts are equal, `other` is a wildcard, or this host is the wildcard of `other`'s IP family.
     pub(crate) fn excludes(&self, other: &Self) -> bool {
         let is_v6 = |endpoint: &Self| endpoint.host.contains(':');
         let means_all = |endpoint: &Self| endpoint.host.is_empty() || endpoint.is_unroutable();
@@ -158,7 +158,7 @@ pub struct Listeners {
     pub advertised_controller: Vec<Listener>,
     /// `controller.listener.names`, in upper case. Brokers use the first one.
     pub controller_names: Vec<String>,
-    /// The protocol of the first of `controller_names`.
+    /// The security protocol of the first listener in `controller_names`.
     pub controller_protocol: SecurityProtocol,
     /// The listener for traffic between brokers; empty without the broker role.
     pub inter_broker: String,
@@ -325,8 +325,8 @@ impl Protocols {
                 }
             }
         }
-        // KIP-631: if the map isn't set, controller listeners use PLAINTEXT, so that small clusters don't need a map.
-        // A node with TLS or SASL must choose their protocol itself, as in Kafka.
+        // KIP-631: if the protocol map isn't set, controller listeners use PLAINTEXT, so that small clusters don't need
+        // a map. A node with a TLS or SASL listener must list them in the map explicitly, as in Kafka.
         let named = reader.list("listeners").into_iter();
         let mut named = named.filter_map(|text| SecurityProtocol::parse(text.split_once("://")?.0));
         if reader.given(Self::KEY).is_none() && named.all(|protocol| protocol == SecurityProtocol::Plaintext) {

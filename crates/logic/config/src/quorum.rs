@@ -12,7 +12,7 @@ use crate::listeners::Endpoint;
 use crate::reader::Reader;
 use crate::server::ProcessRoles;
 
-/// A controller of a new cluster.
+/// One of the initial voters in `controller.quorum.voters`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct QuorumVoter {
     /// Its `node.id`.
@@ -108,7 +108,7 @@ impl QuorumConfig {
     }
 }
 
-/// Checks that the voters include this node if it is a controller, and only then.
+/// Checks that `controller.quorum.voters` lists this node if and only if it is a controller.
 fn check_listed(reader: &mut Reader<'_>, voters: &[QuorumVoter], node_id: BrokerId, roles: ProcessRoles) {
     let listed = voters.iter().any(|voter| voter.id == node_id);
     let expected = if roles.controller && !listed {

@@ -1,7 +1,7 @@
 //! Parses a node's properties and collects all errors and warnings.
 //!
-//! The constructor checks each value against its row. After that the typed getters can't fail. They return the default
-//! for an invalid value, so that one error doesn't hide the next.
+//! The constructor checks each value against its key's definition. After that the typed getters can't fail. They return
+//! the default for an invalid value, so that one error doesn't hide the next.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -52,7 +52,8 @@ impl<'a> Reader<'a> {
         reader
     }
 
-    /// Creates a reader without checking the values. It is for properties that aren't a node's whole configuration.
+    /// Creates a reader without checking the values. Use it for properties that aren't a node's complete configuration,
+    /// such as a client's.
     pub(crate) fn unchecked(properties: &'a Properties) -> Self {
         Self {
             properties,
@@ -62,7 +63,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Returns `value` or the errors, and the warnings. A mistake that several listeners share is reported once.
+    /// Returns `value` if there were no errors, otherwise the errors. Also returns the warnings. A mistake that several
+    /// listeners share is reported once.
     pub(crate) fn finish<T>(self, value: T) -> (Result<T, ConfigErrors>, Vec<Warning>) {
         let errors = distinct(self.errors);
         let result = if errors.is_empty() {
@@ -90,7 +92,8 @@ impl<'a> Reader<'a> {
         self.errors.push(ConfigError::invalid(key, value, expected));
     }
 
-    /// Whether the key already has an error. Further errors that only follow from it would mislead the operator.
+    /// Whether the key already has an error. Callers then skip dependent checks, whose follow-up errors would mislead
+    /// the operator.
     pub(crate) fn is_wrong(&self, key: &str) -> bool {
         self.errors.iter().any(|error| error.key() == key)
     }
@@ -109,12 +112,12 @@ impl<'a> Reader<'a> {
         });
     }
 
-    /// All keys that were given.
+    /// All keys that are set in the properties.
     pub(crate) fn keys(&self) -> impl Iterator<Item = &'a str> + use<'a> {
         self.properties.iter().map(|(key, _)| key)
     }
 
-    /// The configured value without blanks around it. An empty one counts as missing.
+    /// The configured value, trimmed. An empty value counts as missing.
     pub(crate) fn given(&self, key: &str) -> Option<&'a str> {
         self.properties.get(key).map(str::trim).filter(|text| !text.is_empty())
     }
@@ -149,7 +152,7 @@ impl<'a> Reader<'a> {
         u32::try_from(self.long(key)).ok()
     }
 
-    /// A time in milliseconds; negative ones are zero.
+    /// Reads a duration in milliseconds. A negative value becomes zero.
     pub(crate) fn milliseconds(&self, key: &str) -> Duration {
         Duration::from_millis(u64::try_from(self.long(key)).unwrap_or_default())
     }

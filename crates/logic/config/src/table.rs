@@ -1,8 +1,9 @@
-//! The macro for the rows of the tables, and the search for a key.
+//! The `keys!` macro, which defines a table of configuration keys, and the lookup of a key in such tables.
 
 use crate::key::ConfigKey;
 
-/// `"name": Type = default, validator; importance, update mode, support; "doc"` rows as a slice of `ConfigKey`.
+/// Builds a slice of `ConfigKey` from rows of the form
+/// `"name": Type = default, validator; importance, update mode, support; "doc"`.
 macro_rules! keys {
     ($($name:literal: $kind:ident = $default:tt, $validator:expr; $importance:ident $update:ident $support:ident; $doc:literal;)*) => {
         &[$($crate::key::ConfigKey {

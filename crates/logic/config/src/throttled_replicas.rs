@@ -26,7 +26,7 @@ impl ThrottledReplicas {
     /// replica.
     ///
     /// # Errors
-    /// The expected format.
+    /// The text has neither form. The error describes the expected format.
     pub fn parse(text: &str) -> Result<Self, String> {
         let number = |digits: &str| {
             let is_number = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());

@@ -1,4 +1,4 @@
-//! Warnings about connection limits that are so low that they lock out ordinary clients. The limits apply all the same.
+//! Warnings about connection limits that are so low that they lock out ordinary clients. The limits are still enforced.
 
 use crate::error::Warning;
 use crate::host_limits::host_limits;

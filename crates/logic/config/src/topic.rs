@@ -1,8 +1,8 @@
 //! A topic's configuration: checks of new values, and typed settings with the broker's defaults.
 //!
-//! The controller checks values with `validate_topic_config` and `validate_topic_configs`. Brokers resolve them. If a
-//! stored value is invalid all the same, the broker's default replaces it, so that a single bad value never takes a
-//! partition offline.
+//! The controller checks values with `validate_topic_config` and `validate_topic_configs`. Brokers combine them with
+//! their defaults. If a stored value is invalid despite these checks, the broker's default replaces it. So a single bad
+//! value never takes a partition offline.
 
 use std::collections::BTreeMap;
 
@@ -118,7 +118,7 @@ pub struct TopicSettings {
     pub segment_bytes: u64,
     /// The age at which a segment is rolled. At least 1.
     pub segment_ms: i64,
-    /// A random time up to this is subtracted from `segment_ms`.
+    /// The maximum random jitter that is subtracted from `segment_ms`.
     pub segment_jitter_ms: i64,
     /// The index size at which a segment is rolled.
     pub segment_index_bytes: u64,
@@ -142,10 +142,10 @@ pub struct TopicSettings {
     pub timestamp_before_max_ms: i64,
     /// A record's timestamp can be this much ahead of the broker's time.
     pub timestamp_after_max_ms: i64,
-    /// The number of records after which the log is synced; `None` leaves it to the background sync. At least 1. With
-    /// 1, an acknowledgement waits for the sync.
+    /// The number of records after which the log is synced, at least 1. With 1, an acknowledgement waits for the sync.
+    /// With `None`, the number of records triggers no sync.
     pub flush_messages: Option<i64>,
-    /// A write is synced after this time at the latest; `None` leaves it to the background sync.
+    /// A write is synced within this time. With `None`, only the background sync writes it to disk.
     pub flush_ms: Option<i64>,
     /// Whether a replica outside ISR and ELR can become leader.
     pub unclean_leader_election_enable: bool,
@@ -237,7 +237,8 @@ impl Resolver<'_> {
         }
     }
 
-    /// The first valid value of three: the topic's own, the broker's, the table's default.
+    /// Parses a key's value from the first source that has a valid one: the topic's override, the broker's
+    /// configuration, the built-in default.
     fn typed<T>(&self, key: &str, parse: impl Fn(&str) -> Result<T, String>) -> Option<T> {
         let row = topic_key(key)?;
         let valid = |text: &str| row.validate(text).ok().and_then(|()| parse(text).ok());

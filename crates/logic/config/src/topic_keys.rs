@@ -145,8 +145,8 @@ pub fn topic_key(name: &str) -> Option<&'static ConfigKey> {
     find([TOPIC_KEYS, INTERNAL_TOPIC_KEYS], name)
 }
 
-/// The broker keys that set the default of a topic configuration, in order of precedence. Empty if only the table sets
-/// it.
+/// The broker keys that set the default of a topic configuration, in order of precedence. Empty if the topic key has
+/// only its built-in default.
 #[must_use]
 pub fn broker_synonyms(topic_key: &str) -> &'static [BrokerSynonym] {
     SYNONYMS

@@ -12,7 +12,7 @@ use crate::value;
 pub enum Validator {
     /// Any value of the type.
     Any,
-    /// A whole number of at least this.
+    /// A whole number that is at least this minimum.
     AtLeast(i64),
     /// A positive whole number, or a negative one for no limit.
     Limit,
@@ -20,11 +20,11 @@ pub enum Validator {
     Between(i64, i64),
     /// A decimal number in this range, both ends included.
     BetweenReal(f64, f64),
-    /// One of these texts.
+    /// One of these strings.
     OneOf(&'static [&'static str]),
-    /// One of these texts, in any case.
+    /// One of these strings, ignoring case.
     OneOfIgnoringCase(&'static [&'static str]),
-    /// A list with entries from these. Duplicates are ignored, as in Kafka.
+    /// A list whose entries are among these strings. Duplicates are ignored, as in Kafka.
     ListOf(&'static [&'static str]),
     /// As `ListOf`, with at least one entry.
     NonEmptyListOf(&'static [&'static str]),
@@ -134,7 +134,8 @@ fn is_share_offset_reset(text: &str) -> bool {
     }
 }
 
-/// ISO 8601 as Java's `Duration` takes it, without signs: `PnDTnHnMn.nS`, at least one part.
+/// Whether `text` is an ISO 8601 duration as Java's `Duration` parses it, without signs. The form is `PnDTnHnMn.nS`,
+/// with at least one part.
 fn is_duration(text: &str) -> bool {
     let upper = text.to_ascii_uppercase();
     let Some(rest) = upper.strip_prefix('P') else {

@@ -9,7 +9,7 @@ use crate::key::ConfigType;
 /// Stands for a secret in messages.
 pub(crate) const HIDDEN: &str = "[hidden]";
 
-/// `true` or `false`, in any case.
+/// Parses `true` or `false`, ignoring case.
 pub(crate) fn boolean(text: &str) -> Result<bool, String> {
     let text = text.trim();
     if text.eq_ignore_ascii_case("true") {

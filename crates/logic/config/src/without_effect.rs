@@ -1,4 +1,5 @@
-//! Keys that have no effect in Klamm, each with an alternative. A warning at start names those that are set.
+//! Keys that have no effect in Klamm, each with advice on what to use instead. A warning at startup names those that
+//! are set.
 
 use std::collections::BTreeMap;
 
@@ -182,7 +183,8 @@ pub fn without_effect(key: &str, value: &str) -> Option<&'static str> {
     }
 }
 
-/// Like [`without_effect`], for a value that was set while this broker ran.
+/// Like [`without_effect`], for a dynamic broker configuration. It also covers security keys that have no effect when
+/// they are set at run time.
 #[must_use]
 pub fn stored_without_effect(key: &str, value: &str, broker: &BrokerDefaults) -> Option<&'static str> {
     let is_acting = |row: &&ConfigKey| row.support == Support::Acts && !is_default(row, value);

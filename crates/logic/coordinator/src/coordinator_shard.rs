@@ -6,15 +6,16 @@ use types::{ErrorCode, Offset, ProducerId, TimestampMs};
 
 use crate::{CoordinatorRecord, CoordinatorResponse, Effects, RecordError, Reply, ReplyToken};
 
-/// What the operations of a shard return.
+/// The effects that a shard's methods return: records to append and replies to send.
 pub type ShardEffects<Shard> = Effects<<Shard as CoordinatorShard>::Response, <Shard as CoordinatorShard>::Undo>;
 
-/// The state of one partition of a coordinator's topic, and the decisions on it.
+/// A coordinator's state machine for one partition of its internal topic. It holds the partition's state and handles
+/// the requests for it.
 ///
 /// Durable state changes only when records are replayed. Everything else is rebuilt when another broker becomes
 /// the coordinator.
 pub trait CoordinatorShard: Debug + Send + 'static {
-    /// A request that the shard decides.
+    /// A request that the shard handles.
     type Request: Debug + Send;
     /// The response to such a request.
     type Response: CoordinatorResponse + Debug + Send;
@@ -25,14 +26,15 @@ pub trait CoordinatorShard: Debug + Send + 'static {
     /// How the shard's records identify a topic.
     type Topic: Clone + Debug + Send;
 
-    /// Applies the record at `offset`: while the log is loaded, and after each append. A record without a value is a
-    /// tombstone. Unknown kinds of records are skipped.
+    /// Applies the record at `offset`. The runtime calls it while loading the log, and after each append. A record
+    /// without a value is a tombstone. Unknown kinds of records are skipped.
     ///
     /// # Errors
-    /// The bytes aren't a record of this coordinator. The state is as before, and the runtime goes on.
+    /// The bytes aren't a valid record of this coordinator. The state is unchanged, and the runtime continues.
     fn replay(&mut self, key: &[u8], value: Option<&[u8]>, offset: Offset) -> Result<(), RecordError>;
 
-    /// Applies a record of the producer's open transaction. A coordinator whose log has no transactions needn't implement it.
+    /// Applies a record of the producer's open transaction. A coordinator whose log has no transactions needn't
+    /// implement it.
     ///
     /// # Errors
     /// As [`CoordinatorShard::replay`].
@@ -52,7 +54,7 @@ pub trait CoordinatorShard: Debug + Send + 'static {
     /// Called when the whole log has been replayed. From now on the shard accepts requests.
     fn on_load_finished(&mut self, now: TimestampMs, cluster: &Self::Cluster) -> ShardEffects<Self>;
 
-    /// Decides a request. The response may come in the effects of a later call.
+    /// Handles a request. The response may come in the effects of a later call.
     fn decide(
         &mut self,
         now: TimestampMs,
@@ -61,10 +63,11 @@ pub trait CoordinatorShard: Debug + Send + 'static {
         cluster: &Self::Cluster,
     ) -> ShardEffects<Self>;
 
-    /// Does everything that is due at `now`.
+    /// Handles all timeouts and periodic work that are due at `now`.
     fn tick(&mut self, now: TimestampMs, cluster: &Self::Cluster) -> ShardEffects<Self>;
 
-    /// When [`CoordinatorShard::tick`] must be called, unless another call changes it. `None` without a timer.
+    /// When [`CoordinatorShard::tick`] is next due, or `None` if no timer is pending. Any other call may change this
+    /// time.
     fn next_deadline(&self) -> Option<TimestampMs>;
 
     /// The offset of the last replayed record, which [`crate::Wait::Committed`] waits for. `None` if the log is empty.
@@ -73,7 +76,8 @@ pub trait CoordinatorShard: Debug + Send + 'static {
     /// Called when the high watermark advances. All records below it are committed.
     fn on_committed(&mut self, now: TimestampMs, high_watermark: Offset) -> ShardEffects<Self>;
 
-    /// The records of `failed` couldn't be appended. The returned effects take the place of `failed` and have no records.
+    /// Called when the records of `failed` couldn't be appended. The runtime executes the returned effects instead of
+    /// `failed`. They contain no records.
     fn on_append_failed(
         &mut self,
         now: TimestampMs,
@@ -86,7 +90,7 @@ pub trait CoordinatorShard: Debug + Send + 'static {
     /// loaded.
     fn missing_topics(&self, cluster: &Self::Cluster) -> Vec<Self::Topic>;
 
-    /// The records that remove what the shard holds about deleted topics.
+    /// The records to append in order to remove the shard's state about these deleted topics.
     fn on_topics_deleted(&self, topics: &[Self::Topic]) -> Vec<CoordinatorRecord>;
 
     /// Called when the broker loses the partition's leadership. Answers all waiting requests before the shard is

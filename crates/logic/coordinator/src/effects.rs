@@ -1,4 +1,5 @@
-//! What an operation of a shard asks the runtime to do. See the crate's documentation for the contract.
+//! The effects of a shard's operation: records to append and replies to send. The broker's runtime executes them, as
+//! the crate's documentation describes.
 
 use bytes::Bytes;
 use types::ErrorCode;
@@ -10,16 +11,16 @@ pub struct ReplyToken(pub u64);
 /// A record to append to the shard's partition of the internal topic. A record without a value is a tombstone.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CoordinatorRecord {
-    /// Kafka's key: a version, then the fields that identify the entry.
+    /// The key in Kafka's format: a version, then the fields that identify the entry.
     pub key: Bytes,
-    /// Kafka's value.
+    /// The value in Kafka's format, or `None` for a tombstone.
     pub value: Option<Bytes>,
 }
 
 /// When a reply may be sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Wait {
-    /// At once: the response depends on memory only.
+    /// At once, without waiting for any record to be committed.
     Now,
     /// After all of the shard's records are committed, including those of this operation.
     Committed,
@@ -27,7 +28,8 @@ pub enum Wait {
 
 /// A response that can be turned into an error response.
 pub trait CoordinatorResponse {
-    /// Turns the response into an error for the whole request: after a refused append, a timeout or a lost leadership.
+    /// Turns the response into an error for the whole request. Used after a refused append, a timeout or a loss of
+    /// leadership.
     #[must_use]
     fn with_error(self, error: ErrorCode) -> Self;
 }
@@ -35,7 +37,7 @@ pub trait CoordinatorResponse {
 /// The response to one request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reply<Response> {
-    /// The request.
+    /// Identifies the request that is answered.
     pub token: ReplyToken,
     /// Its response.
     pub response: Response,
@@ -43,7 +45,7 @@ pub struct Reply<Response> {
     pub wait: Wait,
 }
 
-/// What the runtime must do after an operation. Dropping it loses records and responses.
+/// What the runtime must do after an operation. Dropping this value loses its records and responses.
 #[must_use]
 #[derive(Debug, Clone)]
 pub struct Effects<Response, Undo> {
@@ -51,7 +53,7 @@ pub struct Effects<Response, Undo> {
     pub records: Vec<CoordinatorRecord>,
     /// The replies to send. The [`Wait`] of each reply says when.
     pub replies: Vec<Reply<Response>>,
-    /// What the shard needs to restore its memory if the append is refused.
+    /// The data with which the shard rolls back its in-memory state if the append is refused.
     pub undo: Undo,
 }
 
@@ -75,7 +77,7 @@ impl<Response, Undo: Default> Effects<Response, Undo> {
 }
 
 impl<Response, Undo> Effects<Response, Undo> {
-    /// Adds a response that depends on memory only.
+    /// Adds a response that is sent without waiting for any record to be committed.
     pub fn reply(&mut self, token: ReplyToken, response: impl Into<Response>) {
         self.replies.push(Reply {
             token,
@@ -93,7 +95,7 @@ impl<Response, Undo> Effects<Response, Undo> {
         });
     }
 
-    /// Whether there is nothing to do.
+    /// Whether there are no records and no replies.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.records.is_empty() && self.replies.is_empty()

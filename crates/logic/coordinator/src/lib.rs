@@ -1,42 +1,45 @@
-//! Coordinators: state machines that are replayed from one partition of an internal topic each. [`GroupShard`] holds the
-//! groups of one partition of `__consumer_offsets`, of the classic and of the consumer protocol (KIP-848).
-//! [`transaction::TransactionShard`] holds the transactional ids of one partition of `__transaction_state`.
+//! The group and transaction coordinators. Each consists of shards: state machines that replay one partition of an
+//! internal topic. [`GroupShard`] holds the groups of one partition of `__consumer_offsets`, of the classic and of the
+//! consumer protocol (KIP-848). [`transaction::TransactionShard`] holds the transactional ids of one partition of
+//! `__transaction_state`.
 //!
-//! A [`CoordinatorShard`] is pure: it replays a log, decides, and returns records and replies. It never waits, never reads a
-//! clock and never touches a socket. The runtime in the broker does (`broker/coordinator`).
+//! A [`CoordinatorShard`] is pure: it replays a log, decides, and returns records and replies. It never waits, never
+//! reads a clock and never touches a socket. The runtime in the broker (`broker/coordinator`) does all of that for it.
 //!
 //! # The contract with the runtime
 //! The runtime owns one shard for each partition that its broker leads, and calls it like this:
 //!
-//! 1. **Load.** A new shard, then [`replay`] for every record from the log's start to its end, then [`on_load_finished`].
-//!    Before that the runtime itself responds with `COORDINATOR_LOAD_IN_PROGRESS`.
+//! 1. **Load.** The runtime creates a shard, calls [`replay`] for every record in the log, and then calls
+//!    [`on_load_finished`]. Until then, the runtime itself responds with `COORDINATOR_LOAD_IN_PROGRESS`.
 //! 2. **Decide.** [`decide`], [`tick`] and the `on_…` methods return [`Effects`].
 //! 3. **Append.** If `effects.records` isn't empty, the runtime appends them at once, in order, as the leader of the
-//!    partition. It calls `replay` for each with its offset, *before any other call*. The records belong into one batch.
-//!    Only tombstones may be many, and these may be split into several batches.
-//!    If the append is refused, nothing may be replayed and nothing of the effects may be sent. The runtime hands them to
-//!    [`on_append_failed`] and executes the effects that it returns instead. If the first batches of a split were appended,
-//!    the runtime replays those and hands the effects back all the same: a tombstone is idempotent.
-//! 4. **Reply.** [`Wait::Now`] replies are sent at once (after a successful append). [`Wait::Committed`] replies are sent
-//!    when the high watermark is above [`last_offset`], read *after* step 3. So a read never shows an uncommitted record, and
-//!    a commit is acknowledged only when it can't be lost. At its request's deadline such a reply becomes
-//!    [`with_error`]`(CoordinatorNotAvailable)`, at a lost leadership `(NotCoordinator)`.
-//! 5. **Commit.** Whenever the high watermark moves: [`on_committed`]. A group moves from CompletingRebalance to Stable there
-//!    and nowhere else, so that members never act on an assignment that could be lost.
-//! 6. **Time.** One timer at [`next_deadline`], which calls [`tick`]. The runtime reads the deadline again after every call.
-//!    A deadline that has passed means "tick now". Spurious ticks are harmless.
-//!    `now` should be the wall clock at start plus monotonic time since: a clock that jumps ahead expires every session.
-//! 7. **Deleted topics.** After loading, the runtime collects [`missing_topics`], and later each deleted topic. It appends
-//!    and replays the records of [`on_topics_deleted`]. If the append is refused, it asks again, before any other request is
-//!    decided.
-//! 8. **Unload.** [`on_unload`] responds to everything parked. Then the shard is dropped.
+//!    partition. It calls `replay` for each with its offset, *before any other call*. The records must go into one
+//!    batch. Only a long list of tombstones may be split into several batches. If the append is refused, no record may
+//!    be replayed and no reply may be sent. The runtime hands the effects to [`on_append_failed`] and executes the
+//!    effects that it returns instead. If only the first of several batches were appended, the runtime replays those
+//!    and still reports the failure. That is safe, because tombstones are idempotent.
+//! 4. **Reply.** [`Wait::Now`] replies are sent at once (after a successful append). [`Wait::Committed`] replies are
+//!    sent when the high watermark is above [`last_offset`], read *after* step 3. So a read never shows an uncommitted
+//!    record, and a commit is acknowledged only when it can't be lost. If the request times out first, [`with_error`]
+//!    turns the reply into `CoordinatorNotAvailable`. If the leadership is lost first, the error is `NotCoordinator`.
+//! 5. **Commit.** The runtime calls [`on_committed`] whenever the high watermark moves. Only this call moves a group
+//!    from CompletingRebalance to Stable, so that members never act on an assignment that could be lost.
+//! 6. **Time.** The runtime sets one timer to [`next_deadline`], and calls [`tick`] when it fires. The runtime reads
+//!    the deadline again after every call. A deadline that has passed means "tick now". Spurious ticks are harmless.
+//!    `now` should be the wall clock at startup plus the monotonic time since then. A clock that jumps ahead would
+//!    expire every session.
+//! 7. **Deleted topics.** After loading, the runtime collects [`missing_topics`], and later each deleted topic. It
+//!    appends and replays the records of [`on_topics_deleted`]. If the append is refused, the runtime repeats this step
+//!    before any other request is decided.
+//! 8. **Unload.** [`on_unload`] answers all requests that are still waiting. Then the shard is dropped.
 //!
 //! A request may come with a producer's transaction, or with its marker. Step 3 then appends the records in that
-//! transaction, or appends the marker. [`CoordinatorShard::replay_in_transaction`] and [`CoordinatorShard::replay_marker`]
-//! replay them.
+//! transaction, or appends the marker. [`CoordinatorShard::replay_in_transaction`] and
+//! [`CoordinatorShard::replay_marker`] replay them.
 //!
-//! A shard may park the [`ReplyToken`] of a request, as JoinGroup and SyncGroup do: the reply is in the effects of a later
-//! call. The runtime chooses tokens, unique while unanswered. It drops a reply to a closed connection.
+//! A shard may keep (park) the [`ReplyToken`] of a request, as it does for JoinGroup and SyncGroup. The reply is then
+//! in the effects of a later call. The runtime chooses tokens that are unique among the unanswered requests. It drops a
+//! reply to a closed connection.
 //!
 //! Record formats are Kafka's ([`record`]), so that Kafka's tools read our log and we read Kafka's.
 //!

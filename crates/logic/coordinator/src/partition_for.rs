@@ -1,8 +1,9 @@
-//! Which partition of a coordinator's topic holds a key. Clients and tools compute the same.
+//! Maps a group id or transactional id to a partition of the coordinator's topic. Clients and tools compute the same
+//! mapping.
 
 use types::PartitionIndex;
 
-/// Java's `String.hashCode`: over UTF-16 units, wrapping.
+/// Computes Java's `String.hashCode`, which hashes UTF-16 code units with wrapping arithmetic.
 #[must_use]
 pub fn java_string_hash(text: &str) -> i32 {
     text.encode_utf16()
@@ -10,7 +11,7 @@ pub fn java_string_hash(text: &str) -> i32 {
 }
 
 /// The partition of a group id, or of another coordinator's key (Kafka: `Utils.abs(key.hashCode()) % partitions`).
-/// Without partitions it is partition 0.
+/// Returns partition 0 if `partitions` is 0.
 ///
 /// Kafka's `abs` maps the smallest integer to 0.
 #[must_use]

@@ -1,9 +1,9 @@
-//! Regular expressions of clients.
+//! Compiles the regular expressions that clients send.
 
 use regex::{Regex, RegexBuilder};
 use types::ErrorCode;
 
-/// The limit for a compiled pattern, so that a client can't fill the coordinator's memory.
+/// The size limit for a compiled pattern, so that a client can't fill the coordinator's memory.
 const COMPILED_BYTES_MAX: usize = 1 << 20;
 
 /// Compiles a pattern that must match a whole name.

@@ -7,7 +7,7 @@ pub(crate) enum Answer {
     None,
     /// Acknowledged at this offset.
     AckedAt(u64),
-    /// Acknowledged without an offset, because the broker doesn't know the offset of an old duplicate.
+    /// Acknowledged without an offset. The record was a duplicate, and the broker no longer knew its original offset.
     Acked,
     /// Refused. The record isn't in the log.
     Refused,
@@ -28,7 +28,8 @@ impl PackedAnswer {
     /// No response yet.
     pub(crate) const NONE: Self = Self(NONE);
 
-    /// Packs an answer into a u64. Values below 2^63 are offsets, and the four highest mean answers without an offset.
+    /// Packs an answer into a u64. Values below 2^63 are offsets. The four highest `u64` values encode the other
+    /// variants.
     pub(crate) fn new(answer: Answer) -> Self {
         Self(match answer {
             Answer::None => NONE,

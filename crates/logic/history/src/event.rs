@@ -18,7 +18,7 @@ pub struct Entry {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ReaderKind {
-    /// Reads all partitions from the beginning during the run, without a group.
+    /// A consumer without a group. It reads all partitions from offset 0 while the test runs.
     Assigned,
     /// A member of a group.
     Member {
@@ -35,7 +35,7 @@ pub enum ReaderKind {
 pub enum CommitOutcome {
     /// Acknowledged.
     Acked,
-    /// Not acknowledged. The offset may be committed or not.
+    /// Not acknowledged. The offset may or may not be committed.
     NotAcked,
 }
 
@@ -188,7 +188,7 @@ pub enum Event {
         /// A description of the event that didn't happen.
         what: String,
     },
-    /// A message of a client that isn't the outcome of an operation.
+    /// A client's message that doesn't report the outcome of an operation.
     Note {
         /// The message.
         text: String,

@@ -1,4 +1,4 @@
-//! A histogram of latencies. A latency that it returns is at most 6 % too long.
+//! A histogram of latencies. It overestimates a latency by at most 6 %.
 
 use hdrhistogram::Histogram;
 
@@ -48,7 +48,8 @@ impl Latencies {
         self.max_us
     }
 
-    /// The latency that `per_mille` thousandths of all operations didn't exceed. The result is at most 6 % too long.
+    /// The latency that `per_mille` thousandths of all operations didn't exceed. The result overestimates it by at most
+    /// 6 %.
     pub fn per_mille_us(&self, per_mille: u64) -> u64 {
         let value = self.histogram.value_at_quantile(per_mille as f64 / 1e3);
         value.min(self.max_us)

@@ -2,7 +2,7 @@
 //!
 //! For each record, the ledger has its outcome (8 bytes) and the record that was first read at its offset (8 bytes).
 //! Bits mark the offsets that the final reader and each group have read. Properties that depend on the order of events
-//! are checked with each event, the others by [`Ledger::check`].
+//! are checked as each event arrives. [`Ledger::check`] checks the others at the end.
 
 use crate::answer::{Answer, PackedAnswer};
 use crate::checks;
@@ -12,7 +12,7 @@ use crate::totals::Totals;
 use crate::transactions::Transactions;
 use crate::violations::{Property, Violations};
 
-/// The most records in one event, so that a damaged history file can't allocate all memory.
+/// The limit for the number of records in one event, so that a damaged history file can't allocate all memory.
 const RUN_MAX: u32 = 1_000_000;
 /// The limit for the number of partitions multiplied by the number of clients and groups. Like `RUN_MAX`, it bounds
 /// memory.
@@ -76,7 +76,7 @@ impl Ledger {
     /// Adds the next event.
     ///
     /// # Errors
-    /// The event is impossible after the earlier ones.
+    /// The event contradicts earlier events, or exceeds a size limit.
     pub fn record(&mut self, entry: &Entry) -> Result<(), MalformedHistory> {
         if self.begun == matches!(entry.event, Event::Begin { .. }) {
             return Err(MalformedHistory::Begin);
@@ -347,7 +347,7 @@ impl Ledger {
     }
 }
 
-/// The error for one of an event's records.
+/// Builds the error for the record at index `at` of an event's `records`.
 fn malformed(records: Records, what: &'static str, at: u64) -> MalformedHistory {
     MalformedHistory::Record {
         what,

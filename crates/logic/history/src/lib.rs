@@ -1,4 +1,4 @@
-//! The history of a test run, and the checks whether the cluster kept its promises.
+//! The history of a test run, and the checks that the cluster kept its guarantees.
 //!
 //! A run of `klamm verify`, or of a cluster test, is a stream of [`Entry`]s: operations of clients with their times and
 //! outcomes. A [`Ledger`] stores a few bytes for each record. A [`Timeline`] computes throughput and latency over time.
@@ -9,21 +9,22 @@
 //! * ACK-3: within a partition, the records of one producer are in the order in which it sent them.
 //! * ACK-4: no reader receives a record that was refused, damaged, or not sent before. If the outcome of a record is
 //!   unknown, it may be in the log or not.
-//! * VIS-2: a record that was read once stays. Every later reader finds the same record at its offset. (VIS-1, that
-//!   replicas are identical, needs the replicas' files; `crates/testing/cluster` checks it.)
+//! * VIS-2: once a record has been read, it stays in the log. Every later reader finds the same record at its offset.
+//!   (VIS-1, that replicas are identical, needs the replicas' files; `crates/testing/cluster` checks it.)
 //! * VIS-3: no reader receives a record at or above the final end of the log.
 //! * VIS-4: a reader's offsets are consecutive. None is skipped, repeated, or refused as out of range.
-//! * GRP-1: a group's committed offset never goes back behind a commit that was acknowledged earlier.
+//! * GRP-1: a group's committed offset never falls below a commit that was acknowledged earlier.
 //! * GRP-2: the members of a group have read every record below its last commit.
 //! * LIVE-1: after a fault all replicas get in sync again, every record gets a response, and readers reach the end,
 //!   each within a time limit.
-//! * TXN-1: read_committed gets a committed transaction whole, an aborted one not at all, and one with an unknown
-//!   outcome either way. This includes its offsets.
+//! * TXN-1: read_committed gets all records of a committed transaction, and none of an aborted one. If the outcome is
+//!   unknown, it gets all or none. The same holds for the transaction's consumer offsets.
 //! * TXN-2: read_committed gets no record of an open or aborted transaction. read_uncommitted gets all records.
 //! * TXN-3: after InitProducerId is answered, older instances of the transactional id commit nothing.
-//! * TXN-4: a copy job with its offsets in the transaction has each input in its output once.
-//! * TXN-5: the last stable offset passes no open transaction, and reaches the end after the transaction timeout. It
-//!   never goes back within a leadership, which these clients can't see.
+//! * TXN-4: a copy job (consume, transform, produce) writes each input record to its output exactly once. It commits
+//!   its offsets in the same transaction.
+//! * TXN-5: the last stable offset never advances past an open transaction, and reaches the log end after the
+//!   transaction timeout. It also never decreases under one leader, but the test's clients can't check that.
 //! * TXN-6: all replicas give read_committed the same records. A coordinator that replays its log reaches the same
 //!   state as the live coordinator. Clients can check this second part only through the other properties.
 //! * TXN-7: no transactions read from each other in a cycle.

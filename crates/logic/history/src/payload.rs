@@ -4,7 +4,7 @@
 //! "KLMV" | run u64 | producer u16 | partition u32 | sequence u64 | crc32c u32 | padding
 //! ```
 //!
-//! Big-endian. The checksum covers the key, and the value except for the checksum itself.
+//! All numbers are big-endian. The checksum covers the key, and the value except for the checksum itself.
 
 /// The first bytes of each value.
 const MAGIC: [u8; 4] = *b"KLMV";
@@ -29,7 +29,7 @@ pub struct Identity {
 /// Why a record isn't a valid record of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Damage {
-    /// The value has another format.
+    /// The value doesn't have the format of a test record.
     #[error("not a record of klamm verify")]
     Foreign,
     /// The checksum is wrong.
@@ -38,7 +38,7 @@ pub enum Damage {
 }
 
 impl Identity {
-    /// Writes a value of `bytes` bytes, or of the smallest size if that is larger.
+    /// Writes a value of `bytes` bytes, but at least `VALUE_BYTES_MIN`.
     pub fn write(&self, key: Option<&[u8]>, bytes: usize, value: &mut Vec<u8>) {
         value.clear();
         value.extend_from_slice(&MAGIC);
@@ -64,7 +64,7 @@ impl Identity {
     /// Reads a record's identity, and checks the whole record.
     ///
     /// # Errors
-    /// The value has another format, or the record is damaged.
+    /// The value doesn't have the format of a test record, or the record is damaged.
     pub fn read(key: Option<&[u8]>, value: &[u8]) -> Result<Self, Damage> {
         let rest = value.strip_prefix(&MAGIC).ok_or(Damage::Foreign)?;
         let (run, rest) = take::<8>(rest)?;

@@ -102,7 +102,8 @@ pub(crate) struct Reader {
 /// The commits and reads of one consumer group in one partition.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct GroupPartition {
-    /// The acknowledged commits. Each has its time, and the highest offset committed until then. Both values ascend.
+    /// The acknowledged commits, each as its time and the highest offset committed up to that time. Neither value ever
+    /// decreases along the list.
     pub(crate) commits: Vec<(u64, u64)>,
     /// The offsets that a member has read.
     pub(crate) read: Bits,

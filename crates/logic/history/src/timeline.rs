@@ -1,7 +1,7 @@
 //! A history over time: throughput, latency, faults, and the times when partitions were unavailable.
 //!
-//! A partition is unavailable between two acknowledgements if a record waits for its response. A time without waiting
-//! records doesn't count.
+//! A partition is unavailable between two acknowledgements if a record waits for its response. Periods in which no
+//! record is waiting don't count.
 
 use std::collections::VecDeque;
 
@@ -14,7 +14,7 @@ const BUCKET_US: u64 = 1_000_000;
 const BUCKETS_MAX: usize = 1_200;
 /// The shortest gap between acknowledgements that is stored. Shorter gaps are normal.
 const NOTABLE_US: u64 = 200_000;
-/// The most gaps between acknowledgements that are stored.
+/// The limit for the number of stored gaps between acknowledgements.
 const GAPS_MAX: usize = 100_000;
 
 /// The operations in one interval.
@@ -32,7 +32,7 @@ pub struct Bucket {
     pub latencies: Latencies,
 }
 
-/// A time without acknowledgements, although a record was waiting for one.
+/// A period in which a partition acknowledged nothing, although a record was waiting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Gap {
     /// The partition.
@@ -67,7 +67,7 @@ pub struct Phase {
     pub whole_us: Option<u64>,
 }
 
-/// A history over time.
+/// The throughput, latencies, faults and gaps of a test run, over time.
 #[derive(Debug, Default)]
 pub struct Timeline {
     bucket_us: u64,
@@ -103,7 +103,8 @@ impl Timeline {
     /// Adds the next event.
     pub fn record(&mut self, entry: &Entry) {
         let us = entry.us;
-        // Reads don't extend the run. After the last record was sent, they are part of the final check.
+        // Reads don't advance `end_us`, because reads after the last produced record belong to the final check, not to
+        // the run.
         match &entry.event {
             Event::Begin {
                 partitions,
@@ -189,12 +190,13 @@ impl Timeline {
         &self.faults
     }
 
-    /// The times of at least 200 ms in which a partition acknowledged no waiting record, ordered by their end.
+    /// The periods of at least 200 ms in which records waited for a partition without any acknowledgement. They are
+    /// ordered by their end time.
     pub fn gaps(&self) -> &[Gap] {
         &self.gaps
     }
 
-    /// For each partition, the longest time in which it acknowledged no waiting record.
+    /// For each partition, the longest period in which records waited without any acknowledgement.
     pub fn longest_gaps(&self) -> impl Iterator<Item = Option<Gap>> {
         self.partitions.iter().map(|partition| partition.longest)
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-/// The most distinct error messages that get a counter of their own.
+/// The limit for distinct error messages with their own counter. Further messages are counted as "others".
 const ERRORS_MAX: usize = 100;
 
 /// The numbers of operations in a history.
@@ -30,9 +30,10 @@ pub struct Totals {
     pub commits_not_acked: u64,
     /// Partitions that were assigned to members.
     pub assignments: u64,
-    /// Records that were refused or given up, by error message.
+    /// The number of records that were refused or that the producer gave up on, by error message.
     pub errors: BTreeMap<String, u64>,
-    /// `None` in a history without transactions. The other fields don't count the records of transactions.
+    /// The totals of transactions, or `None` if the history has none. The other fields don't count the records of
+    /// transactions.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub transactions: Option<TransactionTotals>,
 }
@@ -52,13 +53,13 @@ pub struct TransactionTotals {
     pub copies: u64,
     /// Instances of clients that died in an open transaction.
     pub client_kills: u64,
-    /// Instances that tried to commit after they were fenced.
+    /// Client instances that tried to commit after a newer instance had fenced them.
     pub zombies: u64,
     /// Kills of a node while a transaction was open.
     pub node_kills: u64,
-    /// The part of `node_kills` that is known to have hit the coordinator of an open transaction.
+    /// How many of `node_kills` are known to have hit the coordinator of an open transaction.
     pub coordinator_kills: u64,
-    /// The part of `node_kills` that is known to have hit a leader with records of an open transaction.
+    /// How many of `node_kills` are known to have hit a leader with records of an open transaction.
     pub leader_kills: u64,
 }
 

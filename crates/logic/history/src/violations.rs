@@ -1,4 +1,5 @@
-//! The promises (such as ACK-1) that a recorded run has violated. Counts the violations of each, and describes the first.
+//! The promises (such as ACK-1) that a recorded run has violated. All violations are counted, and the first few per
+//! promise are described.
 
 use std::fmt;
 
@@ -22,7 +23,7 @@ pub enum Property {
     /// No reader receives a refused, damaged or unsent record.
     #[serde(rename = "ACK-4")]
     Ack4,
-    /// A record that was read once stays.
+    /// Once a record has been read, it stays in the log at the same offset.
     #[serde(rename = "VIS-2")]
     Vis2,
     /// No reader receives a record beyond the end of the log.
@@ -40,7 +41,7 @@ pub enum Property {
     /// The cluster recovers from each fault.
     #[serde(rename = "LIVE-1")]
     Live1,
-    /// A transaction is all or nothing, over its partitions and its offsets.
+    /// A transaction is atomic across its partitions and its consumer offsets.
     #[serde(rename = "TXN-1")]
     Txn1,
     /// Only read_uncommitted gets records of open and aborted transactions.
@@ -52,7 +53,7 @@ pub enum Property {
     /// A job that consumes and produces in transactions writes each input record to its output exactly once.
     #[serde(rename = "TXN-4")]
     Txn4,
-    /// The last stable offset passes no open transaction, and reaches the end.
+    /// The last stable offset never advances past an open transaction, and eventually reaches the log end.
     #[serde(rename = "TXN-5")]
     Txn5,
     /// All readers with read_committed get the same records, from any leader.

@@ -1,7 +1,7 @@
 //! The advertised addresses that the controller tries to connect to, and what follows from a refused connection.
 //!
-//! - The inter-broker address: if it refuses, the broker is elected last (META-10). Other brokers replicate over this
-//!   address, so it must work inside the cluster.
+//! - The inter-broker address: if it refuses connections, the broker is the last choice in leader elections (META-10).
+//!   Other brokers replicate over this address, so it must work inside the cluster.
 //! - All other addresses are for clients. A load balancer or a NAT may refuse connections from inside the cluster, and
 //!   accept those of clients. So a refusal is only reported.
 //! - `localhost` is the client's own machine. A container with a published port is right to advertise
@@ -20,15 +20,16 @@ use crate::image::{BrokerListener, BrokerRegistration, MetadataImage};
 pub struct AdvertisedAddress {
     /// The address.
     pub endpoint: Endpoint,
-    /// Whether other brokers use this address. If it refuses connections, the broker is elected last (META-10).
+    /// Whether other brokers use this address. If it refuses connections, the broker is the last choice in leader
+    /// elections (META-10).
     pub inter_broker: bool,
     /// Whether a refused connection is reported. False for a single broker on `localhost`, because the address may be a
     /// container's published port, and no other broker needs it.
     pub reported: bool,
 }
 
-/// The addresses of a broker to try, the inter-broker address first. `assumed_listener` is for a broker that
-/// registered no inter-broker listener.
+/// The addresses of a broker to try, the inter-broker address first. If the broker's registration doesn't name its
+/// inter-broker listener, `assumed_listener` is used.
 #[must_use]
 pub fn addresses_to_try(
     image: &MetadataImage,
@@ -60,8 +61,8 @@ pub struct SharedAddress {
     pub other: BrokerId,
 }
 
-/// The addresses of a broker that other brokers advertise, too. Fenced brokers don't count: a dead broker's address may belong
-/// to its replacement.
+/// The addresses of a broker that other brokers advertise, too. Fenced brokers don't count: a dead broker's address may
+/// belong to its replacement.
 #[must_use]
 pub fn shared_addresses(image: &MetadataImage, broker: BrokerId) -> BTreeSet<SharedAddress> {
     let Some(own) = image.broker(broker) else {

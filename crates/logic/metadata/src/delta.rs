@@ -1,7 +1,7 @@
-//! The differences between two images, which a broker handles when it publishes the newer one.
+//! The differences between two metadata images. A broker acts on them when it switches to the newer image.
 //!
-//! They are computed from the records in between, so the cost depends on the number of changes. Whole images are only
-//! compared after a snapshot. Parts that both images share are skipped.
+//! The differences are computed from the records between the images, so the work is proportional to the number of
+//! changes. Whole images are compared only after a snapshot is loaded, and the comparison skips data that they share.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::proto::metadata_record::Record;
 use crate::proto::{self, MetadataRecord};
 use crate::record::{partition_from, uuid_from};
 
-/// The differences between an older and a newer image. The values are in the newer one.
+/// Lists what differs between an older and a newer image. Look up the new values in the newer image.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ImageDelta {
     /// Topics that only the newer image has.
@@ -108,13 +108,14 @@ impl ImageDelta {
             }
             (Some(topic), None) => {
                 self.topics_deleted.insert(id, topic.name.clone());
-                // The topic's configuration was deleted, too. That matters if a new topic has the same name.
+                // Deleting the topic also deleted its configuration. A new topic with the same name may therefore see a
+                // change.
                 let resource = ConfigResource::Topic(topic.name.clone());
                 if exists(newer, &resource) && older.config(&resource) != newer.config(&resource) {
                     self.configs_changed.insert(resource);
                 }
             }
-            // A topic that was created and deleted in the same batch was never published.
+            // Nothing to report. For example, the topic was created and deleted between the two images.
             (None, None) | (Some(_), Some(_)) => {}
         }
     }

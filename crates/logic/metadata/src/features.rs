@@ -1,6 +1,6 @@
 //! Kafka's features and their levels (KIP-584), as in ApiVersions and UpdateFeatures.
 //!
-//! Clients use every feature that they see, so only supported ones are listed.
+//! Clients use every feature that a broker advertises, so the list has only the features that Klamm supports.
 
 use crate::image::MetadataImage;
 use crate::levels::Level;
@@ -21,7 +21,8 @@ pub struct KafkaFeature {
     pub max: u16,
     /// Whether the feature's level can be changed. Otherwise it is always `max`.
     pub settable: bool,
-    /// The cluster level that the feature needs. Below it the feature is disabled, because older nodes may lack it.
+    /// The cluster level that the feature needs. At a lower level the feature is disabled, because nodes of an older
+    /// release may not support it.
     pub since: Level,
 }
 

@@ -1,7 +1,7 @@
 //! The listeners that brokers use for each other.
 //!
 //! While a rolling restart changes `inter.broker.listener.name`, the brokers use different listeners. So each broker
-//! registers its own name, and serves other brokers on every registered one.
+//! registers the name of its inter-broker listener, and accepts other brokers on every listener that is registered.
 //!
 //! A broker registers the listener's name in its list of features, which nodes of release 0.1 store unchanged. A new
 //! field can't be used, because registrations can't have one until the cluster is at level 2.
@@ -11,7 +11,7 @@ use crate::proto::SupportedFeature;
 
 const FEATURE_PREFIX: &str = "klamm.inter.broker.listener/";
 
-/// The name of a broker's inter-broker listener, for its registration.
+/// Encodes the name of a broker's inter-broker listener as a feature, for the broker's registration.
 #[must_use]
 pub fn inter_broker_feature(name: &str) -> SupportedFeature {
     SupportedFeature {
@@ -21,8 +21,8 @@ pub fn inter_broker_feature(name: &str) -> SupportedFeature {
 }
 
 impl BrokerRegistration {
-    /// The broker's own inter-broker listener. A broker of release 0.1 registers no name. Then this is the listener
-    /// named `assumed`, or else the first one.
+    /// The broker's own inter-broker listener. A broker of release 0.1 doesn't register which one that is. For such a
+    /// broker, returns the listener named `assumed`, or else the first listener.
     #[must_use]
     pub fn inter_broker_listener(&self, assumed: &str) -> Option<&BrokerListener> {
         let name = self.inter_broker_name().unwrap_or(assumed);
@@ -37,7 +37,8 @@ impl BrokerRegistration {
 }
 
 impl MetadataImage {
-    /// Whether a registered broker connects to the others on this listener. Fenced brokers count, because they replicate.
+    /// Whether any registered broker uses this listener to connect to other brokers. Fenced brokers are included,
+    /// because they still replicate.
     #[must_use]
     pub fn is_inter_broker_listener(&self, name: &str) -> bool {
         let mut names = self.brokers().filter_map(|broker| broker.inter_broker_name());

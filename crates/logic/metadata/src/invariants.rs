@@ -1,10 +1,10 @@
 //! The invariants of an image, and of the step from one image to the next.
 //!
-//! Property tests, the simulator (after every step) and asserts in shells use the same checks. They read the whole
-//! image, so they are too expensive for frequent use.
+//! Property tests, the simulator (after every step) and assertions in the I/O crates use the same checks. The checks
+//! read the whole image, so they are too slow for frequent use.
 //!
-//! META-9: neither the metadata offset nor the next producer id goes back. The other invariants are defined beside the code
-//! that keeps them.
+//! META-9: neither the metadata offset nor the next producer id ever decreases. The other invariants are defined beside
+//! the code that maintains them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +19,7 @@ use crate::image::{LeaderRecovery, MetadataImage, PartitionRegistration};
 pub struct Violation {
     /// The invariant, META-1 to META-11.
     pub id: &'static str,
-    /// The partition, if it concerns a single one.
+    /// The affected partition, if the violation concerns only one.
     pub partition: Option<TopicIdPartition>,
     /// A description of the violation.
     pub why: String,

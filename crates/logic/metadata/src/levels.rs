@@ -20,7 +20,7 @@ pub const LEVEL_FEATURE: &str = "klamm.metadata.version";
 /// they store unknown features.
 const RELEASE_PREFIX: &str = "klamm.release/";
 
-/// For each level from 1 on: the release that introduced it, and what it enables.
+/// One row per level, starting at level 1: the release that introduced the level, and what the level enables.
 const LEVELS: &[(&str, &str)] = &[
     ("0.1", "topics, groups and quotas"),
     (
@@ -51,7 +51,7 @@ impl Level {
         self.row().map(|(_, enables)| enables)
     }
 
-    /// The release that introduced this level, in words.
+    /// Names the release that introduced this level, for use in messages.
     #[must_use]
     pub fn release(self) -> String {
         match self.row() {
@@ -111,7 +111,7 @@ pub enum LevelMismatch {
     TooNew {
         /// The newer release.
         release: String,
-        /// The level of the cluster, or the highest one of the other node.
+        /// The cluster's level, or the highest level that the other node supports.
         level: Level,
     },
 }
@@ -127,7 +127,7 @@ impl Release {
         }
     }
 
-    /// Release 0.1. It is the only one that doesn't name itself to other nodes.
+    /// Release 0.1. It is the only release that doesn't send its version to other nodes.
     #[must_use]
     pub fn first() -> Self {
         Self {

@@ -1,8 +1,9 @@
 //! Metadata records, the image that they are replayed into, and the decisions of the active controller.
 //!
-//! The metadata log has records, not commands. Only the active controller makes decisions ([`control`]), based on the
-//! committed image and the records of the current batch. All nodes replay the records ([`MetadataImage::replay`]). The
-//! controller's requests and responses are messages of [`proto`], which the transport sends unchanged.
+//! The metadata log stores the results of decisions, not the requests. Only the active controller makes decisions
+//! ([`control`]), based on the committed image and the records of the current batch. All nodes replay the records
+//! ([`MetadataImage::replay`]). The controller's requests and responses are messages of [`proto`], which the transport
+//! sends unchanged.
 //!
 //! The caller passes in time, random numbers and defaults as a context.
 

@@ -9,7 +9,7 @@ include!(concat!(env!("OUT_DIR"), "/klamm.metadata.rs"));
 pub use prost::Message;
 
 impl From<control_request::Request> for ControlRequest {
-    /// A request that isn't charged to any client.
+    /// Wraps a request that isn't charged to any client's quota.
     fn from(request: control_request::Request) -> Self {
         Self {
             request: Some(request),

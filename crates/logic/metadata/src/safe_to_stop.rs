@@ -1,13 +1,14 @@
-//! The rule whether a node can be stopped safely. The node's HTTP endpoint and the operator's command both use it.
+//! Decides whether a node can be stopped safely. The node's HTTP endpoint and the operator's command both use this
+//! rule.
 //!
 //! STOP-1: a node is safe to stop if two conditions hold without it. Every partition still has `min.insync.replicas`
-//! in-sync replicas, and the caught-up voters are still a majority. Voters without the whole metadata log don't count,
-//! because nothing is committed until they have caught up. The only replica of a partition is never safe to stop,
-//! because the partition would be offline.
+//! in-sync replicas, and the caught-up voters are still a majority. Lagging voters don't count, because a majority that
+//! needs them can't commit until they have caught up. A node with the only replica of a partition is never safe to
+//! stop, because the partition would be offline.
 
 use types::BrokerId;
 
-/// A voter only counts if it has responded, and was caught up, within this time.
+/// A voter counts as caught up only if it has responded and had the whole metadata log within this time.
 const VOTER_LAG_MAX_MS: i64 = 3_000;
 
 /// The facts about a partition that decide whether a node is safe to stop.
@@ -28,9 +29,9 @@ pub struct StopPartition<'a> {
 pub struct StopVoter {
     /// The id of the node.
     pub node: BrokerId,
-    /// Whether it responds to the active controller.
+    /// Whether the voter responds to the active controller.
     pub answers: bool,
-    /// Whether it also has the whole log. The active controller counts as caught up.
+    /// Whether the voter responds and has the whole metadata log. The active controller counts as caught up.
     pub caught_up: bool,
 }
 
@@ -72,7 +73,7 @@ pub struct PartitionRisk {
 pub struct QuorumRisk {
     /// The caught-up voters that would remain.
     pub left: usize,
-    /// A majority of all voters.
+    /// The number of voters that form a majority.
     pub needed: usize,
 }
 

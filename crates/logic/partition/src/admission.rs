@@ -2,11 +2,11 @@
 //!
 //! - ADM-1: if the request names a leader epoch, it must be the current one.
 //! - ADM-2: with `acks=all`, the committed ISR must not be smaller than the effective min ISR.
-//! - ADM-3: a retry is answered with the offset of the first attempt.
+//! - ADM-3: a retried batch is answered with the offset that it got when it was first appended.
 //! - ADM-4: an unknown producer's batches are appended in order. As in Kafka, the producer may start with any sequence
-//!   if its state may have expired (PID-5). But its first batch may just have got a retriable error, while the next
-//!   ones were in flight. So for 5 s after such an error or an election, its batches with a sequence above 0 get a
-//!   retriable error.
+//!   if its state may have expired (PID-5). But its first batch may just have failed with a retriable error while later
+//!   batches were in flight. Those must not overtake the retry. So for 5 s after such an error or an election, the
+//!   producer's batches with a sequence above 0 get a retriable error.
 //! - ADM-5: in the same 5 s, a gap in the sequences gets a retriable error, too. OUT_OF_ORDER_SEQUENCE_NUMBER would
 //!   make librdkafka start a new producer epoch for all its partitions. It would then write the unacknowledged batches
 //!   of other partitions a second time.
@@ -31,7 +31,7 @@ pub enum Acks {
 }
 
 impl Acks {
-    /// Converts the field of a Produce request; `None` if the answer is INVALID_REQUIRED_ACKS.
+    /// Converts the `acks` field of a Produce request. Returns `None` for an invalid value (INVALID_REQUIRED_ACKS).
     #[must_use]
     pub fn from_wire(acks: i16) -> Option<Self> {
         match acks {
@@ -63,7 +63,7 @@ pub struct ProduceAttempt<'a> {
 pub enum Admission {
     /// The batch is appended.
     Append,
-    /// The log has the batch already. The response has the offsets of the first attempt, and waits until they are committed.
+    /// The log already has the batch. The response carries the original offsets, and is sent once they are committed.
     Duplicate {
         /// First offset of the batch.
         base_offset: Offset,
@@ -97,8 +97,8 @@ pub enum AdmissionRefusal {
 }
 
 /// For this long after an election or a refusal, a producer's batches may arrive out of order (ADM-4). A connection may
-/// stall that long between two batches that were sent together. Clients wait 30 s or more for a hanging leader, but
-/// covering that would delay later batches just as long.
+/// stall that long between two batches that were sent together. Clients wait 30 s or more for an unresponsive leader. A
+/// window that long would cover this case too, but could delay later batches for just as long.
 const UNSETTLED_MS: i64 = 5_000;
 
 /// Checks the request's leader epoch (ADM-1) and the size of the ISR (ADM-2).
@@ -113,8 +113,8 @@ fn check_leader(leader: &LeaderState, attempt: &ProduceAttempt<'_>) -> Result<()
     Ok(())
 }
 
-/// Decides whether the leader appends a marker. A marker that ends no transaction is appended, too, because it fences
-/// older producer epochs.
+/// Decides whether the leader appends a transaction marker. A marker is appended even if no transaction is open,
+/// because it fences older producer epochs.
 ///
 /// # Errors
 /// See [`AdmissionRefusal`].
@@ -148,9 +148,10 @@ pub fn admit(
 ) -> Result<Admission, AdmissionRefusal> {
     check_leader(leader, attempt)?;
     let header = attempt.header;
-    // `since` is 0 if the clock was set back.
+    // If the clock was set back, `since` returns 0, so the event counts as recent.
     let is_recent = |then: TimestampMs| attempt.now.since(then) < UNSETTLED_MS;
-    // The retry of an earlier batch may be in flight. A needless refusal costs this batch only one more retry.
+    // Shortly after a refusal or an election, the retry of an earlier batch may be in flight. If it isn't, refusing
+    // this batch only causes one extra retry.
     let unsettled = attempt.refused_at.is_some_and(is_recent) || is_recent(leader.led_since());
     let skips = header.has_producer_id() && header.base_sequence > 0;
     if skips

@@ -1,12 +1,13 @@
 //! The records that compaction keeps: the last one of each key (KIP-354, KIP-534).
 //!
-//! A pass first collects the last offset of every key in the records that the previous pass didn't reach. It then compacts all
-//! batches below its end offset.
+//! A pass first collects the last offset of every key in the records that the previous pass didn't reach. It then
+//! compacts all batches below its end offset.
 //!
-//! - COMPACT-1: of every key, the last record below the end offset is kept. A tombstone is deleted `delete.retention.ms` after the
-//!   first pass over it.
+//! - COMPACT-1: each key's last record below the pass's end offset is kept. A tombstone is deleted
+//!   `delete.retention.ms` after the first pass over it.
 //! - COMPACT-2: a record that is kept stays at its offset, in its batch and in its leader epoch.
-//! - COMPACT-3: a batch whose header is needed is kept without records. That is the last batch of a producer or of a segment.
+//! - COMPACT-3: the last batch of a producer or of a segment is kept even if it has no records left, because its header
+//!   is still needed.
 
 use std::collections::HashMap;
 use std::hash::BuildHasher;
@@ -18,7 +19,8 @@ use types::{Offset, TimestampMs};
 /// Memory for one key: the hash table's entry and control byte, plus 50 % for the old table while the table grows.
 const ENTRY_BYTES: usize = (size_of::<(u64, u64, Offset)>() + 1) * 3 / 2;
 
-/// The last offset of each key. A key is identified by two 64-bit hashes, so that a collision is practically impossible.
+/// The last offset of each key. A key is identified by two 64-bit hashes, so that a collision is practically
+/// impossible.
 #[derive(Debug)]
 pub struct LastOffsets<S> {
     hashers: (S, S),
@@ -27,8 +29,8 @@ pub struct LastOffsets<S> {
 }
 
 impl<S: BuildHasher + Clone> LastOffsets<S> {
-    /// A table for as many keys as fit into `bytes_max`, at least one. Both hashers need random keys. Otherwise a producer could choose
-    /// record keys that collide.
+    /// Creates a table for as many keys as fit into `bytes_max`, but at least one. Both hashers must be seeded
+    /// randomly. Otherwise a producer could choose record keys that collide.
     pub fn new(first: S, second: S, bytes_max: usize) -> Self {
         let buckets = (bytes_max / ENTRY_BYTES).max(4);
         // The number of buckets is a power of two, and the table grows when seven of eight are used.
@@ -84,7 +86,7 @@ pub struct CompactionPass<S> {
     pub end: Offset,
     /// The time of the pass.
     pub now: TimestampMs,
-    /// `delete.retention.ms`, which begins with the first pass over a tombstone.
+    /// `delete.retention.ms`, counted from the first pass over a tombstone.
     pub delete_retention_ms: i64,
 }
 
@@ -100,7 +102,8 @@ pub enum Compacted {
 }
 
 impl<S: BuildHasher + Clone> CompactionPass<S> {
-    /// Compacts a batch. The caller has checked its CRC. With `header_needed` the batch is kept even without records (COMPACT-3).
+    /// Compacts a batch. The caller has checked its CRC. With `header_needed` the batch is kept even without records
+    /// (COMPACT-3).
     ///
     /// # Errors
     /// The batch can't be decoded.
@@ -118,7 +121,8 @@ impl<S: BuildHasher + Clone> CompactionPass<S> {
                     Some(_) => record.value.is_some() || !tombstones_go,
                 }
         };
-        // The records are decoded twice, because keeping them would need memory for a whole batch.
+        // Decode the records twice, to count and then to copy them. Storing them in between would need memory for the
+        // whole batch.
         let records = batch.records()?;
         let (mut kept, mut tombstones) = (0, false);
         for record in records.clone() {

@@ -3,7 +3,7 @@
 use thiserror::Error;
 use types::LeaderEpoch;
 
-/// The request names another leader epoch than the replica's.
+/// The leader epoch in the request differs from the replica's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum EpochMismatch {
     /// The sender's metadata is older than the replica's.
@@ -14,7 +14,7 @@ pub enum EpochMismatch {
     Unknown(LeaderEpoch),
 }
 
-/// Compares the leader epoch in a request with `current`. Older clients name none, and pass.
+/// Compares the leader epoch in a request with `current`. Older clients send no epoch, and always pass the check.
 pub(crate) fn check_epoch(current: LeaderEpoch, named: Option<LeaderEpoch>) -> Result<(), EpochMismatch> {
     match named {
         Some(named) if named < current => Err(EpochMismatch::Fenced(current)),

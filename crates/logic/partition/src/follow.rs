@@ -1,12 +1,13 @@
-//! The leader's answer to a follow request, and the offset to which a diverged follower truncates (KIP-101, KIP-279, KIP-595).
+//! The leader's answer to a follow request, and the offset to which a diverged follower truncates (KIP-101, KIP-279,
+//! KIP-595).
 //!
 //! ```text
 //!   follower   |--e1--|------e2------|          requests: offset 9, last epoch 2
 //!   leader     |--e1--|--e2--|--e4-------|      epoch 2 ends at 6 here: truncate to (2, 6)
 //! ```
 //!
-//! - FOL-1: a follower's end offset counts for the high watermark only after its last epoch and offset were found in the leader's
-//!   log. Then both logs are equal below that offset.
+//! - FOL-1: a follower's end offset counts for the high watermark only after the leader has found the follower's last
+//!   epoch and offset in its own log. Both logs are then equal below that offset.
 //! - FOL-2: a follower truncates by leader epoch, never to its high watermark. The follower's high watermark lags
 //!   behind the leader's, so two quick leader changes would lose acknowledged records.
 
@@ -61,7 +62,7 @@ pub enum FollowRefusal {
 
 /// The offsets and leader epochs of a log.
 pub trait EpochLookup {
-    /// First offset kept.
+    /// The offset of the oldest record that the log still has.
     fn log_start_offset(&self) -> Offset;
     /// Offset of the next record.
     fn log_end_offset(&self) -> Offset;
@@ -71,7 +72,8 @@ pub trait EpochLookup {
     fn latest_epoch(&self) -> Option<LeaderEpoch>;
 }
 
-/// Compares the replica's last offset and epoch with the leader's log. The caller has checked the request's leader epoch.
+/// Compares the replica's last offset and epoch with the leader's log. The caller has checked the request's leader
+/// epoch.
 pub(crate) fn reconcile(log: &dyn EpochLookup, request: &FollowRequest) -> FollowAnswer {
     let log_start = log.log_start_offset();
     #[cfg(feature = "bugs")]
@@ -94,7 +96,7 @@ pub(crate) fn reconcile(log: &dyn EpochLookup, request: &FollowRequest) -> Follo
             FollowAnswer::Append(request.offset)
         }
         Some(end) => FollowAnswer::Truncate(end),
-        // All epochs in the leader's log are newer.
+        // All epochs in the leader's log are newer than the replica's last epoch.
         None if request.offset == log_start => FollowAnswer::Append(request.offset),
         None => FollowAnswer::RestartAtLogStart(log_start),
     }
@@ -102,8 +104,9 @@ pub(crate) fn reconcile(log: &dyn EpochLookup, request: &FollowRequest) -> Follo
 
 /// The offset to which a follower truncates after [`FollowAnswer::Truncate`] (KIP-279).
 ///
-/// That is the end of the leader's epoch. If the follower has no record of this epoch, it is the end of the follower's next lower one.
-/// The result is below the follower's log end, unless the log is empty, so each request makes progress.
+/// If the follower has records of the epoch that the leader returned, it truncates to where that epoch ends in the
+/// shorter of the two logs. Otherwise it truncates to the end of its own next lower epoch. The result is below the
+/// follower's log end, unless the log is empty, so each request makes progress.
 #[must_use]
 pub fn truncation_target(log: &dyn EpochLookup, leader: EpochEnd) -> Offset {
     let own = log.end_offset_for_epoch(leader.epoch);

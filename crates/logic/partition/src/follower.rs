@@ -1,6 +1,8 @@
-//! The follower's state, and the pushes that it accepts. A push carries new batches and the high watermark from the leader.
+//! The follower's state, and the pushes that it accepts. A push carries new batches and the high watermark from the
+//! leader.
 //!
-//! - FOL-3: a push must carry the id of the current follow. So no batch of an earlier leader epoch or of an old stream is written.
+//! - FOL-3: a push must carry the id of the current replication session. So the follower never writes a batch from an
+//!   earlier leader epoch or an old stream.
 //! - FOL-4: a push must start at the log end offset.
 
 use thiserror::Error;
@@ -66,7 +68,7 @@ impl FollowerState {
     /// Checks that a message from the leader belongs to the current replication session (FOL-3).
     ///
     /// # Errors
-    /// It carries another one.
+    /// The message carries the id of a different session.
     pub fn check_follow(&self, follow: FollowId) -> Result<(), PushRefusal> {
         if self.follow == Some(follow) {
             Ok(())
@@ -85,7 +87,7 @@ impl FollowerState {
         rises
     }
 
-    /// Lowers the high watermark to the new log end offset.
+    /// Caps the high watermark at the new log end offset after a truncation.
     pub fn on_truncated(&mut self, log_end: Offset) {
         self.high_watermark = self.high_watermark.min(log_end);
     }

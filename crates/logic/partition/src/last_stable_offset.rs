@@ -1,9 +1,10 @@
 //! The last stable offset (LSO), below which every transaction is decided (KIP-98).
 //!
-//! LSO-1: a transaction holds the LSO back until the high watermark has passed its marker. Until then a failover may lose the marker.
+//! LSO-1: a transaction holds the LSO back until the high watermark has passed its marker. Until then a failover may
+//! lose the marker.
 //!
 //! LSO-2: a producer snapshot doesn't list ended transactions, so it can't show which markers are uncommitted. A
-//! snapshot above the high watermark is therefore loaded only if none of its producers has had a marker.
+//! snapshot above the high watermark is therefore loaded only if no marker was ever written for any of its producers.
 
 use std::collections::VecDeque;
 
@@ -21,7 +22,7 @@ pub fn is_snapshot_usable(entries: &[ProducerEntry], offset: Offset, high_waterm
     offset <= high_watermark || entries.iter().all(|entry| entry.coordinator_epoch < 0)
 }
 
-/// Ended transactions whose markers may not be committed yet. Every replica keeps them.
+/// Ended transactions whose markers may not be committed yet. Both the leader and the followers track them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct UnreplicatedTransactions {
     /// The first offset and the marker offset of each transaction, both ascending. A transaction that lies within

@@ -1,15 +1,16 @@
 //! The leader of a partition in one leader epoch: the followers' progress, the ISR and the high watermark.
 //!
 //! - HW-1: the high watermark is never above the log end.
-//! - HW-2: it never decreases within a leader epoch.
-//! - HW-3: every record below it is in the logs of at least `min.insync.replicas` replicas. So it doesn't advance while the committed
-//!   ISR is smaller than that (KIP-966), and a member of the ELR has every record that was ever visible.
-//! - HW-4: it is the lowest acknowledged end offset in the maximal ISR, including the leader's own.
-//! - LEAD-1: an acknowledgement counts only with the follow id that the leader accepted from that replica.
-//! - ISR-2: a replica joins the ISR when its end offset has reached the high watermark *and* the start of this epoch. Before that,
-//!   its log may lack records that an earlier leader acknowledged (KAFKA-7128).
-//! - ISR-3: the leader proposes only brokers that are registered and unfenced, with the broker epoch that they follow with
-//!   (KIP-841, KIP-903).
+//! - HW-2: the high watermark never decreases within a leader epoch.
+//! - HW-3: every record below the high watermark is in the logs of at least `min.insync.replicas` replicas. So the high
+//!   watermark doesn't advance while the committed ISR is smaller than that (KIP-966). As a result, a member of the ELR
+//!   has every record that was ever visible.
+//! - HW-4: the high watermark is the lowest acknowledged end offset in the maximal ISR, including the leader's own.
+//! - LEAD-1: an acknowledgement counts only if it carries the id of that replica's current replication session.
+//! - ISR-2: a replica joins the ISR when its end offset has reached the high watermark *and* the start of this epoch.
+//!   Before that, its log may lack records that an earlier leader acknowledged (KAFKA-7128).
+//! - ISR-3: the leader proposes a replica for the ISR only if its broker is registered and unfenced. The registered
+//!   broker epoch must match the one in the replica's follow request (KIP-841, KIP-903).
 //! - ISR-5: a member with a full log directory leaves the ISR as soon as it lacks a record. Otherwise it would hold the
 //!   high watermark back (`leader_full_members.rs`).
 
@@ -21,11 +22,13 @@ use crate::epoch_check::check_epoch;
 use crate::follow::{EpochLookup, FollowAnswer, FollowRefusal, FollowRequest, reconcile};
 use crate::isr::Isr;
 
-/// The actions that the broker must take after an event. Dropping them loses an acknowledgement.
+/// The actions that the broker must take after an event. If it ignores them, a producer may never get its
+/// acknowledgement.
 #[must_use]
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LeaderEffects {
-    /// The new high watermark, if it advanced. Requests that wait for it are answered, and the followers learn it.
+    /// The new high watermark, if it advanced. The broker answers the requests that wait for it, and sends it to the
+    /// followers.
     pub high_watermark: Option<Offset>,
     /// An ISR change to send to the controller.
     pub isr_proposal: Option<IsrProposal>,
@@ -36,7 +39,8 @@ pub struct LeaderEffects {
 pub struct IsrProposal {
     /// The epoch of the leader that proposes.
     pub leader_epoch: LeaderEpoch,
-    /// The partition epoch of the ISR that the change replaces. The controller refuses the proposal if the epoch has changed.
+    /// The partition epoch of the ISR that the change replaces. The controller refuses the proposal if the epoch has
+    /// changed.
     pub partition_epoch: PartitionEpoch,
     /// The new members with their broker epochs, including the leader.
     pub new_isr: Vec<(BrokerId, BrokerEpoch)>,
@@ -208,8 +212,8 @@ impl LeaderState {
     /// Updates the leader's own offsets after records were appended or synced.
     ///
     /// # Panics
-    /// If the log ends below the high watermark (HW-1). Records that consumers have read would be gone, and the next writes would
-    /// take their offsets. No request or disk error leads there, because only followers truncate.
+    /// If the log ends below the high watermark (HW-1). Records that consumers have read would be gone, and the next
+    /// writes would reuse their offsets. No request or disk error can cause this, because only followers truncate.
     pub fn on_local_append(&mut self, log_end: Offset, acknowledgeable_end: Offset) -> LeaderEffects {
         assert!(
             self.high_watermark <= log_end,
@@ -221,7 +225,7 @@ impl LeaderState {
         self.advance()
     }
 
-    /// `min.insync.replicas` or the lag limit changed.
+    /// Applies new values of `min.insync.replicas` and `replica.lag.time.max.ms`.
     pub fn on_config_change(&mut self, min_insync_replicas: usize, lag_time_max_ms: i64) -> LeaderEffects {
         self.min_insync_replicas = min_insync_replicas;
         self.lag_time_max_ms = lag_time_max_ms;
@@ -231,7 +235,8 @@ impl LeaderState {
     /// Answers a replica's follow request.
     ///
     /// # Errors
-    /// The request has another leader epoch, is older than one that was already answered, or doesn't come from a replica.
+    /// The request has a different leader epoch, is older than one that was already answered, or doesn't come from a
+    /// replica.
     pub fn on_follow(
         &mut self,
         request: &FollowRequest,
@@ -302,11 +307,12 @@ impl LeaderState {
 
     /// Applies a committed change of replicas or ISR within this leader epoch. An outdated change is ignored.
     ///
-    /// Only a committed change ends a pending proposal (ISR-1). The controller also commits one when it refuses.
+    /// Only a committed change ends a pending proposal (ISR-1). So the controller commits a change even when it refuses
+    /// a proposal.
     ///
-    /// Replicas that caught up during the proposal are proposed here, because an idle partition has no further
-    /// acknowledgement to trigger that. A replica that has just left the ISR is not proposed. It either lags, or the
-    /// next metadata record may fence its broker.
+    /// Replicas that caught up while the proposal was pending are proposed now. On an idle partition, no later
+    /// acknowledgement would trigger their proposal. A replica that has just left the ISR is not proposed. Either it
+    /// lags, or the next metadata record may fence its broker.
     pub fn on_partition_change(
         &mut self,
         partition_epoch: PartitionEpoch,
@@ -333,7 +339,8 @@ impl LeaderState {
         effects
     }
 
-    /// Checks the ISR periodically: proposes it without lagging members, or with a replica that has become eligible.
+    /// Runs the periodic ISR check. Proposes to remove lagging members, or else to add a replica that has become
+    /// eligible.
     pub fn on_tick(&mut self, eligible: &dyn Fn(BrokerId) -> Option<BrokerEpoch>, now: TimestampMs) -> LeaderEffects {
         let log_end = self.log_end;
         for remote in self.remotes.values_mut().filter(|remote| remote.end == Some(log_end)) {

@@ -1,7 +1,8 @@
 //! ISR members with full log directories (ISR-5).
 //!
-//! A full member that has every record stays in the ISR, so that a partition without writes loses no copy. It leaves when the
-//! leader has a record that it can't store. Otherwise every `acks=all` request would wait for `replica.lag.time.max.ms`.
+//! Such a member stays in the ISR while it has every record, so that an idle partition keeps all its in-sync replicas.
+//! It is removed once the leader has a record that the member can't store. Otherwise every `acks=all` request would
+//! wait for `replica.lag.time.max.ms`.
 
 use types::{BrokerEpoch, BrokerId};
 

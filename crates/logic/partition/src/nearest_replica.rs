@@ -9,8 +9,9 @@ use crate::visibility::ReadView;
 
 /// Fetch offsets of consumers that the leader recently redirected to a follower.
 ///
-/// A consumer that returns with the same offset was refused by the follower, for example because retention deleted the offset
-/// there. The leader then serves the consumer itself. Otherwise the consumer would alternate between the two for ever.
+/// If a consumer comes back with the same offset, the follower has refused it, for example because retention deleted
+/// that offset. The leader then serves the consumer itself. Otherwise the consumer would alternate between the two
+/// brokers forever.
 #[derive(Debug, Default)]
 pub struct Redirects(VecDeque<(Offset, TimestampMs)>);
 
@@ -18,8 +19,9 @@ impl Redirects {
     const KEPT: usize = 32;
     const KEPT_MS: i64 = 30_000;
 
-    /// The most advanced in-sync follower that has the fetch offset. `is_near` says whether consumers can reach a broker, and
-    /// whether it is in the consumer's rack. `None` if the consumer should read from the leader.
+    /// Picks the in-sync follower with the highest end offset among those that are near and have the fetch offset.
+    /// `is_near` says whether a broker is reachable for consumers and in the consumer's rack. Returns `None` if the
+    /// consumer should read from the leader.
     pub fn nearest_replica(
         &mut self,
         leader: &LeaderState,
@@ -39,7 +41,8 @@ impl Redirects {
         self.may_redirect(fetch_offset, now).then_some(nearest)
     }
 
-    /// Whether a consumer at this offset may be redirected. Remembers the offset.
+    /// Whether a consumer at this offset may be redirected. If so, records the offset, so that the next fetch at the
+    /// same offset stays on the leader.
     fn may_redirect(&mut self, fetch_offset: Offset, now: TimestampMs) -> bool {
         self.0.retain(|(_, at)| now.since(*at) < Self::KEPT_MS);
         let before = self.0.len();

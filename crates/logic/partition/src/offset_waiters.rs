@@ -36,7 +36,8 @@ impl<W> OffsetWaiters<W> {
         self.next += 1;
     }
 
-    /// Removes and returns the waiters that `high_watermark` has reached. The caller wakes them after unlocking.
+    /// Removes and returns the waiters whose offset `high_watermark` has reached. The caller wakes them after it has
+    /// released the partition's lock.
     pub fn take_reached(&mut self, high_watermark: Offset) -> Vec<W> {
         let mut reached = Vec::new();
         while let Some(first) = self.by_offset.first_entry()

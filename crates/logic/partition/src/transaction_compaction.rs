@@ -1,10 +1,13 @@
 //! Compaction of transactional batches and markers (KIP-98, KIP-534). A pass ends at or below the last stable offset.
 //!
-//! - COMPACT-4: the records of an aborted transaction are removed at once, and replace no other record.
-//! - COMPACT-5: a marker gets its delete horizon from the first pass that finds no batch of its transaction, not even an empty one.
+//! - COMPACT-4: the records of an aborted transaction are removed at once. They never supersede an earlier record with
+//!   the same key.
+//! - COMPACT-5: a marker's delete horizon is set only when a pass finds no batch of its transaction left, not even an
+//!   empty one.
 //! - COMPACT-6: after its delete horizon, a marker is removed only while all replicas are in sync. Otherwise a lagging
 //!   replica could have the transaction's records and never get the marker.
-//! - COMPACT-7: a marker stays while it is the last batch of a known producer, because it has the epoch that fences older instances.
+//! - COMPACT-7: a marker is kept while it is the last batch of a known producer, because its epoch fences older
+//!   instances of that producer.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::BuildHasher;
@@ -30,7 +33,8 @@ pub struct TransactionCompaction {
 }
 
 impl TransactionCompaction {
-    /// `aborted` has the offsets from the first record to the marker, for every aborted transaction that begins below the pass's end.
+    /// Creates the state for one pass. `aborted` lists every aborted transaction that begins below the pass's end, with
+    /// the offsets from its first record to its marker.
     pub fn new(
         aborted: impl Iterator<Item = (ProducerId, Range<Offset>)>,
         producers: &ProducerStates,

@@ -1,11 +1,13 @@
 //! Keeps a late batch from opening a transaction that no marker will end (KIP-890, KAFKA-12671).
 //!
-//! The leader takes a guard before it asks the coordinator about a transaction's first batch.
+//! The leader creates a *guard* before it asks the coordinator about a transaction's first batch. A marker that arrives
+//! in the meantime revokes the guard.
 //!
-//! - TXGUARD-1: a transactional batch needs an open transaction of its producer epoch, or a guard that no marker has revoked.
-//! - TXGUARD-2: a guard is valid for one leadership.
-//! - TXGUARD-3: an unknown producer must start with the lowest sequence that has waited for the coordinator
-//!   (KAFKA-14920). With transaction version 2 it must start at 0.
+//! - TXGUARD-1: a transactional batch needs an open transaction of its producer epoch, or a guard that no marker has
+//!   revoked.
+//! - TXGUARD-2: a guard becomes invalid when the leadership ends.
+//! - TXGUARD-3: an unknown producer's first appended batch must have the lowest sequence of all its batches that waited
+//!   for the coordinator (KAFKA-14920). With transaction version 2, that sequence must be 0.
 
 use std::collections::BTreeMap;
 

@@ -7,12 +7,13 @@
 //!
 //! - No read returns a record at or above the high watermark (VIS-3).
 //! - Besides the leader, only followers in the ISR answer (KIP-392). Other followers may lag without limit.
-//! - After the end of its lease, a leader doesn't answer that an offset or epoch doesn't exist (LEASE-1). Its successor may have it,
-//!   and the client would reset to the start or the end of the log.
-//! - A new leader returns no latest offset before its high watermark has reached the start of its epoch (KIP-207). The offset would
-//!   be lower than the one that its predecessor returned.
+//! - A leader's lease is the time for which it may trust that it isn't fenced. Once the lease has expired, the leader
+//!   doesn't answer that an offset or epoch doesn't exist (LEASE-1). A new leader may have that offset, and the client
+//!   would needlessly reset to the start or the end of the log.
+//! - A new leader returns no latest offset before its high watermark has reached the start of its epoch (KIP-207). The
+//!   offset could be lower than one that the previous leader returned.
 //!
-//! The broker calls this under the partition's lock. Nothing here allocates.
+//! The broker calls these functions under the partition's lock. They don't allocate.
 
 use std::ops::Range;
 
@@ -42,7 +43,7 @@ pub enum IsolationLevel {
 }
 
 impl IsolationLevel {
-    /// Converts the field of a request.
+    /// Converts the `isolation_level` field of a request.
     #[must_use]
     pub fn from_wire(level: i8) -> Self {
         if level == 1 {
@@ -72,7 +73,7 @@ pub struct ReadView {
     pub role: ReadRole,
     /// The replica's leader epoch.
     pub leader_epoch: LeaderEpoch,
-    /// First offset kept.
+    /// The offset of the oldest record that the log still has.
     pub log_start_offset: Offset,
     /// The limit for `read_committed` consumers. The constructors set it to the high watermark, which is correct for a
     /// log without transactions.
@@ -99,9 +100,9 @@ pub struct FetchPosition {
 /// The answer to a [`FetchPosition`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Readable {
-    /// The consumer may read these offsets. Empty at and above the high watermark.
+    /// The consumer may read these offsets. The range is empty if the fetch offset is at or above the high watermark.
     Records(Range<Offset>),
-    /// The client's log diverges from this one: its last epoch ends here.
+    /// The client's log diverges from this replica's. The value says where the client's last epoch ends in this log.
     Diverging(EpochEnd),
 }
 
@@ -160,7 +161,7 @@ impl ReadView {
         }
     }
 
-    /// Whether the log has this offset, or will give it to the next record.
+    /// Whether the offset is in the log, or is the log end offset.
     #[must_use]
     pub fn contains(&self, offset: Offset) -> bool {
         (self.log_start_offset..=self.log_end_offset).contains(&offset)
@@ -206,7 +207,7 @@ impl ReadView {
         ))
     }
 
-    /// Checks that ListOffsets and OffsetForLeaderEpoch are answered here.
+    /// Checks that this replica may answer ListOffsets and OffsetForLeaderEpoch.
     ///
     /// # Errors
     /// This replica isn't the leader, or the client's leader epoch isn't the current one.
@@ -221,7 +222,7 @@ impl ReadView {
     /// The latest offset for ListOffsets.
     ///
     /// # Errors
-    /// A new leader doesn't know it yet (KIP-207).
+    /// A new leader doesn't know the latest committed offset yet (KIP-207).
     pub fn latest_offset(&self) -> Result<Offset, ReadRefusal> {
         if self.is_end_known() {
             Ok(self.high_watermark)
@@ -230,8 +231,8 @@ impl ReadView {
         }
     }
 
-    /// The offset that ListOffsets returns for a timestamp, given the record that the look-up found. `None` if no visible record
-    /// matches.
+    /// The offset that ListOffsets returns for a timestamp, given the record that the look-up found. `None` if no
+    /// visible record matches.
     ///
     /// # Errors
     /// A new leader doesn't know yet whether a matching record is committed (KIP-207).

@@ -5,16 +5,16 @@ use metadata::{EntityName, MetadataImage, QuotaEntity};
 /// A quota, and the clients that share it.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Applicable {
-    /// The limit, in the key's unit.
+    /// The limit. Its unit depends on the quota key, such as bytes per second for `producer_byte_rate`.
     pub limit: f64,
     /// The user, the client id, or both, from the quota's entity. All clients with the same pair share the limit.
     pub shared_by: (Option<String>, Option<String>),
 }
 
-/// The quota of `key` for this user and client id, or `None` without a limit.
+/// Finds the quota for `key` that applies to this user and client id. Returns `None` if there is none.
 ///
-/// If several quotas match, Kafka's precedence applies: quotas of users before those of client ids, then names before
-/// defaults. A client without an id only has its user's quota.
+/// If several quotas match, Kafka's precedence applies. User quotas override client id quotas, and a quota for a
+/// specific name overrides the default. Only user quotas apply to a client without a client id.
 #[must_use]
 pub fn applicable(image: &MetadataImage, key: &str, user: &str, client_id: &str) -> Option<Applicable> {
     let named = |name: &str| Some(EntityName::Named(name.to_owned()));

@@ -65,8 +65,8 @@ impl Rate {
         let Some((oldest, _)) = self.samples.front() else {
             return 0;
         };
-        // Windows before the client's first use count as empty ones. Otherwise a short burst of a new client would look
-        // like a constant rate.
+        // Count the windows before the client's first request as empty. Otherwise a new client's short burst would be
+        // measured as a sustained rate.
         let elapsed_ms = now.since(*oldest).max(0);
         let missing = i64::from(windows.count.max(1)) - 1 - elapsed_ms / windows.length_ms;
         let elapsed_ms = (elapsed_ms + windows.length_ms.saturating_mul(missing.max(0))).max(1);

@@ -1,4 +1,5 @@
-//! A token bucket that may go negative (KIP-599): a burst passes, and the next request waits until the debt is paid.
+//! A token bucket that may go negative (KIP-599). A burst is allowed, and the next request waits until the bucket has
+//! refilled to 0.
 
 use types::TimestampMs;
 
@@ -29,7 +30,7 @@ impl TokenBucket {
         self.full_at = TimestampMs(now.0.saturating_add(missing_ms.clamp(0, REMEMBERED_MS)));
     }
 
-    /// Returns tokens of a request that used less than it took.
+    /// Puts tokens back after a request used fewer than it took.
     pub fn give_back(&mut self, used: f64) {
         self.tokens += used;
     }

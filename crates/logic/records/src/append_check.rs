@@ -60,7 +60,7 @@ impl Batch {
     /// The batch of one partition in a produce request. Since Produce v3 there must be exactly one.
     ///
     /// # Errors
-    /// No batch, several, a truncated one, or an invalid header.
+    /// `records` holds no batch or more than one, or the batch is truncated or has an invalid header.
     pub fn from_produce(records: &Bytes) -> Result<Self, BatchError> {
         let mut batches = batches(records, Tail::Whole);
         let batch = batches.next().ok_or(BatchError::NoBatch)??;

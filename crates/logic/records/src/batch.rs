@@ -38,7 +38,7 @@ impl Batch {
     /// Checks the CRC. It doesn't cover the base offset and the leader epoch.
     ///
     /// # Errors
-    /// [`BatchError::CrcMismatch`].
+    /// [`BatchError::CrcMismatch`] if the stored CRC differs from the computed one.
     pub fn check_crc(&self) -> Result<(), BatchError> {
         let covered = self.bytes.get(ATTRIBUTES_AT..).unwrap_or_default();
         let computed = crc32c::crc32c(covered);
@@ -81,7 +81,8 @@ impl Batch {
         Self::parse(&bytes.freeze())
     }
 
-    /// The batch with another MaxTimestamp and a new CRC. Check the old CRC first.
+    /// Returns the batch with a new MaxTimestamp and a new CRC. Check the old CRC first, because the new one would hide
+    /// a corruption.
     ///
     /// # Errors
     /// As [`stamp_max_timestamp`].

@@ -95,7 +95,7 @@ impl BatchBuilder {
     /// offsets and sequences, because even a batch without records carries its producer's last sequence.
     ///
     /// # Errors
-    /// [`BatchError::UnsupportedCompression`].
+    /// [`BatchError::UnsupportedCompression`] if `original` names an unknown codec.
     pub fn retaining(original: &BatchHeader) -> Result<Self, BatchError> {
         let mut builder = Self::from_header(*original);
         builder.compression = original.compression()?;
@@ -186,8 +186,8 @@ impl BatchBuilder {
         self
     }
 
-    /// The time after which the tombstones and markers in the batch can be removed (KIP-534). Set it before the first
-    /// record.
+    /// Sets the time after which the tombstones and markers in the batch can be removed (KIP-534). Call this before
+    /// adding the first record.
     #[must_use]
     pub fn delete_horizon(mut self, horizon: TimestampMs) -> Self {
         if self.records > 0 {

@@ -81,7 +81,7 @@ fn read_bounded(
 /// Compresses records like Kafka's Java producer: snappy in xerial's framing, LZ4 in frames of independent blocks.
 ///
 /// # Errors
-/// [`BatchError::Unbuildable`] if the codec fails. That doesn't happen, because it writes to memory.
+/// [`BatchError::Unbuildable`] if the codec fails. This isn't expected, because the codec only writes to memory.
 pub fn compress(compression: Compression, records: Vec<u8>) -> Result<Vec<u8>, BatchError> {
     let compressed = match compression {
         Compression::None => Ok(records),

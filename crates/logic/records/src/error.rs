@@ -1,7 +1,7 @@
 //! Errors of record batches.
 //!
-//! The documentation of each kind names its Kafka code. Clients retry `CORRUPT_MESSAGE`, so only errors that a retry
-//! can correct have that code.
+//! The documentation of each variant names its Kafka error code. Clients retry after `CORRUPT_MESSAGE`, so only errors
+//! that a retry can correct have that code.
 
 use thiserror::Error;
 
@@ -105,7 +105,7 @@ pub enum BatchError {
     InvalidRecord {
         /// The index of the record in its batch.
         index: usize,
-        /// The error.
+        /// What is wrong with the record.
         reason: &'static str,
     },
     /// The codec can't decompress the payload. `INVALID_RECORD`.

@@ -73,7 +73,8 @@ impl BatchHeader {
     /// Parses the header at the start of `bytes`. The rest of the batch may be missing.
     ///
     /// # Errors
-    /// Too few bytes, another magic, a length below 49, negative counts, offsets outside `0..i64::MAX`.
+    /// `bytes` is too short, the magic isn't 2, the length is below 49, a count is negative, or an offset is outside
+    /// `0..i64::MAX`.
     pub fn parse(bytes: &[u8]) -> Result<Self, BatchError> {
         let Some(raw) = bytes.first_chunk::<BATCH_HEADER_BYTES>() else {
             // A batch of an older format may be shorter than this header. The error should still name the format, and
@@ -208,8 +209,8 @@ impl BatchHeader {
     }
 
     /// The largest timestamp known from the header alone. The first record's timestamp counts too, because MaxTimestamp
-    /// may be unset. A record can be later only if the header [understates](BatchHeader::understates_timestamps) the
-    /// timestamps.
+    /// may be unset. A record can have a later timestamp only if the header
+    /// [understates](BatchHeader::understates_timestamps) the timestamps.
     #[must_use]
     pub fn largest_timestamp(&self) -> TimestampMs {
         let has_first = self.timestamp_type() == TimestampType::CreateTime && !self.attributes.has_delete_horizon();
@@ -230,7 +231,7 @@ impl BatchHeader {
     /// The codec of the records.
     ///
     /// # Errors
-    /// [`BatchError::UnsupportedCompression`].
+    /// [`BatchError::UnsupportedCompression`] if the attributes name an unknown codec.
     pub fn compression(&self) -> Result<Compression, BatchError> {
         self.attributes.compression()
     }

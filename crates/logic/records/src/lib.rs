@@ -1,11 +1,11 @@
-//! Record batches of format v2: parse, check, stamp, compress, build.
+//! Parses, checks, compresses and builds record batches of format v2.
 //!
-//! A batch keeps the bytes of its producer, from the socket to the disk and to the consumer. The broker only needs the
+//! A batch stays as its producer encoded it, from the socket to the disk and to the consumer. The broker only needs the
 //! first 61 bytes ([`BatchHeader`]). It writes the base offset and the leader epoch, which the CRC doesn't cover
 //! ([`stamp()`]). Payloads are only decoded for control records, compaction, some checks, and tools.
 //!
 //! Invariants:
-//! - RECORD-1: no input causes a panic, an overflow, or an allocation beyond its own size or a named limit (EDGE).
+//! - RECORD-1: no input causes a panic, an overflow, or an allocation beyond its own size or a named limit.
 //! - RECORD-2: a change of bytes that the CRC covers always comes with a new CRC.
 //! - RECORD-3: slices share the buffer of the input. An uncompressed payload is never copied.
 //! - RECORD-4: an iterator ends after its first error.

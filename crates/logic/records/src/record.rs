@@ -51,8 +51,8 @@ pub struct RecordHeader {
     pub value: Option<Bytes>,
 }
 
-/// Iterates over a batch's records, and ends after the first error. Too few records, and bytes after the last one, are
-/// errors.
+/// Iterates over a batch's records, and ends after the first error. It is an error if the batch has fewer records than
+/// its header declares, or if bytes follow the last record.
 #[derive(Debug, Clone)]
 pub struct Records {
     header: BatchHeader,

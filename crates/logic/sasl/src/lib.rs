@@ -1,5 +1,5 @@
-//! The SASL mechanisms, for servers and clients. Each module turns the peer's message into the next one. The caller
-//! provides nonces and stored credentials, and carries the messages.
+//! The SASL mechanisms, for servers and clients. Each module parses the peer's message and builds the reply. The caller
+//! provides nonces and stored credentials, and sends and receives the messages.
 //!
 //! SASL-1: secrets are compared in constant time, and appear in no error and no `Debug` text.
 

@@ -9,7 +9,7 @@ pub const ACKNOWLEDGEMENT: &[u8] = b"\x01";
 /// The server's error for any token that it refuses.
 pub const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
 
-/// A client's first message. Extensions are skipped, because only Java classes could use them.
+/// A client's first message. SASL extensions are ignored, because only Java plugin classes could use them.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Bearer {
     /// The user that the client wants to act as. It must be the token's subject.
@@ -18,7 +18,7 @@ pub struct Bearer {
     pub token: Secret,
 }
 
-/// The client's first message.
+/// Builds the client's first message.
 #[must_use]
 pub fn message(token: &Secret, extensions: &[(String, String)]) -> Vec<u8> {
     let extensions: String = extensions

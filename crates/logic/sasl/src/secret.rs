@@ -1,4 +1,4 @@
-//! A text that must not be shown.
+//! A string that must never appear in logs or errors.
 
 use std::fmt;
 
@@ -10,12 +10,12 @@ use subtle::ConstantTimeEq as _;
 pub struct Secret(String);
 
 impl Secret {
-    /// Wraps a text, so that it can't be printed by mistake.
+    /// Wraps a string, so that it can't be printed by mistake.
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }
 
-    /// The text.
+    /// The secret in clear text.
     #[must_use]
     pub fn expose(&self) -> &str {
         &self.0
@@ -23,7 +23,7 @@ impl Secret {
 }
 
 impl PartialEq for Secret {
-    /// Compares digests, so that the time doesn't show whether the lengths are equal.
+    /// Compares digests, so that the timing doesn't reveal whether the lengths are equal.
     fn eq(&self, other: &Self) -> bool {
         Sha256::digest(&self.0)
             .as_slice()

@@ -11,7 +11,7 @@ use crate::subscription::{ClientDescription, Subscription};
 
 /// The most clients that a broker tracks, as in Kafka. The least recently seen clients are removed first.
 const INSTANCES_MAX: usize = 16_384;
-/// The limit of memory for all clients' metrics, in bytes, estimated.
+/// The limit on the estimated memory of all clients' metrics, in bytes.
 pub const KEPT_BYTES_MAX: usize = 32 << 20;
 /// When a limit is reached, clients are removed until only 7/8 of the limit is in use. Otherwise every further push
 /// would have to search for the oldest client.
@@ -80,7 +80,7 @@ pub struct ClientInstances {
 }
 
 impl ClientInstances {
-    /// Replaces the cluster's subscriptions. Each client gets its new one at its next request.
+    /// Replaces the cluster's subscriptions. Each client's merged subscription is recomputed at its next request.
     pub fn set_subscriptions(&mut self, subscriptions: Vec<ClientMetricsSubscription>) {
         self.subscriptions = subscriptions;
         self.version += 1;
@@ -89,7 +89,8 @@ impl ClientInstances {
     /// Handles GetTelemetrySubscriptions.
     ///
     /// # Errors
-    /// THROTTLING_QUOTA_EXCEEDED if the client's interval isn't over and its subscription hasn't changed.
+    /// THROTTLING_QUOTA_EXCEEDED if the client asks again within its push interval, and its subscription hasn't
+    /// changed.
     pub fn get_subscription(
         &mut self,
         now: TimestampMs,

@@ -5,7 +5,7 @@
 //!
 //! TEL-1: memory is bounded, whatever clients send. When the estimated size exceeds [`KEPT_BYTES_MAX`], the metrics of
 //! the least recently seen clients are dropped.
-//! TEL-2: a client without requests for three intervals is removed, with its metrics.
+//! TEL-2: a client that sends no request for three push intervals is removed, with its metrics.
 //!
 //! The caller passes times and ids in, and decompresses the payload.
 

@@ -13,8 +13,8 @@ const LABELS_MAX: usize = 16;
 const ATTRIBUTES_MAX: usize = 32;
 /// Metric names, label names and label values from a client are truncated to this many bytes.
 const TEXT_BYTES: usize = 200;
-/// The labels that the broker sets from the request. A client's own attributes of these names are dropped, because they
-/// could name another client.
+/// The labels that the broker sets from the request. Attributes with these names are dropped from a push, so that a
+/// client can't pose as another client.
 pub const OWN_LABELS: [&str; 4] = [
     "client_id",
     "client_instance_id",

@@ -4,7 +4,8 @@ use std::fmt::Debug;
 
 use crate::TimestampMs;
 
-/// A wall clock, for timestamps. The simulation has its own. Deadlines use the runtime's timer instead.
+/// A wall clock, for timestamps. The simulator provides its own implementation. Deadlines use the runtime's timer
+/// instead.
 pub trait Clock: Debug + Send + Sync + 'static {
     /// The current time.
     fn now(&self) -> TimestampMs;

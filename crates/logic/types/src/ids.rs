@@ -25,8 +25,7 @@ macro_rules! number {
 }
 
 number! {
-    /// The id of a node, `node.id`: of a broker, a controller, or both in one process. A live node's id is never
-    /// negative.
+    /// The `node.id` of a broker, a controller, or a process with both roles. A live node's id is never negative.
     BrokerId(i32)
 }
 number! {
@@ -129,8 +128,8 @@ kafka_uuid! {
     DirectoryId
 }
 
-/// A new UUID of version 4 from random numbers. Like Kafka, it avoids the reserved ids, and ids with a leading dash.
-/// A command line would take such an id for an option.
+/// Generates a random UUID of version 4. Like Kafka, it avoids the reserved ids, and ids whose text form starts with a
+/// dash. A command-line parser would mistake such an id for an option.
 #[must_use]
 pub fn random_uuid(mut random: impl FnMut() -> u64) -> Uuid {
     loop {
@@ -152,7 +151,8 @@ impl fmt::Display for ClusterId {
     }
 }
 
-/// The id of one boot of the operating system. Unsynced writes survive a crash of the process, but not the next boot.
+/// The id of one boot of the operating system. Unsynced writes survive a crash of the process, but may be lost in a
+/// reboot.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BootId(pub String);
 

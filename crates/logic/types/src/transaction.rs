@@ -36,7 +36,7 @@ pub enum TransactionVersion {
 }
 
 impl TransactionVersion {
-    /// [`Self::V2`] if the condition holds.
+    /// Returns [`Self::V2`] if the condition holds, and `V1` otherwise.
     #[must_use]
     pub fn v2_if(condition: bool) -> Self {
         if condition { Self::V2 } else { Self::V1 }
@@ -52,6 +52,6 @@ pub struct TransactionMarker {
     pub committed: bool,
     /// The leader epoch of the coordinator's partition.
     pub coordinator_epoch: i32,
-    /// The protocol by which the transaction ended.
+    /// The version of the transaction protocol that ended the transaction.
     pub version: TransactionVersion,
 }

@@ -53,7 +53,7 @@ pub async fn describe_acls(cluster: &mut Cluster, filters: &[AclFilter]) -> Resu
     Ok(sorted(acls))
 }
 
-/// Creates the ACLs in one request. An ACL that exists already is no error.
+/// Creates the ACLs in one request. It isn't an error if an ACL already exists.
 pub async fn create_acls(cluster: &mut Cluster, acls: &[Acl]) -> Result<()> {
     let creations = acls.iter().map(|acl| {
         AclCreation::default()

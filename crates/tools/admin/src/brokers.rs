@@ -22,12 +22,12 @@ pub struct Brokers {
 }
 
 impl Brokers {
-    /// The brokers, with the Metadata response for all topics.
+    /// Discovers the cluster's brokers. Also returns the Metadata response, which lists all topics.
     pub async fn of(connection: &Connection) -> Result<(Self, MetadataResponse)> {
         Self::asking(connection, None).await
     }
 
-    /// The brokers, without topics.
+    /// Discovers the cluster's brokers, without requesting any topics.
     pub async fn reach(connection: &Connection) -> Result<Self> {
         let (brokers, _) = Self::asking(connection, Some(Vec::new())).await?;
         Ok(brokers)
@@ -93,7 +93,7 @@ impl Brokers {
         Err(failure.unwrap_or_else(|| anyhow!("the Metadata response lists no brokers")))
     }
 
-    /// The newest version of `R` that both the client and the broker of `call_any` support.
+    /// The newest version of `R` that both the client and the first reachable broker support.
     pub async fn version_of_any<R: Request>(&mut self) -> Result<Option<i16>> {
         let connected = self.clients.keys().next().copied();
         let mut failure = None;

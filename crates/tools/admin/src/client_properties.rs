@@ -19,7 +19,7 @@ pub fn read_client_properties(path: &Path) -> Result<Properties> {
     Ok(resolved.iter().filter(|(key, _)| is_clients(key)).collect())
 }
 
-/// Reads environment variables and files for the variables in properties.
+/// Supplies the environment variables and files that placeholders in a properties file refer to.
 #[derive(Debug)]
 pub struct Machine;
 

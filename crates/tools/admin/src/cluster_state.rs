@@ -59,7 +59,7 @@ impl ClusterState {
                 .with_name(text(name))
                 .with_value(Some(text(value)))
         };
-        // Retention must not delete records of the run.
+        // Disable retention, so that the test run's records aren't deleted.
         let mut configs = BTreeMap::from([("retention.ms", "-1"), ("retention.bytes", "-1")]);
         if replication_factor.is_some_and(|factor| factor >= 3) {
             configs.insert("min.insync.replicas", "2");
@@ -80,7 +80,7 @@ impl ClusterState {
                 cluster.call(&request).await
             })
         };
-        // A new cluster with a busy disk may need more than one request timeout.
+        // Retry once, because a new cluster with a busy disk may take longer than one request timeout.
         let first = attempt();
         let unanswered = first.is_err();
         let response = first.or_else(|_| attempt())?;
@@ -128,8 +128,8 @@ impl ClusterState {
     /// Waits until the cluster is healthy. That is, `brokers` brokers are registered, all partitions of these topics
     /// have a leader and a full ISR, and every voter of the metadata quorum is caught up.
     ///
-    /// A node with a wiped disk must be a voter again before the next disk is wiped. Every bootstrap server is checked,
-    /// because a restarted broker may still have old metadata.
+    /// The quorum is checked because a node with a wiped disk must be a voter again before a test wipes the next disk.
+    /// Every bootstrap server is checked, because a restarted broker may still have old metadata.
     pub fn wait_until_whole(
         &self,
         topics: &[&str],

@@ -1,4 +1,4 @@
-//! `--command-config`: the properties of a Kafka client, from which every command takes its TLS and SASL.
+//! `--command-config`: the properties of a Kafka client, from which every command takes its TLS and SASL settings.
 
 use std::path::Path;
 
@@ -37,7 +37,7 @@ pub fn reads(key: &str) -> bool {
 }
 
 impl CommandConfig {
-    /// Checks the properties, and loads the stores and the JAAS file of `KAFKA_OPTS`.
+    /// Checks the properties. Loads the key store, the trust store, and the JAAS file that `KAFKA_OPTS` names.
     pub(crate) fn of(properties: &Properties) -> Result<Self> {
         let (security, warnings) = ClientSecurity::with_sources(properties, &Machine)?;
         for warning in warnings {

@@ -64,7 +64,7 @@ impl Connection {
         }
     }
 
-    /// Takes TLS and SASL from this file, or else from that in `KLAMM_COMMAND_CONFIG`.
+    /// Takes the TLS and SASL settings from `file`, or else from the file that `KLAMM_COMMAND_CONFIG` names.
     pub fn with_command_config(self, file: Option<&Path>) -> Result<Self> {
         self.with_security(&command_config::read(file)?)
     }
@@ -80,7 +80,7 @@ impl Connection {
         Self { on_refusal, ..self }
     }
 
-    /// Opens connections with the command's TLS and SASL.
+    /// The connector that opens connections with the command's TLS and SASL settings.
     pub fn connector(&self) -> Connector {
         self.command_config
             .as_ref()
@@ -88,7 +88,7 @@ impl Connection {
             .unwrap_or_default()
     }
 
-    /// Creates a client of librdkafka with the command's TLS and SASL.
+    /// Creates a librdkafka client with the command's TLS and SASL settings.
     pub fn create<C: ClientContext + 'static, T: LibrdkafkaClient<C>>(
         &self,
         config: &ClientConfig,
@@ -120,7 +120,7 @@ impl Connection {
             .filter(|text| !text.trim().is_empty())
             .or_else(|| self.command_config.as_ref()?.bootstrap.clone())
             .unwrap_or_else(|| DEFAULT_BOOTSTRAP.to_owned());
-        // Java's clients ignore a prefix such as `SASL_SSL://`.
+        // Strip a prefix such as `SASL_SSL://`, which Kafka's Java clients ignore too.
         let bare = servers.split(',').filter_map(|server| server.rsplit("://").next());
         bare.collect::<Vec<_>>().join(",")
     }
@@ -137,8 +137,8 @@ impl Connection {
         i32::try_from(self.timeout - margin).unwrap_or(i32::MAX)
     }
 
-    /// Connects to all bootstrap servers at the same time and keeps the first that responds, so a hanging server
-    /// costs no time.
+    /// Connects to all bootstrap servers at the same time and keeps the first that responds. So an unresponsive server
+    /// doesn't delay the command.
     pub async fn connect(&self) -> Result<Cluster> {
         let bootstrap = self.bootstrap();
         let addresses = addresses(&bootstrap);
@@ -157,7 +157,7 @@ impl Connection {
                     attempts.shutdown().await;
                     return Ok(Cluster { client, timeout });
                 }
-                // As in Java, the first refused login or certificate ends the command.
+                // As in Kafka's Java client, the first refused login or certificate ends the command.
                 Ok(Err(ClientError::Security(error))) if error.is_refusal() => bail!("{error}"),
                 Ok(Err(error)) => failures.push(error.to_string()),
                 Err(error) => failures.push(error.to_string()),
@@ -174,7 +174,7 @@ impl Connection {
     }
 }
 
-/// The addresses in the list, each with a port.
+/// Splits a comma-separated list of addresses, and adds port 9092 to those without a port.
 fn addresses(bootstrap: &str) -> Vec<String> {
     let with_port = |address: &str| {
         let port = address.rsplit_once(':').map(|(_, port)| port);

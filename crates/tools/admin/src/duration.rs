@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-/// Reads `500ms`, `90s`, `10m`, `2h`, `7d`, `2w`, or seconds.
+/// Parses a duration such as `500ms`, `90s`, `10m`, `2h`, `7d` or `2w`. A number without a unit means seconds.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {
     let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
     let number: f64 = digits
@@ -21,7 +21,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
     Duration::try_from_secs_f64(seconds).map_err(|error| error.to_string())
 }
 
-/// The deadline after this duration. `None` if it is too far away for the clock.
+/// The time that is `within` from now. Returns `None` if that overflows the clock.
 pub fn deadline_in(within: Duration) -> Option<Instant> {
     Instant::now().checked_add(within)
 }

@@ -2,8 +2,8 @@
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Raises the soft limit to the hard limit. The usual soft limit of 1,024 is too low: a partition needs several
-/// files, a client one connection.
+/// Raises the soft limit on open files to the hard limit. The usual soft limit of 1,024 is too low, because each
+/// partition needs several files and each client needs a socket.
 pub fn raise_file_limit() {
     let limit = getrlimit(Resource::Nofile);
     if limit.current < limit.maximum {

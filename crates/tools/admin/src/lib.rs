@@ -3,7 +3,8 @@
 //! * `connection`, `brokers`, `error_advice`: connect through bootstrap servers, send requests, explain errors.
 //! * `topics`, `groups`, `configs`, `quorum`, `partitions`, `cluster_state`, `acls`, `users`: requests by subject.
 //! * `clients`: librdkafka's producers and consumers.
-//! * `command_config`, `relay`, `local_security`: TLS and SASL for the commands, for librdkafka, and for local clusters.
+//! * `command_config`, `relay`, `local_security`: TLS and SASL for the commands, for librdkafka, and for local
+//!   clusters.
 //! * `output`, `progress`, `explain`: tables, JSON, notes and errors.
 //! * `duration`, `size`, `pair`, `text_files`, `client_properties`: the formats of values that users give.
 //! * `program`, `stop_signal`, `file_limit`: the process itself.

@@ -1,6 +1,7 @@
 //! The certificates, users and settings of `klamm dev --secure` and `klamm verify --secure`.
 //!
-//! Certificates and passwords are made once for a directory. The settings contain paths, and are written at each start.
+//! Certificates and passwords are generated once for each data directory. The settings files contain absolute paths, so
+//! they are rewritten each time the cluster starts.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::Write as _;
@@ -12,7 +13,7 @@ use anyhow::{Context as _, Result};
 use crate::connection::Connection;
 use crate::text_files::read_text;
 
-/// The folder within the cluster's directory.
+/// The subdirectory of the cluster's data directory that holds the security files.
 pub const FOLDER: &str = "security";
 /// The SASL mechanism of all users.
 pub const MECHANISM: &str = "SCRAM-SHA-512";
@@ -30,7 +31,7 @@ pub struct LocalSecurity {
 }
 
 impl LocalSecurity {
-    /// Writes the files for the cluster in `data`, whose nodes have these addresses.
+    /// Writes the certificates, passwords and settings for the cluster in `data`. `servers` are its nodes' addresses.
     pub fn prepare(data: &Path, servers: &[String]) -> Result<Self> {
         let folder = fs::canonicalize(data)?.join(FOLDER);
         let made = DirBuilder::new().recursive(true).mode(0o700).create(&folder);
@@ -63,7 +64,7 @@ impl LocalSecurity {
         self.folder.join("node.properties")
     }
 
-    /// The `--command-config` of [`ADMIN`] or [`APP`].
+    /// The path of the file to pass as `--command-config` to log in as [`ADMIN`] or [`APP`].
     pub fn client_properties(&self, user: &str) -> PathBuf {
         let name = if user == ADMIN { "client" } else { user };
         self.folder.join(format!("{name}.properties"))
@@ -74,7 +75,7 @@ impl LocalSecurity {
         self.folder.join(format!("{user}.password"))
     }
 
-    /// The same connection, logged in as [`ADMIN`] or [`APP`].
+    /// Returns `connection` with the TLS and SASL settings to log in as [`ADMIN`] or [`APP`].
     pub fn secure(&self, connection: Connection, user: &str) -> Result<Connection> {
         connection.with_command_config(Some(&self.client_properties(user)))
     }
@@ -144,7 +145,7 @@ fn store(kind: &str, path: &Path) -> String {
     format!("ssl.{kind}.type=PEM\nssl.{kind}.location={location}\n")
 }
 
-/// Replaces the file in one step, so that an interrupted start leaves no empty password.
+/// Replaces the file atomically, so that an interrupted startup can't leave an empty password file.
 fn write(path: &Path, text: &str) -> Result<()> {
     let new = path.with_extension("new");
     let file = File::options()

@@ -18,7 +18,7 @@ pub enum OutputFormat {
     Json,
 }
 
-/// The option for the format.
+/// The `--output` option, which selects the format of a result.
 #[derive(Debug, Args)]
 pub struct Output {
     /// For people or for programs

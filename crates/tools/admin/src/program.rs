@@ -1,11 +1,11 @@
-//! The runtime of every command, and how to recognise a closed pipe.
+//! Creates the async runtime for a command, and recognises errors from a closed output pipe.
 
 use std::io;
 
 use anyhow::Context as _;
 use tokio::runtime::Runtime;
 
-/// A runtime with one thread. It starts faster, and one command needs no more.
+/// Creates a single-threaded runtime. It starts faster than a multi-threaded one and is enough for a command.
 pub fn runtime() -> anyhow::Result<Runtime> {
     tokio::runtime::Builder::new_current_thread()
         .enable_all()

@@ -1,11 +1,12 @@
-//! The progress of a run: a line that changes on a terminal, separate lines elsewhere.
+//! Shows the progress of a long command. On a terminal, one line is updated in place. Otherwise each update is a new
+//! line.
 
 use std::io::{self, Write as _};
 use std::time::{Duration, Instant};
 
 use indicatif::{HumanCount, ProgressBar, ProgressStyle};
 
-/// The time between two lines without a terminal.
+/// The time between two progress lines when standard error isn't a terminal.
 const EVERY: Duration = Duration::from_secs(10);
 /// The time between two updates on a terminal.
 const EVERY_ON_TERMINAL: Duration = Duration::from_millis(250);
@@ -32,8 +33,8 @@ impl Progress {
         }
     }
 
-    /// Prints a line if enough time has passed. `done` is between 0 and 1. `describe` gets the growth rate of `count`
-    /// since the last line.
+    /// Prints a progress line if the previous one is old enough. `done` is the completed fraction, from 0 to 1.
+    /// `describe` builds the line's text from the increase of `count` per second since the previous line.
     pub fn show(&mut self, done: f64, count: u64, describe: impl FnOnce(f64) -> String) {
         let terminal = !self.line.is_hidden();
         let every = if terminal { EVERY_ON_TERMINAL } else { EVERY };
@@ -54,7 +55,7 @@ impl Progress {
         }
     }
 
-    /// Restarts the rate for the next phase of the run.
+    /// Resets the rate calculation, so that the next phase of the run counts from 0.
     pub fn restart(&mut self) {
         self.last = Some((Instant::now(), 0));
     }
@@ -76,7 +77,7 @@ impl Progress {
     }
 }
 
-/// The bar as text, because the lines without a terminal have it, too.
+/// Draws the progress bar as plain text, so that it also works in output that doesn't go to a terminal.
 fn bar(done: f64) -> String {
     let full = (done.clamp(0.0, 1.0) * WIDTH as f64) as usize;
     format!("[{:<WIDTH$}]", "=".repeat(full))

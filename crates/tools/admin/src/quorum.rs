@@ -54,7 +54,7 @@ pub struct QuorumReplica {
 }
 
 impl QuorumReplica {
-    /// This replica as input for the check whether a node can stop safely.
+    /// Converts this replica to the voter state that the safe-to-stop check uses.
     pub fn as_voter(&self) -> StopVoter {
         let (heard, caught_up) = match self.role {
             QuorumRole::Leader => (Some(0), Some(0)),
@@ -167,8 +167,8 @@ pub async fn describe_quorum(cluster: &mut Cluster) -> Result<QuorumDescription>
     })
 }
 
-/// The directory id for adding or removing a voter. If `given` is `None`, the node must have exactly one directory in
-/// the role: voter if `votes` is true, otherwise observer.
+/// Returns the directory id to use when `node` is added or removed as a voter. If `given` is `None`, the id is looked
+/// up among the voters (if `votes` is true) or the observers. The node must appear there exactly once.
 pub fn directory_of(quorum: &QuorumDescription, node: i32, votes: bool, given: Option<&str>) -> Result<DirectoryId> {
     if let Some(text) = given {
         return DirectoryId::parse(text)

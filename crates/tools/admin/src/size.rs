@@ -19,14 +19,14 @@ pub fn parse_bytes(text: &str) -> Result<u64, String> {
         unit => return Err(format!("unknown unit {unit}: use B, KB, MB, GB or TB")),
     };
     let bytes = number * 1024_f64.powi(power);
-    // Above this limit, a floating point number can't represent every byte.
+    // Above about 9e15, an `f64` can't represent every whole number, so the size would be inexact.
     if !(0.0..=9e15).contains(&bytes) {
         return Err("expected a size from 0 to 8000TB".to_owned());
     }
     Ok(bytes.round() as u64)
 }
 
-/// Reads the size of a record within these limits.
+/// Parses a record size, which must be from `LEAST` to `MOST` bytes.
 pub fn parse_record_size<const LEAST: u32, const MOST: u32>(text: &str) -> Result<u32, String> {
     let bytes = parse_bytes(text)?;
     let bytes = u32::try_from(bytes).ok().filter(|bytes| (LEAST..=MOST).contains(bytes));

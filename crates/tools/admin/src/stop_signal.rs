@@ -59,18 +59,20 @@ impl StopSignal {
             .map(drop)
     }
 
-    /// Whether a signal came.
+    /// Whether a stop signal has arrived.
     pub fn requested(&self) -> bool {
         self.exit_code().is_some()
     }
 
-    /// The exit code of a JVM after the signal, if one came: 128 plus its number.
+    /// The exit code that a JVM would use after the stop signal: 128 plus the signal's number. `None` if no signal has
+    /// arrived.
     pub fn exit_code(&self) -> Option<u8> {
         let number = self.requested.load(Ordering::SeqCst);
         (number != 0).then_some(128 + number)
     }
 
-    /// Waits without a runtime, until this time has passed or a signal comes.
+    /// Parks the thread for at most `time`, without an async runtime. A stop signal doesn't wake the thread, so the
+    /// caller must check `requested` afterwards.
     pub fn wait(&self, time: Duration) {
         std::thread::park_timeout(time);
     }
@@ -81,7 +83,7 @@ impl StopSignal {
 pub struct Hangup(Option<Signal>);
 
 impl Hangup {
-    /// Listens from now on, unless the signal is ignored.
+    /// Starts to listen for SIGHUP, unless the process ignores that signal.
     ///
     /// # Errors
     /// When the process can't register for the signal.

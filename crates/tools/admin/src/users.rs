@@ -1,4 +1,5 @@
-//! The SCRAM credentials of users (KIP-554). A password is salted here, and is never sent.
+//! The SCRAM credentials of users (KIP-554). Passwords are salted and hashed on the client, and never sent in plain
+//! form.
 
 use std::collections::BTreeMap;
 

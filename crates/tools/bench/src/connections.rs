@@ -82,7 +82,7 @@ struct Measured {
 struct LoadClient {
     client: Client,
     request: ProduceRequest,
-    /// The time of its first batch. The clients' batches are spread evenly over the interval.
+    /// When this client sends its first batch. These times are staggered evenly over the `--every` interval.
     first: Duration,
 }
 

@@ -27,7 +27,7 @@ const POLL: Duration = Duration::from_millis(100);
 const GIVE_UP_AFTER: Duration = Duration::from_secs(30);
 /// The number of records between two progress updates.
 const SHOW_EVERY: u64 = 1_024;
-/// The number of records that are written first if no topic is named.
+/// The default number of records to write before the measurement, if `--topic` isn't given.
 const RECORDS: u64 = 1_000_000;
 
 /// `klamm bench consume`.
@@ -153,7 +153,7 @@ impl ConsumeArgs {
     }
 }
 
-/// The highest possible number of records, from the partitions' offsets.
+/// An upper bound for the number of records in the topic, computed from the partitions' start and end offsets.
 fn stored(consumer: &BaseConsumer<Quiet>, session: &Session) -> Result<u64> {
     let mut all = 0;
     for (begin, end) in limits(consumer, session)? {

@@ -22,11 +22,11 @@ use super::target::{Session, Target};
 
 /// The number of partitions of a new topic.
 const PARTITIONS: u32 = 1;
-/// The size of the number at the start of each record.
+/// The size of the sequence number at the start of each record's value.
 const NUMBER_BYTES: usize = 8;
 /// The time limit of one poll.
 const POLL: Duration = Duration::from_millis(100);
-/// After this time without the record, the benchmark fails.
+/// The benchmark fails if the consumer doesn't receive a sent record within this time.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(60);
 
 /// `klamm bench end-to-end`.
@@ -82,7 +82,7 @@ impl EndToEndArgs {
             next: rand::random::<u64>() >> 1,
         };
         session.progress.say("warming up …");
-        // At least one record is written, so that the connections are open.
+        // The warm-up writes at least one record, so that the connections are open before the measurement starts.
         both.run(&mut session, &|sent, elapsed| {
             if sent == 0 {
                 return 0.0;

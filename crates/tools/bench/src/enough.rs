@@ -8,7 +8,7 @@ use clap::Args;
 /// The default duration.
 const DURATION: Duration = Duration::from_secs(10);
 
-/// The options for the end: a number of records, a time, or the first of both.
+/// The options that end a measurement: a number of records or a duration, whichever is reached first.
 #[derive(Debug, Clone, Copy, Args)]
 pub(super) struct EndConditions {
     /// End after this number of records
@@ -20,7 +20,7 @@ pub(super) struct EndConditions {
 }
 
 impl EndConditions {
-    /// Ends after this number of records only.
+    /// Conditions that end the measurement after `count` records, with no time limit.
     pub(super) fn count(count: u64) -> Self {
         Self {
             count: Some(count),

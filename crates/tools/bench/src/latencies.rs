@@ -1,7 +1,7 @@
 //! A histogram of latencies, and its percentiles.
 //!
-//! It is finer than the one in `history`, which draws curves. Here the figures of two systems are compared, so rounding
-//! errors would show.
+//! This histogram is more precise than the one in the `history` crate, which only feeds charts. Benchmarks compare two
+//! systems, and rounding errors would distort the comparison.
 
 use std::time::Duration;
 

@@ -176,7 +176,7 @@ fn due_after(sent: u64, interval: Duration, every: Duration) -> Duration {
     every.mul_f64((due.as_secs_f64() / every.as_secs_f64()).floor())
 }
 
-/// Sleeps instead of spinning, so that the brokers can use the processor.
+/// Waits until `due`. It sleeps instead of spinning, to leave the CPU to brokers on the same machine.
 pub(super) fn wait_until(due: Instant) {
     loop {
         let left = due.saturating_duration_since(Instant::now());

@@ -7,7 +7,7 @@
 //! * `sender`: the producer and its delivery reports. `reader`: the consumer. `payloads`: the records.
 //! * `latencies`: percentiles. `throughput`: records and bytes per second.
 //!
-//! The measurement starts when the client is connected to every leader, so the start of the client doesn't count.
+//! The measurement starts once the client is connected to every leader, so the client's startup time isn't measured.
 
 mod bench_command;
 mod connections;

@@ -36,7 +36,7 @@ const WORDS: [&str; 24] = [
     "snow",
 ];
 
-/// A pool of values that is used again and again.
+/// A pool of record values that are generated once and then reused.
 #[derive(Debug)]
 pub(super) struct Payloads {
     pool: Vec<Vec<u8>>,

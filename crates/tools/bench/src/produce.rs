@@ -22,7 +22,7 @@ pub(super) const PARTITIONS: u32 = 12;
 pub(super) const SIZE: u32 = 1024;
 /// The number of records between two progress updates.
 const SHOW_EVERY: u64 = 1_024;
-/// The number of records that share a timestamp. Reading the clock for each record would take a tenth of the client's
+/// The clock is read only once for this many records. Reading it for each record would take a tenth of the client's
 /// time.
 const CLOCK_EVERY: u64 = 16;
 
@@ -126,8 +126,8 @@ impl ProduceArgs {
     }
 }
 
-/// Sends until `done` returns 1, then waits for the acknowledgements. `done` gets the number of sent records and the
-/// elapsed time.
+/// Sends records until the run is complete, then waits for the acknowledgements. `done` computes the completed fraction
+/// from the number of sent records and the elapsed time.
 pub(super) fn fill(
     session: &mut Session,
     sender: &Sender,

@@ -35,13 +35,13 @@ pub(super) enum Begin {
     Ends,
 }
 
-/// A consumer that knows the leaders. It starts to read after [`assign`].
+/// Creates a consumer and fetches the topic's metadata. The consumer starts to read after [`assign`].
 pub(super) fn reader(session: &Session) -> Result<BaseConsumer<Quiet>> {
     let consumer: BaseConsumer<Quiet> = session
         .connection
         .create(&session.config(&SETTINGS), Quiet::default())?;
     let topic = &session.topic.name;
-    // If the leader of an assigned partition is unknown, librdkafka waits for half a second.
+    // Fetch metadata first, because librdkafka pauses for half a second if an assigned partition's leader is unknown.
     consumer
         .fetch_metadata(Some(topic), REQUEST_TIMEOUT)
         .with_context(|| format!("finding the leaders of {topic} failed"))?;

@@ -19,15 +19,15 @@ use rdkafka::producer::{BaseRecord, NoCustomPartitioner, ProducerContext, Thread
 use super::latencies::Latencies;
 use super::target::Session;
 
-/// A record counts as failed after this time.
+/// A record counts as failed if it isn't acknowledged within this time.
 pub(super) const DELIVERY_TIMEOUT_MS: &str = "60000";
 /// The interval of progress updates while records are waiting for acknowledgements.
 const CHECK_INTERVAL: Duration = Duration::from_millis(1);
 
-/// The properties of every producer. An acknowledgement covers all in-sync replicas.
+/// The properties of every producer. With `acks=all`, a record is acknowledged once all in-sync replicas have it.
 pub(super) const SETTINGS: [(&str, &str); 3] = [
     ("acks", "all"),
-    // The queue length of librdkafka's own benchmark, with a lower limit of memory.
+    // The same queue length as in librdkafka's own benchmark, but with a lower memory limit.
     ("queue.buffering.max.messages", "200000"),
     ("queue.buffering.max.kbytes", "262144"),
 ];
@@ -100,7 +100,8 @@ impl ClientContext for Deliveries {
 }
 
 impl ProducerContext<NoCustomPartitioner> for Deliveries {
-    /// The sending time in nanoseconds since `origin`. A `Box` per record would cost more than the record itself.
+    /// The sending time in nanoseconds since `origin`. It is a plain integer, because allocating a `Box` per record
+    /// would cost more than sending the record.
     type DeliveryOpaque = usize;
 
     fn delivery(&self, result: &DeliveryResult<'_>, since: usize) {
@@ -174,7 +175,7 @@ impl Sender {
         }
     }
 
-    /// Starts the measurement. Earlier records don't count. No record may be waiting for its acknowledgement.
+    /// Starts the measurement and discards the results of earlier records. Call it only when no record is in flight.
     pub(super) fn start_clock(&self) -> Instant {
         *self.deliveries.answers.lock() = Answers::default();
         self.deliveries.acknowledged.store(0, Ordering::Relaxed);
@@ -223,8 +224,8 @@ impl Sender {
         self.deliveries.answered.load(Ordering::Acquire)
     }
 
-    /// Waits until this number of records has delivery reports, for success or failure. Every record has one after
-    /// its timeout at the latest. A stop signal ends the wait early.
+    /// Waits until `sent` records have been acknowledged or have failed. The delivery timeout limits the wait, and a
+    /// stop signal ends it early.
     pub(super) fn wait_for_answers(&self, sent: u64, stop: &StopSignal) {
         self.deliveries.wake.store(true, Ordering::Relaxed);
         while self.answered() < sent && !stop.requested() {

@@ -14,9 +14,9 @@ use rdkafka::ClientConfig;
 
 /// The prefix of topics that are created for a run.
 const PREFIX: &str = "klamm-bench";
-/// The time limit until all replicas of a new topic are in sync.
+/// How long to wait for all replicas of a new topic to be in sync.
 const IN_SYNC_WITHIN: Duration = Duration::from_secs(120);
-/// The time limit until all brokers know a new topic. Apache Kafka can answer CreateTopics before they do.
+/// How long to wait for all brokers to learn of a new topic. Apache Kafka can answer CreateTopics before they do.
 const KNOWN_WITHIN: Duration = Duration::from_secs(3);
 /// The pause between two checks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);

@@ -1,7 +1,7 @@
 //! `klamm bench topics`: the time from creating many partitions until each has acknowledged a record.
 //!
 //! Metadata with leaders and a full ISR doesn't prove that the replicas exist. Apache Kafka's controller sets both at
-//! once, and the brokers create the logs later. Only an acknowledgement with acks=all is a proof.
+//! once, and the brokers create the logs later. Only a write that is acknowledged with acks=all proves it.
 
 use std::time::Instant;
 

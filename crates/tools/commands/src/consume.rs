@@ -183,8 +183,8 @@ impl ConsumeArgs {
                     gathered.flush(consumer)?;
                     continue;
                 }
-                // librdkafka would wait forever for a missing leader, without an error. So `--exit-at-end` checks for
-                // itself.
+                // librdkafka would wait forever for a missing leader, without an error. So with `--exit-at-end`, this
+                // command looks for unreadable partitions itself.
                 mut unreadable = &mut stuck, if self.exit_at_end => {
                     let checked = unreadable.keys().copied().collect();
                     unreadable.retain(|partition, _| !ended.contains(partition));
@@ -242,7 +242,7 @@ impl ConsumeArgs {
     ) -> BTreeMap<i32, String> {
         loop {
             tokio::time::sleep(self.connection.timeout().max(CHECK_PAUSE_MIN)).await;
-            // Without an answer nothing is known of the partitions. librdkafka reports unreachable brokers itself.
+            // If the request fails, try again at the next check. librdkafka reports unreachable brokers itself.
             let Ok(health) = TopicHealth::ask(&self.connection, &self.topic).await else {
                 continue;
             };
@@ -271,7 +271,7 @@ impl ConsumeArgs {
     }
 }
 
-/// Notes why a group has no coordinator. librdkafka retries without reporting the reason.
+/// Prints why a group has no coordinator, because librdkafka retries without reporting the reason.
 async fn note_missing_coordinator(cluster: &mut Cluster, group: &str) {
     let key = StrBytes::from_string(group.to_owned());
     let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![key]);

@@ -1,7 +1,7 @@
 //! `klamm healthcheck`: one HTTP request to a node's health page, for containers without curl.
 //!
-//! It uses blocking sockets to stay cheap, because it runs every few seconds in every container. The page needs no login,
-//! also on a secured node.
+//! It uses blocking sockets to stay cheap, because it runs every few seconds in every container. The page needs no
+//! login, also on a secured node.
 
 use std::io::{Read as _, Write as _};
 use std::net::{TcpStream, ToSocketAddrs as _};
@@ -15,7 +15,7 @@ use admin::size::parse_milliseconds;
 use anyhow::{Context as _, Result, anyhow, bail};
 use clap::Args;
 
-/// The most that is read of a response. A health page has a few lines.
+/// The maximum number of bytes to read from a response. A health page has only a few lines.
 const ANSWER_BYTES_MAX: u64 = 64 * 1024;
 
 /// `klamm healthcheck`.

@@ -1,7 +1,7 @@
 //! Why clients can't write to or read a topic's partitions.
 //!
-//! librdkafka retries in silence and reports only a timeout in the end, or nothing at all. The state of the topic names
-//! the cause. `klamm produce` asks for it after a failure, `klamm consume --exit-at-end` while it waits.
+//! librdkafka retries silently, and finally reports only a timeout or nothing at all. This module finds the cause in
+//! the topic's state. `klamm produce` uses it after a failure, and `klamm consume --exit-at-end` uses it while waiting.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,7 +26,7 @@ pub(super) struct TopicHealth {
     min_isr: Option<usize>,
     /// Leaders that refuse or don't answer connections.
     unreachable: BTreeSet<i32>,
-    /// Partitions whose leader has no room in their log directory.
+    /// Partitions whose log directory on the leader is full.
     full: BTreeSet<i32>,
 }
 
@@ -129,7 +129,7 @@ pub(super) fn missing_partition(topic: &TopicDescription, partition: i32) -> Opt
     })
 }
 
-/// Names the cause of a failed write, and the command that shows more.
+/// Formats the cause of a failed write, and suggests a command that shows more details.
 pub(super) fn explain_failed_write(connection: &Connection, faults: Result<Vec<String>>) -> String {
     let next = format!(
         "`klamm cluster describe -b {}` shows the state of the cluster",

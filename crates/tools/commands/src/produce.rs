@@ -78,8 +78,10 @@ pub struct ProduceArgs {
 }
 
 impl ProduceArgs {
-    /// Connects with Klamm's own client first, which reports an unreachable cluster at once. Only that client needs the
-    /// runtime: librdkafka has its own threads, and reading standard input blocks.
+    /// Writes the records and waits for their acknowledgements.
+    ///
+    /// It first connects with Klamm's own client, which reports an unreachable cluster at once. Only that client uses
+    /// `runtime`, because librdkafka has its own threads and standard input is read with blocking calls.
     pub fn run(self, runtime: &Runtime) -> Result<()> {
         drop(runtime.block_on(self.connection.connect())?);
         let context = Deliveries::new(self.verbose);
@@ -116,7 +118,7 @@ impl ProduceArgs {
         })
     }
 
-    /// Asks the cluster why it takes no records: librdkafka reports only that they timed out.
+    /// Asks the cluster why the writes failed, because librdkafka reports only a timeout.
     async fn explain_failure(&self) -> String {
         let health = TopicHealth::ask(&self.connection, &self.topic).await;
         let faults = health.map(|health| health.write_faults(self.partition, self.acks == Acks::All));

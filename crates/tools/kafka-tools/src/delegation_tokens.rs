@@ -190,7 +190,7 @@ async fn change_expiry(action: &str, options: &Options, connection: &Connection)
         (response.error_code, response.expiry_timestamp_ms)
     };
     accepted("changing a token", code, None)?;
-    // Kafka's tool doesn't end this line.
+    // Like Kafka's tool, print no line feed at the end.
     let mut out = io::stdout();
     write!(out, "Completed {action} operation. New expiry date : {}", date(expiry))?;
     Ok(out.flush()?)

@@ -125,7 +125,7 @@ async fn update(command: &str, options: &Options) -> Result<ExitCode> {
         .with_validate_only(dry_run);
     let mut brokers = Brokers::reach(&connection).await?;
     let response = brokers.call_any(&request).await?;
-    // From version 2 on, the response has one error for all features. Before, it has one for each.
+    // From version 2 on, the response has one error for all features. Older versions have one error per feature.
     let whole = refusal(
         "updating features",
         response.error_code,
@@ -200,7 +200,7 @@ fn outcome(command: &str, feature: &str, level: i16, dry_run: bool, error: Optio
     }
 }
 
-/// The number of a level, or the name of a `metadata.version` level.
+/// Formats a feature level: a name such as `3.3-IV3` for `metadata.version`, and the plain number for other features.
 fn level_name(feature: &str, level: i16) -> String {
     if feature != "metadata.version" {
         return level.to_string();

@@ -90,8 +90,9 @@ impl Consumers {
     }
 }
 
-/// Waits for reader threads to close, after they have read everything. A thread that doesn't stop causes a note, not a
-/// failure. Unanswered requests end at the socket timeout, so such a hang is librdkafka's fault, not the cluster's.
+/// Waits for reader threads to exit after they have read everything. A thread that hangs is noted in the history, but
+/// doesn't fail the run. Unanswered requests end at the socket timeout, so such a hang is librdkafka's fault, not the
+/// cluster's.
 pub(super) fn join_closing<T>(what: &str, threads: Vec<JoinHandle<T>>, recorder: &Recorder) -> Result<Vec<T>> {
     join(what, threads, |text| recorder.record(Event::Note { text }))
 }

@@ -27,7 +27,7 @@ use super::recorder::Recorder;
 const POLL: Duration = Duration::from_millis(50);
 /// The interval of a member's commits.
 const COMMIT_EVERY: Duration = Duration::from_millis(500);
-/// The time limit until a group has a coordinator. The first request may have to create `__consumer_offsets`.
+/// How long to wait for a group to get a coordinator. The first request may have to create `__consumer_offsets`.
 const COORDINATOR_WITHIN: Duration = Duration::from_secs(60);
 /// The time limit for an OffsetFetch request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -80,8 +80,8 @@ impl GroupMembers {
         })
     }
 
-    /// Stops members from leaving and rejoining their groups. A member that leaves before it gets partitions reads
-    /// nothing.
+    /// Stops members from leaving and rejoining their groups, so that the groups can catch up. A member that keeps
+    /// leaving before it is assigned partitions would never read anything.
     pub(super) fn settle(&self) {
         self.stay.store(true, Ordering::Relaxed);
     }
@@ -128,7 +128,8 @@ fn commit_beginnings(plan: &Plan) -> Result<()> {
     Ok(())
 }
 
-/// Adds the committed offsets of all groups to the history. An unavailable coordinator is no violation.
+/// Adds the committed offsets of all groups to the history. A group whose coordinator is unavailable is skipped,
+/// because that violates no guarantee.
 pub(super) fn note_committed(plan: &Plan, recorder: &Recorder) -> Result<()> {
     for group in 0..plan.groups {
         let consumer: BaseConsumer<Quiet> = plan.connection.create(&plan.consumer(&plan.group(group)), Quiet)?;
@@ -264,8 +265,8 @@ impl Consuming {
             }
             let polled = self.consumer.poll(POLL);
             let context = self.consumer.context();
-            // Uncommitted offsets of these partitions are dropped. Their new owner starts at the last committed
-            // offset.
+            // Drop the uncommitted offsets of partitions that were just assigned or revoked. Their new owner starts at
+            // the last committed offset.
             for partition in context.moved().drain(..) {
                 read.remove(&partition);
             }
@@ -283,7 +284,7 @@ impl Consuming {
                 context.runs().flush();
                 for (partition, offset) in std::mem::take(&mut read) {
                     if self.commit(partition, offset)? == CommitOutcome::NotAcked {
-                        // Keep the offset for the next commit. It is dropped if the partition is revoked first.
+                        // The commit wasn't acknowledged, so retry it next time, unless the partition is revoked first.
                         read.insert(partition, offset);
                     }
                 }
@@ -294,7 +295,8 @@ impl Consuming {
         Ok(())
     }
 
-    /// Commits an offset. A refusal is no violation: the group may rebalance, or its coordinator move.
+    /// Commits an offset. A refused commit violates no guarantee, because the group may be rebalancing or its
+    /// coordinator may have moved.
     fn commit(&self, partition: i32, offset: u64) -> Result<CommitOutcome> {
         let mut offsets = TopicPartitionList::new();
         let Identity {

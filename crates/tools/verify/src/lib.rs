@@ -1,8 +1,8 @@
 //! `klamm verify`: runs clients against a cluster, optionally with faults, and checks that no acknowledged record was
 //! lost.
 //!
-//! The crate `history` contains the rules. This crate contains the clients (librdkafka), the fault injection and the
-//! files.
+//! The crate `history` checks the guarantees against a history, which is the log of all events of a run. This crate
+//! contains the clients (librdkafka), the fault injection and the output files.
 //!
 //! * `producers`, `consumers`, `group_members`, `final_reader`: client threads. They send every operation to the
 //!   `recorder`.

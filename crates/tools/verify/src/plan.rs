@@ -45,7 +45,7 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    /// The properties of all clients. They detect changes of the metadata quickly.
+    /// The properties that all clients share. Short refresh intervals make the clients notice metadata changes quickly.
     fn client(&self) -> ClientConfig {
         let mut config = ClientConfig::new();
         config

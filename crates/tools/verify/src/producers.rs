@@ -1,6 +1,6 @@
 //! Idempotent producers with `acks=all`. They keep sending during faults.
 //!
-//! Each producer has another codec, linger time and batch size. Keys, partitions, record sizes and bursts are random.
+//! The producers differ in codec, linger time and batch size. Keys, partitions, record sizes and bursts are random.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -20,13 +20,13 @@ use rdkafka::producer::{BaseRecord, NoCustomPartitioner, Producer as _, Producer
 use super::plan::Plan;
 use super::recorder::Recorder;
 
-/// The limit of records of one producer that wait for an acknowledgement in one partition.
+/// The maximum number of unacknowledged records per producer and partition.
 const IN_FLIGHT: usize = 1_000;
 /// The limit of one producer's unacknowledged records in all partitions. It is just below librdkafka's queue size.
 const IN_FLIGHT_OF_ALL: usize = 90_000;
 /// The pause between two rounds of bursts.
 const PAUSE: Duration = Duration::from_millis(4);
-/// After a delay, a producer catches up on at most this much time, so that it doesn't send a flood of records.
+/// A delayed producer makes up for at most this much lost sending time, so that it doesn't send a flood of records.
 const BACKLOG: Duration = Duration::from_millis(100);
 /// The most records in a burst, which goes to one partition.
 const BURST_MAX: u32 = 50;
@@ -34,7 +34,7 @@ const BURST_MAX: u32 = 50;
 const UNLIMITED: f64 = 2_000.0;
 /// Acknowledgements within this time are combined into one event.
 const ONE_EVENT_US: u64 = 200;
-/// The time limit for a failed client to report its remaining records.
+/// How long to wait for the remaining delivery reports of a client that had a fatal error.
 const GIVE_UP_WITHIN: Duration = Duration::from_secs(10);
 
 /// The running producers.
@@ -150,7 +150,8 @@ impl Answers {
         self.write(before);
     }
 
-    /// Records a failure. With `is_refusal` the record isn't in the log, otherwise its outcome is unknown.
+    /// Records a failed write. If `is_refusal` is true, the record is certainly not in the log. Otherwise its outcome
+    /// is unknown.
     fn on_failed(&self, partition: u32, sequence: u64, error: &KafkaError, is_refusal: bool) {
         self.flush();
         let records = Records {
@@ -277,7 +278,8 @@ impl Sending {
         }
     }
 
-    /// Sends a burst to one partition. A partition at its limit is skipped, so that the others continue.
+    /// Sends `count` records to a random partition. If that partition has too many unacknowledged records, the burst is
+    /// skipped, so that it doesn't block the other partitions.
     fn burst(&mut self, count: u32) {
         let partition = self.random.random_range(0..self.plan.partitions);
         let Some(waiting) = self.answers.waiting(partition) else {
@@ -293,7 +295,7 @@ impl Sending {
         };
         let first = *next;
         *next += u64::from(count);
-        // The event must be in the history before any consumer can read the records.
+        // Record the `Sent` event first, so that it is in the history before any consumer can read the records.
         self.recorder.record(Event::Sent(Records {
             producer: self.number,
             partition,
@@ -340,7 +342,8 @@ impl Sending {
         }
     }
 
-    /// Replaces a client after a fatal error. librdkafka has failed its records, or is about to.
+    /// Replaces a client after a fatal error. librdkafka has reported the client's pending records as failed, or is
+    /// about to.
     fn replace_client(&mut self) -> Result<()> {
         let deadline = Instant::now() + GIVE_UP_WITHIN;
         while self.answers.all_waiting() > 0 && Instant::now() < deadline {

@@ -1,4 +1,5 @@
-//! A thread that gets all events. It writes the history, checks it during the run, and counts.
+//! The thread that receives all events of a run. It writes them to the history, checks them as they arrive, and updates
+//! the progress counters.
 //!
 //! The order of events matters. A record's `Sent` event is queued before the record is given to librdkafka, so the
 //! event of a read can't come first.
@@ -70,7 +71,7 @@ impl Counters {
     }
 }
 
-/// The state built from a history: the ledger checks the guarantees, and the timeline holds the figures over time.
+/// The state built from a history's events. `ledger` checks the guarantees, and `timeline` holds statistics over time.
 #[derive(Debug)]
 pub(super) struct Recorded {
     pub(super) ledger: Ledger,

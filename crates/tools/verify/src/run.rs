@@ -48,7 +48,7 @@ pub(super) struct Run<'a> {
 }
 
 impl Run<'_> {
-    /// Runs until the end. `injector` starts the fault injection, if any.
+    /// Runs the clients until an end condition is met. `injector` starts the fault injection, if any.
     pub(super) fn run(
         &self,
         progress: &mut Progress,

@@ -16,7 +16,7 @@ pub(super) const SUMMARY_FILE: &str = "summary.json";
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Summary {
-    /// Whether all promises were kept and at least one record was acknowledged.
+    /// Whether all checked guarantees held and at least one record was acknowledged.
     pub(super) passed: bool,
     pub(super) verdict: String,
     /// The settings of the run. They are missing for a stored history.
@@ -57,7 +57,7 @@ pub(super) struct RunSettings {
     pub(super) version: &'static str,
 }
 
-/// The result for one promise.
+/// The result of checking one guarantee.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct PropertySummary {
@@ -155,7 +155,7 @@ impl Summary {
         (summary, timeline)
     }
 
-    /// Adds a failure that isn't part of the history.
+    /// Marks the run as failed for a reason that the history doesn't show, and adds `why` to the verdict.
     pub(super) fn fail(&mut self, why: &str) {
         self.passed = false;
         self.verdict = format!("FAILED: {why}; {}", self.verdict);

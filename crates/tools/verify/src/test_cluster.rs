@@ -12,7 +12,7 @@ use processes::{LocalCluster, NodeProcess};
 
 use crate::chaos::Network;
 
-/// The start of the names of a run's groups, transactional ids and own topics.
+/// The name prefix of the groups, transactional ids and topics that a run creates.
 const PREFIX: &str = "klamm-verify-";
 
 /// The test cluster and its network, if this command has started them.
@@ -24,7 +24,8 @@ pub(super) struct TestCluster {
 }
 
 impl TestCluster {
-    /// The connection to the test cluster, as `user` if it is secured. Without a test cluster, it is the given one.
+    /// Returns a connection to the test cluster, which logs in as `user` if the cluster is secured. Returns `given` if
+    /// there is no test cluster.
     pub(super) fn connection(&self, given: &Connection, user: &str) -> Result<Connection> {
         let Some(cluster) = &self.cluster else {
             return Ok(given.clone());
@@ -36,7 +37,8 @@ impl TestCluster {
         }
     }
 
-    /// Creates the ACLs for the clients of a secured test cluster. They aren't super users, so lost ACLs fail the run.
+    /// Creates the ACLs for the clients of a secured test cluster. The clients aren't super users, so the run fails if
+    /// the cluster loses these ACLs.
     pub(super) fn allow_clients(&self, admin: &Connection, topic: &str) -> Result<()> {
         if self.security.is_none() {
             return Ok(());

@@ -163,7 +163,7 @@ impl ChaosArgs {
 }
 
 impl VerifyArgs {
-    /// Runs the command. It returns an error if a promise was broken.
+    /// Runs the command. Returns an error if the cluster violated a guarantee.
     pub fn run(self) -> Result<()> {
         if let Some(path) = &self.check {
             let (summary, timeline) = Summary::of(stored::read(path)?, None);
@@ -249,7 +249,7 @@ impl VerifyArgs {
         self.print(&summary)
     }
 
-    /// Prints the result. The exit code is the verdict.
+    /// Prints the summary. Returns an error if the run failed, so that the exit code shows the verdict.
     fn print(&self, summary: &Summary) -> Result<()> {
         self.output.write(summary, Summary::render)?;
         if summary.passed {
@@ -268,8 +268,8 @@ impl VerifyArgs {
         removed.with_context(|| format!("can't remove {}", scratch.display()))
     }
 
-    /// Whether acknowledgements must wait for syncs. After a power cut of all nodes, only synced records remain. A
-    /// user's `flush.messages` has priority.
+    /// Whether acknowledgements must wait for disk syncs, because only synced records survive a power cut of all nodes.
+    /// Returns false if the user has set `flush.messages`.
     fn needs_synced_acknowledgements(&self) -> bool {
         let says = self.topic_config.iter().any(|(name, _)| name == TOPIC_FLUSH);
         self.chaos.chaos.contains(&FaultKind::PowerAll) && !says
@@ -429,7 +429,7 @@ impl VerifyArgs {
         }))
     }
 
-    /// Deletes the topic and data after success. Otherwise they are kept for an analysis.
+    /// Deletes the topic and the data after a successful run. After a failure, they are kept for debugging.
     fn clean_up(&self, own: &TestCluster, runner: &Run<'_>, summary: &Summary, progress: &mut Progress) -> Result<()> {
         if let Some(cluster) = &own.cluster {
             let mut cluster = lock(cluster);
@@ -468,8 +468,8 @@ fn write_files(out: &Path, summary: &Summary, timeline: &Timeline) -> Result<()>
     write_report(&out.join(REPORT_FILE), summary, timeline)
 }
 
-/// Starts the list of this run's mounts, processes and networks, for cleaning up. If that fails, the run continues with
-/// a warning.
+/// Starts recording this run's mounts, processes and networks, so that the next run can remove them if this one is
+/// killed. If recording can't start, the run continues with a warning.
 fn begin_trail() -> Trail {
     Trail::begin().unwrap_or_else(|error| {
         note(&format!(

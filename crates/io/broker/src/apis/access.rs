@@ -36,10 +36,10 @@ impl<'a> RequestAccess<'a> {
         }
     }
 
-    /// Checks an operation on a resource that the request names. The audit log shows a refusal.
+    /// Checks an operation on a resource that the request names. A refusal is written to the audit log.
     ///
     /// # Errors
-    /// The client may not perform it. The code depends on the resource's type.
+    /// The client may not perform the operation. The error code depends on the resource's type.
     pub(crate) fn check(&self, operation: Operation, resource: Resource<'_>) -> Result<(), ErrorCode> {
         if self.permits(Action { operation, resource }, Purpose::Named) {
             Ok(())
@@ -48,7 +48,8 @@ impl<'a> RequestAccess<'a> {
         }
     }
 
-    /// Whether the response may list a resource that the request didn't name. Omitting it doesn't count as a refusal.
+    /// Whether the response may list a resource that the request didn't name. A `false` here isn't logged or counted as
+    /// a refusal.
     pub(crate) fn may_see(&self, operation: Operation, resource: Resource<'_>) -> bool {
         self.permits(Action { operation, resource }, Purpose::Filter)
     }

@@ -49,7 +49,7 @@ fn for_each<T: Request + Encodable>(lone: &LoneBroker, runtime: &tokio::runtime:
 fn produce(records: usize) -> ProduceRequest {
     let mut batch = BatchBuilder::new();
     for _ in 0..records {
-        // The present time, because the topic refuses timestamps that are too old or too new.
+        // Uses the current time, because the topic refuses timestamps that are too old or too new.
         let now = TimestampMs(std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as i64);
         batch.append(NewRecord::new(now, Vec::new(), vec![7; 100]));
     }

@@ -1,4 +1,4 @@
-//! Logs the authorizer's verdicts, with the target and in the form of Kafka's audit log.
+//! Logs the authorizer's verdicts, with the logger name and the line format of Kafka's audit log.
 //!
 //! Refusals are logged at INFO, granted requests at DEBUG, and the checks that filter a list at TRACE. Clients control
 //! the names in a line and the number of refusals. So names are shortened and escaped, and the number of lines per
@@ -15,7 +15,7 @@ use super::table::api_name;
 use crate::broker_shared::BrokerShared;
 
 const TARGET: &str = "kafka.authorizer.logger";
-/// The most refusals that are logged in a second. The metric counts all.
+/// Maximum number of refusals that are logged per second. The metric still counts every refusal.
 const LINES_MAX: usize = 1_000;
 
 /// Why a permission is checked.

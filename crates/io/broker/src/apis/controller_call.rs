@@ -1,5 +1,5 @@
-//! Sends a client's request to the active controller. Handles its timeout and its errors, and waits until this broker has applied
-//! the change.
+//! Sends a client's request to the active controller. Handles its timeout and its errors, and waits until this broker
+//! has applied the change.
 
 use std::time::Duration;
 
@@ -15,7 +15,8 @@ use super::exchange::CONTROLLER_WAIT_MAX;
 use crate::context::{BrokerContext, ClientConnection};
 use crate::metadata::ControllerError;
 
-/// Minimum wait for the controller. With less time than an election takes, a client would never get an answer.
+/// Minimum wait for the controller, even if the client's timeout is shorter. A shorter wait could end before a
+/// controller election does.
 const WAIT_MIN: Duration = Duration::from_secs(1);
 /// The timeout for requests that have no timeout field: half of the clients' default `request.timeout.ms`.
 pub(super) const DEFAULT_TIMEOUT_MS: i32 = 15_000;
@@ -62,8 +63,9 @@ pub(super) async fn ask_controller(
         .map(|(answer, _)| answer)
 }
 
-/// As [`ask_controller`], charged to the client's quota for topic changes (KIP-599). Also returns the throttle time in
-/// milliseconds, after throttling the connection. From version `strict_since` on, requests above the quota are refused.
+/// Like [`ask_controller`], but also charges the client's controller mutation quota (KIP-599), and throttles the
+/// connection. Returns the throttle time in milliseconds, too. From API version `strict_since` on, requests above the
+/// quota are refused.
 ///
 /// # Errors
 /// As [`ask_controller`].
@@ -101,7 +103,8 @@ fn wait(timeout_ms: i32) -> Duration {
     super::exchange::timeout(timeout_ms).clamp(WAIT_MIN, CONTROLLER_WAIT_MAX)
 }
 
-/// Sends a client's request to the active controller. Returns the response and the client's throttle time in milliseconds.
+/// Sends a client's request to the active controller. Returns the response and the client's throttle time in
+/// milliseconds.
 ///
 /// # Errors
 /// The whole request is refused, or no response came within `wait`.

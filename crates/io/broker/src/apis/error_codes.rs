@@ -34,7 +34,7 @@ impl KafkaError for AdmissionRefusal {
         match self {
             Self::Epoch(mismatch) => mismatch.code(),
             Self::NotEnoughReplicas { .. } => ErrorCode::NotEnoughReplicas,
-            // The only error after which every client sends its batches again in their original order.
+            // This is the only error code after which every client resends its batches in their original order.
             Self::MayOvertake(_) => ErrorCode::NotLeaderOrFollower,
             Self::Sequence(error) => error.code(),
         }
@@ -57,7 +57,8 @@ impl KafkaError for BatchError {
     fn code(&self) -> ErrorCode {
         match self {
             Self::InvalidBatchLength(_) | Self::CrcMismatch { .. } => ErrorCode::CorruptMessage,
-            // Kafka reports an unknown newer format as corruption. It doesn't recognize a truncated batch as a batch.
+            // Kafka reports an unknown newer format as CORRUPT_MESSAGE. A truncated batch gets INVALID_RECORD below,
+            // because Kafka doesn't recognize it as a batch.
             Self::UnsupportedMagic(magic) if !(0..2).contains(magic) => ErrorCode::CorruptMessage,
             Self::Truncated { .. }
             | Self::UnsupportedMagic(_)

@@ -1,5 +1,5 @@
-//! A single broker for tests of the APIs, with real logs in a temporary directory, no controller, and metadata from the
-//! test.
+//! A single broker for API tests. It has real logs in a temporary directory and no controller. The test supplies the
+//! metadata.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -244,7 +244,8 @@ impl NewUuid for Counter {
     }
 }
 
-/// A network that reaches no node. With a publisher, it decides controller requests on this broker's own image.
+/// A network that reaches no node. If it is given a publisher, it acts as the controller and decides requests from this
+/// broker's own metadata.
 #[derive(Debug)]
 pub(super) struct NoNetwork(pub(super) Option<Arc<MetadataPublisher>>);
 

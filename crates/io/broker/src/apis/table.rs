@@ -1,6 +1,6 @@
 //! The list of all supported APIs. ApiVersions derives from it, so every advertised API has a handler.
 //!
-//! TABLE-1: sorted by key, each key once, each key known to `wire`.
+//! TABLE-1: the table is sorted by API key and has no duplicates. The crate `wire` knows every key in it.
 
 use std::sync::Arc;
 

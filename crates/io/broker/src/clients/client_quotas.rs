@@ -1,7 +1,7 @@
 //! Client quotas (KIP-13, KIP-124, KIP-612): measures what clients use, and computes their throttle time.
 //!
-//! The response goes out at once and contains the throttle time. Until it is over, the broker reads nothing from the connection
-//! (KIP-219). Each broker measures by itself, as in Kafka.
+//! A throttled client gets its response at once, with the throttle time in it. The broker then reads nothing from the
+//! connection for that time (KIP-219). Each broker measures usage independently, as in Kafka.
 
 use std::hash::{BuildHasher as _, RandomState};
 use std::net::IpAddr;
@@ -74,13 +74,13 @@ pub(crate) struct Charge {
 }
 
 impl Charge {
-    /// Whether the client has used nothing else recently. Then a request above the quota would exceed it after any
-    /// wait.
+    /// Whether this is the client's only recent use of the quota. If so, waiting wouldn't help, because the request
+    /// exceeds the quota by itself.
     pub(crate) fn is_alone(&self) -> bool {
         self.is_alone
     }
 
-    /// The throttle time, as in responses.
+    /// The throttle time in milliseconds, for the response's `throttle_time_ms`.
     pub(crate) fn throttle_time_ms(&self) -> i32 {
         i32::try_from(self.wait_ms).unwrap_or(i32::MAX)
     }
@@ -159,7 +159,7 @@ impl ClientQuotas {
             && applicable(image, QuotaKind::Request.key(), client.user, client.client_id).is_some()
     }
 
-    /// Records a request's thread time, and returns the throttle time: at most one window, as in Kafka.
+    /// Records a request's thread time, and returns the throttle time. As in Kafka, that is at most one quota window.
     pub(crate) fn charge_time(
         &self,
         image: &MetadataImage,
@@ -180,7 +180,8 @@ impl ClientQuotas {
     /// Records a new connection from an address.
     ///
     /// # Errors
-    /// The address opens too many connections. The connection is closed after the returned time, at most one window as in Kafka.
+    /// The address exceeds its connection rate. The caller closes the connection after the returned delay, which is at
+    /// most one quota window, as in Kafka.
     pub(crate) fn admit(&self, image: &MetadataImage, address: IpAddr, now: TimestampMs) -> Result<(), Duration> {
         if !image.has_client_quotas() {
             return Ok(());
@@ -210,8 +211,8 @@ impl ClientQuotas {
         Err(self.at_most_a_window(wait_ms))
     }
 
-    /// Records a new connection on a listener, or on all of them together. Returns the delay by `max.connection.creation.rate`, at
-    /// most one window as in Kafka.
+    /// Records a new connection for one listener, or for the whole broker if `listener` is `None`. Returns the delay
+    /// that `max.connection.creation.rate` requires. As in Kafka, that is at most one quota window.
     pub(crate) fn accept(&self, listener: Option<&str>, limit: f64, now: TimestampMs) -> Duration {
         let key = RateKey::Accepted(listener.map(|name| self.hasher.hash_one(name)));
         let (wait_ms, _) = self.record(key, 1.0, limit, now);
@@ -234,7 +235,7 @@ impl ClientQuotas {
         Duration::from_millis(u64::try_from(wait_ms).unwrap_or(0))
     }
 
-    /// Removes a recorded use, because the records weren't sent.
+    /// Refunds a charge to the client's quota. Fetch uses this if it throttles the client and sends no records.
     pub(crate) fn take_back(&self, charge: &Charge) {
         if let Some(rate) = self.rates.lock().get_mut(&charge.key) {
             rate.take_back(charge.used);

@@ -1,4 +1,5 @@
-//! Metrics that clients push (KIP-714). The last push of each client appears in `/metrics`, beside the broker's own metrics.
+//! Metrics that clients push (KIP-714). The last push of each client appears in `/metrics`, beside the broker's own
+//! metrics.
 //!
 //! Kafka passes the pushes to a plugin instead.
 
@@ -22,10 +23,10 @@ use crate::blocking::BlockingPool;
 
 /// Maximum decompressed bytes of a push. Parsing may need thirty times as much memory for a moment.
 const PUSH_BYTES_MAX: usize = 2 << 20;
-/// The help text of every metric, because clients send only names.
+/// The Prometheus help text for all pushed metrics. Clients send no help text of their own.
 const HELP: &str = "Pushed by a client";
 
-/// The clients that push to this broker.
+/// The clients that push metrics to this broker, with their subscriptions and latest values.
 #[derive(Debug)]
 pub struct ClientTelemetry {
     max_bytes: usize,
@@ -56,7 +57,7 @@ impl ClientTelemetry {
         })
     }
 
-    /// `telemetry.max.bytes`, as in responses.
+    /// `telemetry.max.bytes`, converted for the GetTelemetrySubscriptions response.
     pub(crate) fn max_bytes(&self) -> i32 {
         i32::try_from(self.max_bytes).unwrap_or(i32::MAX)
     }
@@ -64,7 +65,7 @@ impl ClientTelemetry {
     /// Returns the metrics that a client should push (GetTelemetrySubscriptions).
     ///
     /// # Errors
-    /// The client asks too early.
+    /// The client has repeated the request too early.
     pub(crate) fn ask(
         &self,
         image: &MetadataImage,
@@ -76,10 +77,10 @@ impl ClientTelemetry {
         state.instances.get_subscription(self.clock.now(), instance_id, client)
     }
 
-    /// Takes a client's push (PushTelemetry).
+    /// Validates and stores the metrics that a client pushes (PushTelemetry).
     ///
     /// # Errors
-    /// The same as in Kafka. An unreadable payload is INVALID_RECORD, after which clients stop pushing.
+    /// The error codes are Kafka's. An unreadable payload gets INVALID_RECORD, after which clients stop pushing.
     pub(crate) async fn push(
         &self,
         image: &MetadataImage,

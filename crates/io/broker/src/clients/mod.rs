@@ -1,4 +1,5 @@
-//! What the broker keeps about its clients: how much of their quotas they have used, and the metrics that they push (KIP-714).
+//! What the broker keeps about its clients: how much of their quotas they have used, and the metrics that they push
+//! (KIP-714).
 
 mod client_quotas;
 mod client_telemetry;

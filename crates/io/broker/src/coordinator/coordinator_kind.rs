@@ -1,4 +1,4 @@
-//! The properties of one kind of coordinator, which the runtime needs.
+//! The trait through which the coordinator runtime runs both the group coordinator and the transaction coordinator.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -17,7 +17,7 @@ pub(super) trait CoordinatorKind: Debug + Send + Sync + 'static {
     /// The topic that holds the coordinator's records.
     const TOPIC: &'static str;
 
-    /// An empty shard, to be loaded. `leader_epoch` is the coordinator epoch that it decides in.
+    /// Creates an empty shard, into which the log is then replayed. `leader_epoch` becomes its coordinator epoch.
     fn new_shard(&self, leader_epoch: LeaderEpoch) -> Self::Shard;
 
     /// The part of the metadata that shards see.

@@ -1,4 +1,5 @@
-//! Runs the shards of one kind of coordinator that this broker leads, and passes requests to them.
+//! Runs one shard for each partition of a coordinator's topic that this broker leads, and routes requests to the
+//! shards.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -64,8 +65,8 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
     /// Sends a request to the shard of one partition and waits for its response.
     ///
     /// # Errors
-    /// NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS or COORDINATOR_NOT_AVAILABLE. Clients retry after each, or look for
-    /// the coordinator again.
+    /// NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS or COORDINATOR_NOT_AVAILABLE. Clients retry after each, or look
+    /// for the coordinator again.
     pub(super) async fn ask(
         &self,
         partition: PartitionIndex,
@@ -74,7 +75,8 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
         self.ask_to_write(partition, request, Write::Records).await
     }
 
-    /// As [`Self::ask`], also for a request that belongs to a producer's transaction.
+    /// Like [`Self::ask`], but `write` can put the records into a producer's transaction, or append a transaction
+    /// marker.
     pub(super) async fn ask_to_write(
         &self,
         partition: PartitionIndex,
@@ -86,13 +88,13 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
         handle.ask(request, write, self.kind.commit_timeout()).await
     }
 
-    /// The partition of a shard that is led here.
+    /// The local replica of `partition`, if this broker runs that partition's shard.
     pub(super) fn led_partition(&self, partition: PartitionIndex) -> Option<Arc<Partition>> {
         let topic_id = self.shards.read().get(&partition)?.topic_id;
         self.replicas.partition(TopicIdPartition { topic_id, partition })
     }
 
-    /// Sends a request to every shard led here.
+    /// Sends a request to every shard on this broker.
     pub(super) async fn ask_all(&self, request: Request<Kind>) -> Vec<Result<Response<Kind>, ErrorCode>>
     where
         Request<Kind>: Clone,
@@ -105,7 +107,7 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
         futures::future::join_all(asked).await
     }
 
-    /// Starts and ends shards when the leaders of the coordinator's topic have changed.
+    /// Starts and stops shards when the partitions of the coordinator's topic change leaders.
     pub(super) fn on_image(&self, image: &MetadataImage, delta: &ImageDelta) {
         let topic_id = image.topic(Kind::TOPIC).map(|topic| topic.id);
         let is_deleted = delta.topics_deleted.values().any(|name| name.as_str() == Kind::TOPIC);

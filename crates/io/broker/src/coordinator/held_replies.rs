@@ -16,7 +16,7 @@ struct Held<Response> {
     reply: Reply<Response>,
 }
 
-/// The replies of one leadership, in the order in which they were decided.
+/// The replies that wait for a commit in the current leader epoch, oldest first.
 #[derive(Debug)]
 pub(super) struct HeldReplies<Response> {
     queue: VecDeque<Held<Response>>,
@@ -40,7 +40,7 @@ impl<Response> HeldReplies<Response> {
         self.queue.push_back(Held { needs, deadline, reply });
     }
 
-    /// Takes the next reply that `high_watermark` releases.
+    /// Removes and returns the oldest reply, if its records are below `high_watermark`.
     pub(super) fn take_committed(&mut self, high_watermark: Offset) -> Option<Reply<Response>> {
         self.queue
             .pop_front_if(|held| held.needs <= high_watermark)
@@ -54,7 +54,7 @@ impl<Response> HeldReplies<Response> {
             .map(|held| held.reply)
     }
 
-    /// Takes all replies: the leadership is over.
+    /// Removes and returns all replies. Called when this broker stops leading the partition.
     pub(super) fn take_all(&mut self) -> impl Iterator<Item = Reply<Response>> {
         std::mem::take(&mut self.queue).into_iter().map(|held| held.reply)
     }

@@ -1,4 +1,4 @@
-//! The metadata image that shards decide on.
+//! The cluster metadata that the coordinators' shards use to decide requests.
 
 use std::fmt::Debug;
 use std::sync::Arc;

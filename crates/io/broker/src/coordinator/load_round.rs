@@ -1,4 +1,5 @@
-//! One log line for all shards that begin to load together. A broker may begin to lead fifty at once.
+//! Writes one log line for all coordinator shards that start loading together. A broker may become the leader of fifty
+//! such partitions at once.
 
 use parking_lot::Mutex;
 use tokio::time::Instant;

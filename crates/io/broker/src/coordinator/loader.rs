@@ -1,8 +1,8 @@
 //! Loading a shard: replaying its log.
 //!
-//! LOAD-1: a shard replays every record up to the log end offset at the start of the leadership, each after it is committed.
-//! The uncommitted tail may hold a record that the previous leader has already confirmed to a client. Afterwards only the
-//! shard's task writes to the log, so that no record is missed in between.
+//! LOAD-1: a shard replays the log up to the end offset that it had when this broker became leader. It waits for each
+//! record to be committed. It can't stop at the high watermark, because the previous leader may have acknowledged later
+//! records to a client. From then on only the shard's task appends to the log, so the shard misses no record.
 
 use coordinator::CoordinatorShard;
 use records::{Tail, batches};
@@ -30,7 +30,7 @@ pub(super) enum LoadError {
 /// Replays the whole log into an empty shard, and returns the number of records.
 ///
 /// # Errors
-/// The shard is incomplete and must be dropped.
+/// The leadership has ended, or the log is unreadable. The shard is then incomplete and must be dropped.
 pub(super) async fn load(log: &dyn ShardLog, shard: &mut impl CoordinatorShard) -> Result<u64, LoadError> {
     let first = log.offsets().ok_or(LoadError::LeadershipOver)?;
     let end = first.log_end_offset;

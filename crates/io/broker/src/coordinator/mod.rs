@@ -10,9 +10,9 @@
 //! - CO-3: every request gets one response: its own, COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE at its
 //!   deadline, or NOT_COORDINATOR when the leadership is over.
 //!
-//! The decisions are those of `logic/coordinator`. A further kind of coordinator implements `CoordinatorKind` in a
-//! folder of its own, as `group` does, and registers its `CoordinatorRuntime` for metadata images.
-//! A further group API needs no change here: `logic/coordinator/src/group/operations.rs` says what it needs.
+//! The crate `logic/coordinator` decides the requests. To add a kind of coordinator, implement `CoordinatorKind` in a
+//! new folder, as `group` does, and pass metadata images to its `CoordinatorRuntime`. A new group API needs no change
+//! here. See `logic/coordinator/src/group/operations.rs` for the steps.
 
 mod coordinator_kind;
 mod coordinator_runtime;

@@ -14,7 +14,8 @@ use crate::apis::KafkaError;
 use crate::blocking::BlockingPool;
 use crate::partition::{AppendError, Appended, Partition, ReadWaiter};
 
-/// Bytes of one read while a shard loads. This needs few disk accesses, and little memory compared to the shard.
+/// Size of one read while a shard loads. It is large enough to need few disk accesses, and small compared to the
+/// shard's own memory.
 const LOAD_CHUNK_BYTES: usize = 4 << 20;
 
 /// A partition in one leader epoch.
@@ -24,8 +25,8 @@ pub(super) struct PartitionLog {
     leader_epoch: LeaderEpoch,
     pool: BlockingPool,
     waiter: ReadWaiter,
-    /// Whether the waiter is registered with the partition. It stays set after a wake-up, until [`ShardLog::woken`]
-    /// sees that.
+    /// Whether `waiter` is registered with the partition. [`ShardLog::woken`] clears the flag when it receives the
+    /// wake-up.
     armed: AtomicBool,
 }
 

@@ -1,5 +1,5 @@
-//! A shard's clock: the wall clock at the start of the shard, plus monotonic time since. With the plain wall clock, a
-//! jump forward would expire every member's session at once.
+//! A shard's clock: the wall clock time when the shard started, plus the monotonic time since then. If shards read the
+//! wall clock directly, a forward jump would expire every member's session at once.
 
 use std::time::Duration;
 

@@ -15,9 +15,9 @@ use super::shard_log::InTransaction;
 /// The phase of a shard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// Its log is being replayed.
+    /// The shard's log is being replayed.
     Loading,
-    /// It decides requests.
+    /// The shard is loaded and serves requests.
     Active,
     /// This broker no longer leads the shard's partition.
     Over,
@@ -124,7 +124,8 @@ impl<Kind: CoordinatorKind> ShardHandle<Kind> {
             Err(SendTimeoutError::Timeout(_)) => return Err(ErrorCode::CoordinatorNotAvailable),
             Err(SendTimeoutError::Closed(_)) => return Err(ErrorCode::NotCoordinator),
         }
-        // The response may take as long as a rebalance, and this handle must not keep the task alive.
+        // Drops the handle before waiting. The response may take as long as a rebalance, and the handle would keep the
+        // shard's task alive meanwhile.
         drop(self);
         responded.await.map_err(|_| ErrorCode::NotCoordinator)
     }

@@ -62,6 +62,7 @@ pub(crate) trait ShardLog: Debug + Send + Sync + 'static {
     /// Starts to watch the high watermark and the replica's role. A later change wakes [`ShardLog::woken`].
     fn arm(&self);
 
-    /// Waits for a change since [`ShardLog::arm`]. It may wake spuriously. Dropping the future loses no change.
+    /// Waits for a change since [`ShardLog::arm`]. It may wake spuriously. If the future is dropped, the next call
+    /// still sees the change.
     fn woken(&self) -> BoxFuture<'_, ()>;
 }

@@ -11,7 +11,7 @@ use prometheus_client::metrics::histogram::Histogram;
 pub(super) struct LoadMetrics {
     /// Shards that are being loaded.
     pub(super) loading: Gauge,
-    /// Seconds that loading a shard took.
+    /// Seconds to load a shard.
     pub(super) load_seconds: Histogram,
     /// Records that were replayed for loading.
     pub(super) loaded_records: Counter,

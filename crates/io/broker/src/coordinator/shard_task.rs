@@ -1,7 +1,7 @@
 //! The task that owns one shard. It waits for one event at a time, then applies it without waiting.
 //!
-//! `CoordinatorRuntime` starts it when this broker begins to lead the partition. It ends by itself when the log says that
-//! the leadership is over, or when its handle is dropped.
+//! `CoordinatorRuntime` starts the task when this broker becomes the partition's leader. The task ends when the broker
+//! loses the leadership, or when the task's handle is dropped.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -27,9 +27,9 @@ use super::shard_metrics::ShardMetrics;
 const QUEUED_OPERATIONS: usize = 1_024;
 /// Maximum requests that a shard handles before it reads the high watermark again.
 const OPERATIONS_PER_STEP: usize = 64;
-/// Tombstones in one batch. Each has about 100 bytes, so that the batch stays far below any limit.
+/// Maximum tombstones in one batch. Each has about 100 bytes, so the batch stays far below any size limit.
 const TOMBSTONES_PER_BATCH: usize = 4_000;
-/// Pause before loading again after an unreadable log.
+/// Pause before the shard retries loading, after its log couldn't be read.
 const RELOAD_PAUSE: Duration = Duration::from_secs(1);
 /// Pause between two attempts to remove the records about deleted topics.
 const REMOVAL_PAUSE: Duration = Duration::from_secs(1);
@@ -55,7 +55,8 @@ pub(super) struct ShardTask<Kind: CoordinatorKind> {
     /// When to retry removing the records about deleted topics, if the log refused the last attempt.
     removal_at: Option<Instant>,
     metrics: ShardMetrics,
-    /// The shards that began to load together with this one. Dropped when this shard is loaded.
+    /// Load totals for one log line, shared with the shards that started loading at the same time. Dropped when this
+    /// shard is loaded.
     round: Option<Arc<LoadRound>>,
 }
 
@@ -99,7 +100,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         self
     }
 
-    /// Loads the shard, serves requests, and ends with the leadership.
+    /// Loads the shard, then serves requests until this broker stops leading the partition.
     pub(super) async fn run(mut self) {
         if self.load().await {
             self.state.set(Phase::Active);
@@ -108,7 +109,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         self.unload();
     }
 
-    /// Returns whether the shard is loaded. If not, its leadership is over.
+    /// Loads the shard, and retries while its log is unreadable. Returns false if the leadership ends first.
     async fn load(&mut self) -> bool {
         let began = Instant::now();
         loop {
@@ -197,7 +198,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
 
     fn decide(&mut self, operation: Operation<Kind>) {
         if operation.response.is_closed() {
-            // The client is gone or gave up before its request was begun.
+            // The client has disconnected or given up while the request was queued.
             return;
         }
         let token = ReplyToken(self.next_token);
@@ -213,7 +214,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
     }
 
     /// Removes the shard's records about deleted topics. If the append is refused, the removal is retried before any
-    /// other record is written. Otherwise it could remove records about a new topic of the same name.
+    /// other record is written. A later retry could remove the records of a new topic with the same name.
     fn remove_deleted_topics(&mut self) {
         self.removal_at = None;
         let topics = std::mem::take(&mut *self.state.deleted_topics.lock());

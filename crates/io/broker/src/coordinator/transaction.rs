@@ -117,7 +117,7 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Decides a producer's operation.
+    /// Passes a producer's operation to the shard of its transactional id, and returns the shard's response.
     pub(crate) async fn decide(
         &self,
         transactional_id: &str,
@@ -169,7 +169,7 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Asks every shard led here for its transactional ids.
+    /// Lists the transactional ids of every shard on this broker.
     pub(crate) async fn list(&self, filters: ListTransactions) -> Vec<Result<TransactionResponse, ErrorCode>> {
         let answers = self.runtime.ask_all(TransactionRequest::List(filters)).await;
         answers

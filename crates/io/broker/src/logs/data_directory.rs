@@ -16,22 +16,22 @@ use types::{
 use super::unopened::UnopenedLog;
 use super::{FoundLog, LogManagerError, on_threads};
 
-/// The directory of the metadata log, beside those of the partitions as in Kafka.
+/// The topic name of the metadata log. As in Kafka, its directory sits next to the partition directories.
 const METADATA_TOPIC: &str = "__cluster_metadata";
 
 /// One data directory, online or offline.
 #[derive(Debug)]
 pub(crate) struct DataDirectory {
-    /// Its health.
+    /// Whether the directory is online, full or offline.
     pub(crate) health: Arc<DirectoryHealth>,
-    /// The opened directory, or `None` if it was offline at the start.
+    /// The opened directory, or `None` if it was offline at startup.
     pub(crate) open: Option<OpenDirectory>,
 }
 
 /// An online directory.
 #[derive(Debug)]
 pub(crate) struct OpenDirectory {
-    /// Its files.
+    /// Access to the directory's files.
     pub(crate) directory: LogDirectory,
     /// The directory id from `meta.properties`.
     pub(crate) id: DirectoryId,
@@ -42,7 +42,7 @@ pub(crate) struct OpenDirectory {
 /// Why a directory can't be opened.
 #[derive(Debug)]
 pub(crate) enum UseError {
-    /// The directory belongs to another node or process. The start fails, because only the operator can correct this.
+    /// The directory belongs to another node or process. Startup fails, because only the operator can correct this.
     Foreign(LogManagerError),
     /// The directory is unreadable or invalid. The broker starts with the other directories.
     Broken(DirectoryError),
@@ -98,11 +98,11 @@ impl DataDirectory {
     }
 }
 
-/// The contents of one directory at the start.
+/// The logs that were found in one data directory at startup.
 #[derive(Debug, Default)]
 pub(crate) struct LoadedDirectory {
     pub(crate) logs: HashMap<TopicIdPartition, FoundLog>,
-    /// Whether writes that weren't synced before the last stop may be lost.
+    /// Whether the last shutdown may have lost writes that weren't synced.
     pub(crate) synced_only: bool,
     pub(crate) unclean_partitions: Vec<TopicIdPartition>,
     /// Logs that couldn't be opened because the directory is full.
@@ -128,8 +128,8 @@ struct Checkpoints {
     cleaned: HashMap<TopicPartition, Offset>,
 }
 
-/// Opens a directory's logs on `threads` threads and finds out whether the last shutdown was clean (UNCLEAN-1). Works on a full
-/// disk, too.
+/// Opens a directory's logs on `threads` threads, and finds out whether the last shutdown was clean (UNCLEAN-1). This
+/// also works on a full disk.
 ///
 /// # Errors
 /// A disk error.
@@ -219,7 +219,7 @@ struct OpenedPlace {
     log: Option<Log>,
 }
 
-/// Opens one partition's log; `None` if it must not be served.
+/// Opens one partition's log. Returns `None` if the log has no topic id, or has moved to another data directory.
 fn open_place(
     directory: &LogDirectory,
     place: &PartitionDirectory,

@@ -1,4 +1,4 @@
-//! Opens all logs at the start, each directory on its own threads.
+//! Opens all logs at startup. Each data directory gets its own threads.
 
 use std::convert::Infallible;
 
@@ -22,7 +22,8 @@ impl FoundLogs {
 }
 
 impl LogManager {
-    /// Opens every log, recovers the unclean ones, and finds out what the last shutdown lost (UNCLEAN-1). Blocks on the disk.
+    /// Opens every log, recovers the unclean ones, and finds out what the last shutdown lost (UNCLEAN-1). Blocks on the
+    /// disk.
     ///
     /// Topic settings arrive later with the metadata. Until then the logs delete nothing.
     ///
@@ -67,7 +68,7 @@ impl LogManager {
             }
             Ok(())
         })?;
-        // Directories that store different broker epochs show that one was swapped or restored from a backup.
+        // If the directories store different broker epochs, one of them was swapped or restored from a backup.
         found.unclean |= epochs.windows(2).any(|pair| pair.first() != pair.last());
         found.previous_epoch = epochs
             .first()

@@ -1,9 +1,9 @@
 //! A broker's data directories: which logs they hold, and whether the last shutdown was clean.
 //!
-//! UNCLEAN-1: each directory stores its *incarnation*, the machine's boot id and the broker epoch. It is written after the
-//! controller has committed the registration. If the boot id differs at the next start and the clean-shutdown marker is
-//! missing, the machine went down and unsynced writes are lost. Then all partitions of the directory count as unclean.
-//! A log that ends below its checkpointed high watermark is unclean in any case.
+//! UNCLEAN-1: each directory stores its *incarnation*, the machine's boot id and the broker epoch. It is written after
+//! the controller has committed the registration. If the boot id differs at the next start and the clean-shutdown
+//! marker is missing, the machine went down and unsynced writes are lost. Then all partitions of the directory count as
+//! unclean. A log that ends below its checkpointed high watermark is unclean in any case.
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
@@ -28,7 +28,7 @@ use super::unopened::UnopenedLog;
 /// A directory goes offline when a write or sync hangs this long.
 const STALLED: Duration = Duration::from_secs(10);
 
-/// A log found at start.
+/// A log that was found at startup.
 #[derive(Debug)]
 pub struct FoundLog {
     /// The open log.
@@ -41,12 +41,12 @@ pub struct FoundLog {
     pub directory: usize,
 }
 
-/// The logs that the start has found.
+/// The logs that were found at startup.
 #[derive(Debug, Default)]
 pub struct FoundLogs {
     /// The open logs.
     pub logs: HashMap<TopicIdPartition, FoundLog>,
-    /// Any replica on this broker may have lost records in the last shutdown.
+    /// Whether the whole broker counts as unclean: the last shutdown may have lost records of any of its replicas.
     pub unclean: bool,
     /// The partitions whose replica may have lost records in the last shutdown.
     pub unclean_partitions: Vec<TopicIdPartition>,
@@ -66,7 +66,7 @@ pub struct LogManager {
     pub(super) pending: Mutex<Vec<Option<(u64, Instant)>>>,
     /// This process's boot id and broker epoch, once it is registered.
     pub(super) incarnation: Mutex<Option<Incarnation>>,
-    /// Logs that the start couldn't open because their directory was full.
+    /// Logs that couldn't be opened at startup because their directory was full.
     pub(super) unopened: Mutex<BTreeMap<(TopicIdPartition, usize), UnopenedLog>>,
 }
 
@@ -349,10 +349,10 @@ impl LogManager {
             })
     }
 
-    /// Renames the directories of deleted partitions. The returned work removes their files.
+    /// Renames the directories of deleted partitions. The caller runs the returned tasks to delete the files.
     ///
     /// # Errors
-    /// A disk error. Nothing may be removed.
+    /// A disk error. The caller must not delete any files then, because the renames may not be durable.
     pub fn retire(
         &self,
         at: usize,
@@ -406,8 +406,8 @@ impl LogManager {
 
     /// Writes the clean-shutdown marker, after all logs of the directory were closed.
     ///
-    /// A process that never registered writes none. Otherwise a directory that it found unclean would look clean at the next
-    /// start.
+    /// A process that never registered with the controller writes no marker. Otherwise a directory that was unclean at
+    /// this startup would look clean at the next one.
     ///
     /// # Errors
     /// A disk error.

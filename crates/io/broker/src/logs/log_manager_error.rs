@@ -45,7 +45,7 @@ pub enum LogManagerError {
         /// This node's cluster id.
         ours: ClusterId,
     },
-    /// An offline directory that is needed.
+    /// A directory that the broker needs is offline.
     #[error("{path} is offline ({reason}), and {why}")]
     Unusable {
         /// The directory.

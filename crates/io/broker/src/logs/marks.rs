@@ -1,9 +1,9 @@
-//! Writes and removes a data directory's incarnation file, which holds the boot id and the broker epoch. The next start
-//! uses it to tell whether the directory may have lost writes (UNCLEAN-1).
+//! Writes and removes a data directory's incarnation file, which holds the boot id and the broker epoch. At the next
+//! startup, the broker uses it to tell whether the directory may have lost writes (UNCLEAN-1).
 //!
-//! MARK-1: when a directory has lost writes, its incarnation is removed, so that the next start is unclean. If the disk hangs
-//! or is read-only, the other directories' incarnations are removed instead. One missing incarnation makes the whole broker
-//! unclean.
+//! MARK-1: when a directory has lost writes, its incarnation file is removed, so that the next startup assumes an
+//! unclean shutdown. If the disk hangs or is read-only, the other directories' files are removed instead. One missing
+//! file is enough to make the whole broker count as unclean.
 
 use storage::Incarnation;
 use types::{BootId, BrokerEpoch};
@@ -33,7 +33,7 @@ impl LogManager {
         })
     }
 
-    /// Writes the incarnation to a directory that was full.
+    /// Writes the incarnation file (boot id and broker epoch) to a directory that was too full for it earlier.
     ///
     /// # Errors
     /// A disk error.
@@ -51,12 +51,14 @@ impl LogManager {
         !self.awaits_rewriting(at) && !self.has_wrong_mark()
     }
 
-    /// Whether a directory has lost writes and may look clean at the next start.
+    /// Whether any directory has lost writes but still has its incarnation file, so that it may look clean at the next
+    /// startup.
     pub(crate) fn has_wrong_mark(&self) -> bool {
         self.healths().any(|health| health.is_wrongly_marked())
     }
 
-    /// Deletes one directory's incarnation file, so that the next start is unclean (MARK-1). Blocks on the disk.
+    /// Deletes one directory's incarnation file, so that the next startup assumes an unclean shutdown (MARK-1). Blocks
+    /// on the disk.
     pub(crate) fn unmark(&self, at: usize) {
         self.health(at).unmark();
         if let Ok(directory) = self.open_directory(at)

@@ -1,4 +1,4 @@
-//! The logs in this broker's data directories (`log.dirs`): found, opened, created, moved and closed.
+//! Finds, opens, creates, moves and closes the logs in this broker's data directories (`log.dirs`).
 //!
 //! Start with `log_manager`, the counterpart of Kafka's `LogManager`. `data_directory` holds one directory.
 

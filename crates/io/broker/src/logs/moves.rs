@@ -44,7 +44,8 @@ impl LogManager {
         Ok((file_system, directory.future_path(partition, unique)?))
     }
 
-    /// Renames a finished copy to the partition's name. Returns the new path.
+    /// Renames the directory of a finished future replica to the partition's regular directory name. Returns the new
+    /// path.
     ///
     /// # Errors
     /// A disk error: the copy keeps its name.
@@ -64,8 +65,9 @@ impl LogManager {
 
     /// Completes or undoes moves that a previous process didn't finish (MOVE-3 of `storage`).
     ///
-    /// A move marks the old log as "left". That log is deleted if another directory holds the new copy, and otherwise
-    /// the mark is removed. An unreadable directory may hold the copy, so then the mark stays and the log isn't loaded.
+    /// A move marks the old log as moved away. If another directory holds the new copy, the old log is deleted. If none
+    /// does, the mark is removed. While a directory is offline it may hold the copy, so the mark stays and the old log
+    /// isn't loaded.
     pub(super) fn settle_moves(&self) -> Result<(), LogManagerError> {
         self.in_each(|at, directory, _| {
             for place in directory.partitions()? {

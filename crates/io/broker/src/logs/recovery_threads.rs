@@ -1,4 +1,4 @@
-//! The threads that open logs at the start and close them at shutdown (`num.recovery.threads.per.data.dir`).
+//! The threads that open logs at startup and close them at shutdown (`num.recovery.threads.per.data.dir`).
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 /// How many threads work on the logs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RecoveryThreads {
-    /// Only the calling thread, in order: the simulator's runs must be repeatable.
+    /// Only the calling thread, one log after the other. The simulator needs this for repeatable runs.
     Caller,
     /// This number of threads for each data directory.
     PerDirectory(usize),
@@ -32,11 +32,11 @@ impl RecoveryThreads {
     }
 }
 
-/// Runs `work` on every item, on up to `threads` threads including the calling one. Results have the order of the items. After an
-/// error no further item is begun.
+/// Runs `work` on every item, on up to `threads` threads including the calling one. Returns the results in the order of
+/// the items. After an error, no further item is started.
 ///
 /// # Errors
-/// The first one, by the order of the items.
+/// The error of the first failed item in `items`.
 pub(crate) fn on_threads<I: Sync, T: Send, E: Send>(
     threads: usize,
     items: &[I],
@@ -57,7 +57,7 @@ pub(crate) fn on_threads<I: Sync, T: Send, E: Send>(
     };
     thread::scope(|scope| {
         for _ in 1..threads.min(items.len()) {
-            // If the system refuses a thread, the others do its work.
+            // If a thread can't be spawned, the other threads process its items.
             let _ = thread::Builder::new()
                 .name("recovery".to_owned())
                 .spawn_scoped(scope, run);

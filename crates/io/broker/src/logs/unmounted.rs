@@ -1,5 +1,6 @@
-//! Unmounted disks. At the start such a disk is an empty directory, and its replicas are copied from other brokers into any
-//! directory. When the disk is back, two directories hold the same partition.
+//! Handles unmounted disks. At startup, an unmounted disk looks like an empty data directory. The broker replicates the
+//! missing partitions again, into any of its directories. When the disk is mounted again, two directories may hold the
+//! same partition.
 
 use super::{FoundLog, LogManager};
 
@@ -14,8 +15,8 @@ impl LogManager {
             .collect()
     }
 
-    /// Chooses between two logs of one partition: the one with the later epoch and end offset. The other one is kept on disk,
-    /// because it may hold the only copy of some records.
+    /// Chooses between two logs of one partition: the one with the later epoch and end offset. The other one is kept on
+    /// disk, because it may hold the only copy of some records.
     pub(super) fn farther(&self, one: FoundLog, other: FoundLog) -> FoundLog {
         let end = |found: &FoundLog| (found.log.latest_epoch(), found.log.log_end_offset());
         let (kept, left) = if end(&one) > end(&other) {

@@ -1,9 +1,11 @@
-//! Logs that the start has found but couldn't open, because their directory was full.
+//! Logs that were found at startup but couldn't be opened, because their directory was full.
 //!
-//! - UNOPENED-1: such a log is opened later, in its own directory and with the same input as at the start. An empty log in
-//!   another directory would replace its records. Until then the directory's checkpoints keep its offsets.
-//! - UNOPENED-2: a directory without an incarnation gets one only after these logs are open. Their unsynced records must be
-//!   written again (REC-4 of `storage`), by the next process if this one ends first.
+//! - UNOPENED-1: such a log is opened later, in the same directory and with the checkpoint values read at startup.
+//!   Creating an empty log in another directory instead would lose its records. Until it is open, the directory's
+//!   checkpoint files keep its offsets.
+//! - UNOPENED-2: a directory without an incarnation file gets one only after these logs are open. Opening rewrites
+//!   their unsynced records (REC-4 of `storage`). If this process stops first, the missing file makes the next process
+//!   do that.
 
 use std::collections::HashSet;
 
@@ -17,7 +19,7 @@ use super::LogManager;
 pub(crate) struct UnopenedLog {
     /// The topic and the partition of the log.
     pub(crate) partition: TopicPartition,
-    /// The input for opening it.
+    /// The checkpointed offsets and the shutdown state that are needed to open the log.
     pub(crate) input: OpenInput,
 
     /// The cleaner checkpoint.
@@ -55,8 +57,8 @@ impl LogManager {
         self.unopened.lock().keys().any(|(_, place)| *place == at)
     }
 
-    /// The input for opening a replica's log in this directory, and its cleaner checkpoint. A log that the start didn't find is
-    /// new.
+    /// The parameters for opening a replica's log in this directory, and its cleaner checkpoint. A log that wasn't
+    /// found at startup gets the parameters of an empty log.
     pub(super) fn input_of(&self, at: usize, id: TopicIdPartition, now: TimestampMs) -> (OpenInput, Option<Offset>) {
         let unopened = self.unopened.lock();
         if let Some(log) = unopened.get(&(id, at)).filter(|log| !log.is_open) {
@@ -91,8 +93,8 @@ impl LogManager {
         }
     }
 
-    /// Whether the directory has unopened logs whose unsynced records must be written again. Until then it gets no
-    /// incarnation file, so that the next start is unclean, too (UNOPENED-2).
+    /// Whether the directory has unopened logs whose unsynced records must be written again. Until they are open, it
+    /// gets no incarnation file, so that the next startup also assumes an unclean shutdown (UNOPENED-2).
     pub(super) fn awaits_rewriting(&self, at: usize) -> bool {
         let unopened = self.unopened.lock();
         let mut here = unopened.iter().filter(|((_, place), _)| *place == at);
@@ -113,8 +115,8 @@ impl LogManager {
         }
         let named: HashSet<&TopicPartition> = entries.iter().map(|entry| &entry.partition).collect();
         if checkpoint == Checkpoint::RecoveryPoint {
-            // A log that has been opened since, and has its own entry, is no longer tracked here. One checkpoint is
-            // enough to decide that: it is written first, and the others list the same replicas.
+            // Stops tracking a log that is open by now and appears in `entries`. The recovery point checkpoint alone
+            // decides this, because it is written first and the other checkpoints list the same replicas.
             unopened.retain(|(_, place), log| *place != at || !log.is_open || !named.contains(&log.partition));
         }
         let here = unopened.iter().filter(|((_, place), _)| *place == at);

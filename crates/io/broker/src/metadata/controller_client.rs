@@ -21,7 +21,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(20);
 /// Timeout of one attempt, so that a silent controller doesn't use up the whole deadline.
 const ATTEMPT: Duration = Duration::from_millis(1_500);
 
-/// Why a request has no answer.
+/// Why a request to the controller got no answer.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ControllerError {
     /// No controller was active before the deadline.

@@ -1,7 +1,8 @@
-//! The warning of a broker that finds no active controller. It lists each controller's address with the reason.
+//! Builds the warning that a broker logs when it finds no active controller. It lists each controller's address, and
+//! why the attempt there failed.
 //!
-//! An election takes less than a second, and nodes that start together miss each other at first. So the warning comes only after
-//! some seconds, and then once a minute.
+//! Short failures are normal: an election takes up to a second, and nodes that start together can't reach each other at
+//! first. So the first warning comes after some seconds, and is repeated once a minute.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,7 +15,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// Interval between two warnings.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
-/// One search, from the end of a session to the start of the next one.
+/// One search for the active controller. It lasts from the end of a controller session to the start of the next one.
 #[derive(Debug, Default)]
 pub(super) struct ControllerSearch {
     since: Option<Instant>,
@@ -23,13 +24,13 @@ pub(super) struct ControllerSearch {
 }
 
 impl ControllerSearch {
-    /// Records why this controller opened no session.
+    /// Records why no session could be opened with this controller.
     pub(super) fn failed(&mut self, controller: &PeerAddress, why: impl ToString) {
         self.since.get_or_insert_with(Instant::now);
         self.failures.insert(controller.to_string(), why.to_string());
     }
 
-    /// The controllers with their reasons, if a warning is due.
+    /// Returns each controller's address and failure as one text, or `None` if no warning is due yet.
     pub(super) fn warning(&mut self) -> Option<String> {
         let now = Instant::now();
         let is_long = self.since.is_some_and(|since| now.duration_since(since) >= PATIENCE);
@@ -42,7 +43,7 @@ impl ControllerSearch {
         self.warned = Some(now);
         let failures = std::mem::take(&mut self.failures);
         let each = failures.iter().map(|(address, why)| {
-            // Connection errors begin with the address.
+            // A connection error already begins with the address, so it isn't added again.
             if why.starts_with(address) {
                 why.clone()
             } else {

@@ -1,16 +1,16 @@
 //! The session lease: how long this broker can be sure that no other broker has taken over its leaderships.
 //!
-//! An isolated leader doesn't know that it was deposed. Acknowledgements and reads are safe even then, because its high watermark
-//! can't advance. But some errors would mislead clients: after "sequence out of order" a producer repeats records that the new
-//! leader has, and after "offset out of range" a consumer resets its position. Once the lease is over, such errors become
-//! NOT_LEADER_OR_FOLLOWER.
+//! An isolated leader doesn't know that it was deposed. Acknowledgements and reads are safe even then, because its high
+//! watermark can't advance. But some errors would mislead clients. After "sequence out of order", a producer resends
+//! records that the new leader already has. After "offset out of range", a consumer resets its position. Once the lease
+//! is over, such errors become NOT_LEADER_OR_FOLLOWER.
 //!
-//! LEASE-1: the lease ends before the controller may fence this broker. It counts from the time at which the last answered
-//! heartbeat was sent, which is earlier than the controller's own count. The controller grants no more time than it can be sure
-//! to be active itself.
+//! LEASE-1: the lease ends before the controller may fence this broker. The lease starts when the last answered
+//! heartbeat was sent, and the controller's session timeout starts only later. The controller never grants a lease
+//! beyond the time for which it is sure to stay active.
 //!
-//! LEASE-2: a reply renews the lease only when all metadata up to the reply's offset is applied here, and only if the broker
-//! wasn't fenced. Otherwise a process that was paused would still trust its old leaderships.
+//! LEASE-2: a reply renews the lease only when all metadata up to the reply's offset is applied here, and only if the
+//! broker wasn't fenced. Otherwise a process that was paused would still trust its old leaderships.
 
 use std::collections::VecDeque;
 
@@ -56,7 +56,7 @@ impl Renewals {
     /// Remembers a heartbeat reply, which extends the lease to `until` once this broker has applied `metadata_offset`.
     pub(crate) fn answered(&mut self, until: Instant, metadata_offset: MetadataOffset) {
         match self.0.back_mut() {
-            // Same offset, so one entry is enough.
+            // The previous reply waits for the same metadata offset, so the two are merged.
             Some((last, at)) if *last == metadata_offset => *at = (*at).max(until),
             _ => self.0.push_back((metadata_offset, until)),
         }

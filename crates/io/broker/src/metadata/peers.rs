@@ -1,19 +1,22 @@
-//! Which other brokers are reachable, as seen from this one. Metadata uses it to name only leaders that are alive.
+//! Tracks which other brokers are reachable from this one, so that Metadata responses name only leaders that are alive.
 //!
-//! The controller fences a dead broker within a fraction of a second, but a client may ask for Metadata earlier. A client that
-//! gets a dead leader loses a second or more. So Metadata waits a moment, or names no leader. Nothing else depends on this.
+//! The controller fences a dead broker within a fraction of a second, but a client may ask for Metadata earlier. A
+//! client that is sent to a dead leader loses a second or more. So the Metadata handler waits a moment, or names no
+//! leader. Nothing else depends on this.
 //!
-//! - PEER-1: a leader is *lost* when its replication stream broke or can't be opened, for at most [`LOST_FOR`]. Metadata names
-//!   no lost leader: clients then ask again after 0.1 s. With the old leader, librdkafka would ask again after 1 s.
-//! - PEER-2: a fenced broker stays in the list of brokers for [`LISTED_FOR`]. If it vanished at once, librdkafka (2.10 and
-//!   newer) would find the new leaders of its partitions 1 s later. A *hanging* broker is removed at once, because its open
-//!   connections would keep clients waiting.
-//! - PEER-3: before Metadata is answered, every leader with an open stream gets a probe. The answer waits until each leader
-//!   has replied, is lost, or is fenced.
-//!   - A new client waits up to [`SPEAKS_WITHIN`], because librdkafka would wait 10 s for a hanging leader. Any recent message of
-//!     the leader counts. If a leader never replies, later clients don't wait for it until it sends something again.
-//!   - Other clients wait up to [`SPEAKS_SOON`]. They usually repeat Metadata because a broker has just died. This broker may not
-//!     have noticed yet, so only a reply to a new probe counts.
+//! - PEER-1: a leader counts as *lost* for up to [`LOST_FOR`] after its replication stream broke or couldn't be opened.
+//!   Metadata responses name no lost leader, so clients ask again after 0.1 s. If they named the dead leader,
+//!   librdkafka would ask again only after 1 s.
+//! - PEER-2: a fenced broker stays in the list of brokers for [`LISTED_FOR`]. If it vanished at once, librdkafka (2.10
+//!   and newer) would find the new leaders of its partitions 1 s later. A *hanging* broker is removed at once, because
+//!   its open connections would keep clients waiting.
+//! - PEER-3: before Metadata is answered, every leader with an open stream gets a probe. The answer waits until each
+//!   leader has replied, is lost, or is fenced.
+//!   - A new client waits up to [`SPEAKS_WITHIN`], because librdkafka would wait 10 s for a hanging leader. Any recent
+//!     message of the leader counts. If a leader never replies, later clients don't wait for it until it sends
+//!     something again.
+//!   - Other clients wait up to [`SPEAKS_SOON`]. They usually repeat Metadata because a broker has just died. This
+//!     broker may not have noticed yet, so only a reply to a new probe counts.
 //! - PEER-4: while a lost leader has no successor, the answer waits up to [`REPLACED_WITHIN`].
 
 use std::collections::HashMap;
@@ -86,7 +89,7 @@ struct Sign {
     heard: Instant,
     /// Number of the newest probe that it has answered.
     answered: u64,
-    /// A Metadata request has timed out waiting for this broker since its last message.
+    /// Whether a Metadata request has timed out waiting for this broker since the broker's last message.
     in_vain: bool,
 }
 
@@ -156,8 +159,8 @@ impl Peers {
         }
     }
 
-    /// Waits until each leader that `concerns` the client has shown a sign of life or is lost, at most 3.5 s for a new client and
-    /// 0.1 s for others (PEER-3). `since` is the time of the request.
+    /// Waits until each leader for which `concerns` is true has shown a sign of life or is unreachable. The wait is at
+    /// most 3.5 s for a new client and 0.1 s for others (PEER-3). `since` is the time of the request.
     pub(crate) async fn all_heard(&self, asker: Asker, since: Instant, concerns: impl Fn(BrokerId) -> bool) {
         let mut progress = self.progress.subscribe();
         let since = since.checked_sub(FRESH).unwrap_or(since);
@@ -174,7 +177,8 @@ impl Peers {
                 .filter(|(broker, sign)| is_silent(sign) && !noticed.lost.contains_key(*broker));
             let silent: Vec<BrokerId> = silent.map(|(broker, _)| *broker).collect();
             drop(noticed);
-            // `concerns` searches the image, so it runs without the lock that every message of a leader takes.
+            // `concerns` searches the metadata, which may be slow. So it runs without the lock, which every message
+            // from a leader needs.
             silent.into_iter().any(&concerns)
         };
         if !silent(question) {
@@ -204,7 +208,7 @@ impl Peers {
         }
     }
 
-    /// Waits until no lost broker leads a requested partition, at most 0.4 s (PEER-4).
+    /// Waits until no unreachable broker leads a requested partition, for at most 0.4 s (PEER-4).
     pub(crate) async fn all_replaced(&self, leads: impl Fn(BrokerId) -> bool) {
         let mut progress = self.progress.subscribe();
         let deadline = Instant::now() + REPLACED_WITHIN;
@@ -259,7 +263,8 @@ impl Peers {
         self.note_progress();
     }
 
-    /// Whether this broker can't reach the leader (PEER-1).
+    /// Whether the replication stream to `broker` has failed recently, so that Metadata must not name it as leader
+    /// (PEER-1).
     #[must_use]
     pub fn is_lost(&self, broker: BrokerId) -> bool {
         let noticed = self.noticed.lock();

@@ -1,7 +1,7 @@
-//! Applies a new metadata image to everything on this broker, in a fixed order: deleted topics, configurations, leaders and
-//! followers, coordinators. The metadata offset counts as applied when all of it is done.
+//! Applies a new metadata image to everything on this broker, in a fixed order: deleted topics, configurations, leaders
+//! and followers, coordinators. The metadata offset counts as applied when all of it is done.
 //!
-//! PUB-1: the replicas are changed only after the image holds this incarnation's registration.
+//! PUB-1: the replicas are changed only after the metadata contains this broker process's registration.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,7 +19,7 @@ use crate::replicas::ReplicaManager;
 /// Maximum log end offsets of leaderless partitions in one heartbeat. The rest are reported once these have leaders.
 const REPORTS_MAX: usize = 1_000;
 
-/// Is called with every new image, after the replicas were changed.
+/// A component that is notified of every new metadata image, after the replicas have applied it.
 pub trait ImageListener: std::fmt::Debug + Send + Sync + 'static {
     /// A new image was applied to the replicas.
     fn on_image(&self, image: &Arc<MetadataImage>, delta: &ImageDelta);
@@ -90,7 +90,7 @@ impl MetadataPublisher {
         self.applied.subscribe()
     }
 
-    /// Waits until an applied image shows this broker's incarnation as unfenced.
+    /// Waits until the applied metadata shows this broker as unfenced, with its current broker epoch.
     pub async fn unfenced(&self) {
         let mut applied = self.applied.subscribe();
         let is_unfenced = |_: &MetadataOffset| {
@@ -106,7 +106,7 @@ impl MetadataPublisher {
     /// Applies a batch of records. A batch that was applied before has no effect.
     ///
     /// # Errors
-    /// Nothing was applied.
+    /// Records are missing before the batch, or a record can't be replayed. Nothing was applied.
     pub async fn publish(&self, base: MetadataOffset, records: &[MetadataRecord]) -> Result<(), PublishError> {
         let older = self.host.image.load_full();
         if base != older.offset() {

@@ -1,8 +1,9 @@
-//! The broker's session: a stream to the active controller that registers the broker, carries its heartbeats and brings the
-//! metadata records. It replaces Kafka's BrokerRegistration, BrokerHeartbeat and the metadata log's Fetch.
+//! The broker's session: a stream to the active controller that registers the broker, carries its heartbeats and brings
+//! the metadata records. It replaces Kafka's BrokerRegistration, BrokerHeartbeat and the metadata log's Fetch.
 //!
 //! - SESS-3: the metadata offset in a heartbeat is fully applied on this broker (promise META).
-//! - SESS-4: a process registers once. When the active controller changes, the session continues with the same broker epoch.
+//! - SESS-4: a process registers once. When the active controller changes, the session continues with the same broker
+//!   epoch.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -26,18 +27,19 @@ use super::publisher::MetadataPublisher;
 
 /// Timeout for connecting to a controller.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
-/// Timeout for a registration, which waits for a Raft entry.
+/// Timeout for a registration, for which the controller must commit a record to the metadata log.
 const REGISTER_TIMEOUT: Duration = Duration::from_secs(5);
-/// Timeout for continuing a session at another controller, which waits for nothing.
+/// Timeout for resuming a session at another controller. It is short, because that controller can answer at once.
 const RESUME_TIMEOUT: Duration = Duration::from_millis(500);
 /// After this many unanswered heartbeats the broker tries the other controllers. One of them may be active already, and
 /// would fence this broker after the session timeout. That timeout lasts at least this many heartbeats.
 const UNANSWERED_BEATS: u32 = 4;
-/// Pause between attempts: an election takes tens of milliseconds.
+/// Initial pause between attempts to open a session. A controller election takes tens of milliseconds.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
-/// Maximum heartbeats without a reply before the stream is opened again. Each applied chunk of metadata sends one.
+/// Maximum unanswered heartbeats before the stream is reopened. The limit is high, because each applied chunk of
+/// metadata triggers a heartbeat.
 const UNANSWERED_MAX: usize = 1_024;
-/// The pause doubles up to this value while no controller is reachable.
+/// The retry pause doubles up to this value while no controller is reachable.
 const RETRY_PAUSE_MAX: Duration = Duration::from_millis(250);
 
 /// The data for this broker's registration.
@@ -63,13 +65,14 @@ pub struct SessionState {
     pub may_stop: bool,
     /// Leaderships that the controlled shutdown hasn't moved yet.
     pub remaining_leaderships: u32,
-    /// This process must end: another process uses its broker id, or the controllers belong to another cluster.
+    /// The error code, if the controller has rejected this process and it must exit. For example, another process uses
+    /// its broker id, or the controllers belong to another cluster.
     pub rejected: Option<ErrorCode>,
     /// The controller's message for `rejected`.
     pub rejection: Option<Arc<str>>,
     /// The controller's metadata offset in the last heartbeat reply.
     pub metadata_offset: MetadataOffset,
-    /// When that reply came.
+    /// When the last heartbeat reply arrived.
     pub answered: Option<Instant>,
 }
 
@@ -85,7 +88,7 @@ pub struct BrokerSession {
     state: watch::Sender<SessionState>,
     shutdown: watch::Receiver<bool>,
     duplicate_since: Option<Instant>,
-    /// Advertised addresses that refuse connections, as already logged.
+    /// Advertised addresses that the controller can't connect to, and that a warning has already named.
     refused_addresses: BTreeSet<String>,
     search: ControllerSearch,
 }
@@ -95,7 +98,7 @@ enum Ended {
     Retry,
     /// The controller belongs to another cluster. If most controllers do, this broker has the wrong addresses or data.
     Stranger(String),
-    /// This process must end, with the controller's reason.
+    /// The controller has rejected this process, which must exit. Holds the controller's error code and message.
     Rejected(ErrorCode, String),
 }
 
@@ -116,8 +119,8 @@ pub async fn whenever_closed<F: Future<Output = ()>>(
 }
 
 impl BrokerSession {
-    /// A session that isn't open yet. Metadata is applied on the current runtime, even if the session runs on another one.
-    /// `shutdown` turns true to request a controlled shutdown.
+    /// A session that isn't open yet. Metadata is applied on the current runtime, even if the session runs on another
+    /// one. `shutdown` turns true to request a controlled shutdown.
     #[must_use]
     pub fn new(
         network: Arc<dyn Network>,

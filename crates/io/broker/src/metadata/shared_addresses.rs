@@ -1,7 +1,7 @@
 //! Warns when another broker advertises an address of this one.
 //!
-//! All connections to that address reach only one of the two brokers, so writes to the other one time out. The controller accepts
-//! such registrations, as Kafka's does, because the address may be about to move.
+//! All connections to that address reach only one of the two brokers, so writes to the other one time out. The
+//! controller accepts such registrations, as Kafka's does, because the address may be about to move.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! Warns about stored configuration values without effect: values that only an earlier release accepted, and keys that have no
-//! effect in Klamm.
+//! Warns about stored configuration values without effect: values that only an earlier release accepted, and keys that
+//! have no effect in Klamm.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,8 @@ use metadata::control::stored_value_error;
 use metadata::{ConfigResource, ImageDelta, MetadataImage};
 use types::BrokerId;
 
-/// Warns about ignored values in the configurations that `delta` changed. At the start, that covers all configurations.
+/// Warns about ignored values in the configurations that `delta` changed. At startup, `delta` covers all
+/// configurations.
 pub(crate) fn warn_of_ignored(local: BrokerId, defaults: &BrokerDefaults, image: &MetadataImage, delta: &ImageDelta) {
     let mut idle: BTreeMap<&str, Idle<'_>> = BTreeMap::new();
     for resource in &delta.configs_changed {

@@ -39,13 +39,13 @@ pub struct BrokerMetrics {
     pub produced_records: Counter,
     /// Bytes of record batches read by consumers.
     pub fetched_bytes: Counter,
-    /// Bytes of record batches taken from leaders.
+    /// Bytes of record batches replicated from leaders.
     pub replicated_bytes: Counter,
     /// ISR shrinks that this broker proposed.
     pub isr_shrinks: Counter,
     /// ISR expansions that this broker proposed.
     pub isr_expands: Counter,
-    /// Checks of a permission that failed, except for those that filter a list.
+    /// Operations that the authorizer denied. Checks that only filter a list aren't counted.
     pub authorization_refusals: Counter,
     /// Partitions led here.
     pub leader_count: Gauge,
@@ -77,7 +77,7 @@ pub struct BrokerMetrics {
     pub group_count: Gauge,
     /// Partitions of the offsets topic that are being loaded.
     pub group_shards_loading: Gauge,
-    /// Seconds that loading a partition of the offsets topic took.
+    /// Seconds to load a partition of the offsets topic.
     pub group_load_seconds: Histogram,
     /// Records that were replayed to load partitions of the offsets topic.
     pub group_loaded_records: Counter,

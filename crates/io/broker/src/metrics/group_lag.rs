@@ -1,7 +1,7 @@
 //! The lag of the groups that this broker coordinates.
 //!
-//! The high watermark comes from this broker's replica if that is in sync. Otherwise ListOffsets asks the leader, on the
-//! inter-broker listener. If the leader doesn't answer in time, the lag is unknown.
+//! The high watermark comes from this broker's replica if that is in sync. Otherwise ListOffsets asks the leader, on
+//! the inter-broker listener. If the leader doesn't answer in time, the lag is unknown.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -19,7 +19,7 @@ use wire::{Client, ClientError};
 use super::snapshot::SOURCE_WAIT;
 use crate::context::BrokerContext;
 
-/// Maximum partitions in one request, so that it occupies a data thread of the leader only briefly.
+/// Maximum partitions in one ListOffsets request, so that the request occupies a thread of the leader only briefly.
 const PARTITIONS_PER_REQUEST: usize = 500;
 /// Up to this version, the leader reads the latest offset without the partition's lock.
 const LIST_OFFSETS_VERSION: i16 = 3;

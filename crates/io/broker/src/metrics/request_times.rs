@@ -1,4 +1,5 @@
-//! A histogram of request times. Kafka's metrics are quantiles, and the library's histogram doesn't reveal its buckets.
+//! A histogram of request times. Kafka's metrics need quantiles, and the Prometheus library's histogram doesn't expose
+//! the buckets to compute them from.
 
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
@@ -10,7 +11,7 @@ use prometheus_client::metrics::{MetricType, TypedMetric};
 
 /// The upper bound of the first bucket. Each further bound is twice the previous one.
 const FIRST_BOUND_MICROS: u64 = 250;
-/// The last bound is 35 minutes, above the longest wait of a producer or consumer.
+/// The number of buckets. The last one ends at 35 minutes, above the longest wait of a producer or consumer.
 const BUCKETS: usize = 24;
 /// Buckets that the Prometheus histogram shows before `+Inf`.
 const SHOWN: usize = 16;

@@ -1,7 +1,8 @@
 //! The state of a broker for one scrape.
 //!
 //! - SCRAPE-1: a scrape takes no partition's lock.
-//! - SCRAPE-2: a disk, coordinator or leader that doesn't answer in time loses only its own series.
+//! - SCRAPE-2: if a disk, coordinator or leader doesn't answer in time, the scrape omits only the series that depend on
+//!   it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -52,7 +53,7 @@ pub struct VolumeSnapshot {
 /// The state of a broker. It is rebuilt for each scrape, so deleted topics and groups leave nothing behind.
 #[derive(Debug)]
 pub struct BrokerSnapshot {
-    /// This broker.
+    /// This broker's id.
     pub local: BrokerId,
     /// The metadata as applied here.
     pub image: Arc<MetadataImage>,
@@ -81,7 +82,8 @@ pub struct BrokerScraper {
 }
 
 impl BrokerScraper {
-    /// Takes a snapshot, and updates the gauges that count replicas. It visits all replicas, so don't poll it on a data thread.
+    /// Takes a snapshot, and updates the gauges that count replicas. It visits all replicas, so don't run it on a
+    /// thread that serves clients or replication.
     pub async fn snapshot(&mut self, broker: &BrokerContext, with_groups: bool) -> BrokerSnapshot {
         let (image, metrics) = (broker.host.image.load_full(), Arc::clone(&broker.host.metrics));
         broker.replicas.count();

@@ -72,7 +72,8 @@ fn is_failure(error: ErrorCode) -> bool {
     )
 }
 
-/// Finds a topic's counters. The topic's replicas own them, so they end with the last replica.
+/// The counters of each topic, by topic id. The topic's replicas own the counters, which are dropped with the last
+/// replica.
 #[derive(Debug, Default)]
 pub(crate) struct TrafficByTopic(RwLock<HashMap<TopicId, Weak<TopicTraffic>>>);
 

@@ -1,6 +1,6 @@
-//! Serves clients over byte streams that aren't sockets, as the simulator needs it.
+//! Serves clients over byte streams instead of sockets, for the simulator.
 //!
-//! This is the same server as behind the listeners, including LISTEN-1. Only accepting connections is left out.
+//! It uses the same server as the real listeners, including LISTEN-1, but doesn't accept connections itself.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ impl ClientStreams {
         }
     }
 
-    /// Whether clients' requests are read (LISTEN-1).
+    /// Whether the server reads clients' requests yet. It starts once the broker has been unfenced (LISTEN-1).
     #[must_use]
     pub fn is_serving(&self) -> bool {
         self.server.is_serving()

@@ -2,13 +2,16 @@
 //!
 //! - CONN-1: the handler of each request is polled once before the next request is read. So appends keep their order.
 //! - CONN-2: responses are written in the order of the requests.
-//! - CONN-3: at most [`IN_FLIGHT_MAX`] requests and one Fetch are in progress, with at most twice `socket.request.max.bytes`. This
-//!   limits the memory for a client that doesn't read its responses.
-//! - CONN-4: while a request waits for the node's memory budget, the connection still writes responses. They free the budget.
-//! - CONN-5: Metadata is handled after all earlier requests were answered. A Produce request may wait until a dead follower leaves
-//!   the ISR, and a Metadata response computed before that would name old leaders.
+//! - CONN-3: at most [`IN_FLIGHT_MAX`] requests are in progress, and only one of them may be a Fetch. Reading pauses
+//!   when their total size reaches twice `socket.request.max.bytes`. This limits the memory for a client that doesn't
+//!   read its responses.
+//! - CONN-4: while a request waits for the node's memory budget, the connection still writes responses. Finishing the
+//!   earlier requests is what frees the budget.
+//! - CONN-5: Metadata is handled after all earlier requests were answered. A Produce request may wait until a dead
+//!   follower leaves the ISR, and a Metadata response computed before that would name old leaders.
 //! - CONN-6: after a client exceeded its quota, nothing is read from its connection until the throttle time is over.
-//! - CONN-7: nothing is read while a transaction's first batch waits for its coordinator. Later batches would pass it (KAFKA-14920).
+//! - CONN-7: nothing is read while a transaction's first batch waits for its coordinator. Otherwise later batches would
+//!   overtake it (KAFKA-14920).
 //! - CONN-8: a client authenticates again only after all earlier requests were answered.
 
 use std::future::poll_fn;
@@ -203,7 +206,8 @@ impl Connection {
         in_flight.len() < IN_FLIGHT_MAX && in_flight.bytes() < self.settings.request_max_bytes.saturating_mul(2)
     }
 
-    /// Whether a request may be handled at once. Takes its share of the memory budget.
+    /// Returns the request with its share of the memory budget if it may start now. Otherwise returns what it must wait
+    /// for.
     fn admit(
         &self,
         frame: Bytes,
@@ -311,7 +315,7 @@ impl Connection {
     }
 }
 
-/// ApiVersions names the client's software since version 3.
+/// Stores the client's software name and version, which an ApiVersions request contains from version 3 on.
 pub(super) fn remember_software(client: &ClientConnection, header: &RequestHeader, body: &Bytes) {
     if header.api_key == ApiKey::ApiVersions as i16
         && header.api_version >= 3

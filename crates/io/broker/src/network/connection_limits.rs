@@ -1,5 +1,5 @@
-//! Reads the connection limits from the current configuration. They are dynamic and may differ between listeners (KIP-402,
-//! KIP-612).
+//! Reads the connection limits from the current configuration. They are dynamic and may differ between listeners
+//! (KIP-402, KIP-612).
 
 use std::collections::HashMap;
 
@@ -26,7 +26,7 @@ pub fn connection_limits<'a>(configs: &BrokerDefaults, listeners: impl IntoItera
 /// The limits for new connections per second. A listener without an entry is unlimited.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct CreationRates {
-    /// For all listeners together, except the inter-broker listener.
+    /// The limit for all listeners together, except the inter-broker listener.
     pub(super) all: Option<f64>,
     by_listener: HashMap<String, f64>,
 }
@@ -44,7 +44,7 @@ impl CreationRates {
         }
     }
 
-    /// For one listener.
+    /// The limit for one listener, or `None` if it is unlimited.
     pub(super) fn of(&self, listener: &str) -> Option<f64> {
         self.by_listener.get(listener).copied()
     }

@@ -1,4 +1,5 @@
-//! Passes a connection's requests to the API handlers, and measures their time for quotas. Tests use their own dispatcher.
+//! Passes a connection's requests to the API handlers, and measures their time for quotas. Tests use their own
+//! dispatcher.
 
 use std::fmt::Debug;
 use std::future::poll_fn;

@@ -43,7 +43,7 @@ impl InFlight {
         self.queue.push_back(Either::Left(ready(done)));
     }
 
-    /// Adds a request that isn't finished. Its share of the memory budget is freed at the end.
+    /// Adds a request that isn't finished. Its share of the memory budget is freed when its handler returns.
     pub(super) fn push(&mut self, started: Started, work: Handling, room: Option<OwnedSemaphorePermit>) {
         self.count(started);
         let rest = async move {

@@ -3,9 +3,10 @@
 //! Kafka's protocol and gRPC share a port. The first byte after the login tells them apart. Nodes are served on every
 //! listener that some broker uses as its inter-broker listener, so that this setting can change in a rolling restart.
 //!
-//! LISTEN-1: requests of clients are read only after the broker was unfenced for the first time, as in Kafka. Before that its
-//! metadata names no brokers, and librdkafka would forget the cluster for good. Clients can connect and wait. On a PLAINTEXT
-//! listener, other nodes are served at once. Logins wait, because they need the users in the metadata.
+//! LISTEN-1: client requests are read only after the broker was unfenced for the first time, as in Kafka. Before that,
+//! its metadata names no brokers, and such a response would make librdkafka forget the cluster permanently. Clients can
+//! connect and wait. On a PLAINTEXT listener, other nodes are served at once. Logins wait, because they need the users
+//! in the metadata.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -38,7 +39,7 @@ use crate::metrics::BrokerMetrics;
 
 /// Pause after a failed accept, usually for lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// Time for the last responses when the node stops.
+/// How long a stopping node waits for its connections to write their last responses.
 const CLOSING_WAIT: Duration = Duration::from_secs(2);
 /// While a client waits to be served, the broker checks at this interval whether it has disconnected.
 const GONE_ROUND: Duration = Duration::from_millis(250);
@@ -63,7 +64,7 @@ pub(crate) struct KafkaServer {
     dispatcher: Arc<dyn Dispatcher>,
     settings: ConnectionSettings,
     connections: Arc<ConnectionLimits>,
-    /// The configured rates, with the image that they were read from.
+    /// The configured connection creation rates, with the metadata image that they were read from.
     creation_rates: Mutex<(Weak<MetadataImage>, Arc<CreationRates>)>,
     metrics: Arc<BrokerMetrics>,
     /// True once clients are served (LISTEN-1).
@@ -123,7 +124,8 @@ impl KafkaServer {
                 () = stopped(&mut shutdown) => break,
             };
             let (stream, peer) = match accepted {
-                // On [::], an IPv4 client has an IPv4-mapped IPv6 address, which matches no configured limit or quota.
+                // On `[::]`, an IPv4 client has an IPv4-mapped IPv6 address. It is converted to IPv4, because it would
+                // match no configured limit or quota.
                 Ok((stream, peer)) => (stream, SocketAddr::new(peer.ip().to_canonical(), peer.port())),
                 Err(error) => {
                     tracing::warn!(%error, listener = %name, "a connection could not be accepted");
@@ -174,7 +176,8 @@ impl KafkaServer {
         Arc::clone(&rates.1)
     }
 
-    /// Delays a new connection by `max.connection.creation.rate`. The connections of a listener wait one after the other.
+    /// Delays a new connection by `max.connection.creation.rate`. The connections of a listener wait one after the
+    /// other.
     async fn pace(&self, accepted: &Accepted) {
         let of_listener = accepted.rates.of(&accepted.name);
         let of_all = accepted.rates.all.filter(|_| !accepted.protected);
@@ -284,7 +287,8 @@ impl KafkaServer {
             self.pace(accepted).await;
             self.may_serve(stopping).await
         };
-        // Closed connections are dropped while they wait. Otherwise reconnecting clients would use up the file descriptors.
+        // A connection that the client closes during this wait is dropped. Otherwise reconnecting clients would use up
+        // the file descriptors.
         tokio::select! {
             biased;
             may_serve = ready => may_serve,

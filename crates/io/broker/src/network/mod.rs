@@ -1,6 +1,6 @@
 //! The Kafka listeners: accept connections, read requests, pass them to `apis`, and write the responses.
 //!
-//! The way in is `listener`, then `connection` for each client.
+//! Start reading at `listener`, which accepts connections. `connection` then serves each client.
 
 mod client_streams;
 mod connection;

@@ -15,7 +15,7 @@ pub(crate) struct AckQueue {
 }
 
 impl AckQueue {
-    /// Marks a replicated partition (a follow) as having a new offset to acknowledge.
+    /// Marks a partition, identified by its follow id, as having a new offset to acknowledge.
     pub(crate) fn mark(&self, follow: FollowId) {
         self.marked.lock().insert(follow);
         self.notify.notify_one();
@@ -26,7 +26,7 @@ impl AckQueue {
         self.notify.notified().await;
     }
 
-    /// Removes and returns the ids of all partitions (follows) with a new offset to acknowledge.
+    /// Removes and returns the follow ids of all partitions with a new offset to acknowledge.
     pub(crate) fn drain(&self) -> BTreeSet<FollowId> {
         std::mem::take(&mut *self.marked.lock())
     }

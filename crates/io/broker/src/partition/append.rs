@@ -1,7 +1,7 @@
 //! Appending a producer's batch on the leader.
 //!
-//! The partition's lock is held while the batch is admitted and stamped, and again when it counts as written. The write
-//! itself happens between the two, without the lock.
+//! The partition's lock is held while the batch is checked and gets its offset and leader epoch. The write itself runs
+//! without the lock. The lock is then taken again to record the batch as written.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -51,7 +51,7 @@ impl Appended {
 /// Why a batch wasn't appended.
 #[derive(Debug, Error)]
 pub enum AppendError {
-    /// Another broker leads.
+    /// This broker doesn't lead the partition.
     #[error("this broker does not lead the partition")]
     NotLeader,
     /// Wrong leader epoch, sequence or timestamp, or too few in-sync replicas.
@@ -96,7 +96,7 @@ impl Partition {
     /// Appends a producer's batch whose header and CRC were checked. The batch is copied only if its buffer is shared.
     ///
     /// # Errors
-    /// Nothing was written.
+    /// The batch was refused, or the write failed. Nothing was appended.
     pub fn append(&self, batch: Batch, acks: Acks, leader_epoch: Option<LeaderEpoch>) -> Result<Appended, AppendError> {
         self.append_as(BatchKind::Records(None), batch, acks, leader_epoch)
     }
@@ -133,8 +133,8 @@ impl Partition {
             Ok(Written::Deposed) => return Err(AppendError::NotLeader),
             Err(error) => return Err(self.on_not_written(error, now)),
         };
-        // The verification guards (KIP-890) are updated after the write, so that a marker also revokes those taken
-        // during it.
+        // The verification guards (KIP-890) are updated after the write. That way a marker also revokes the guards that
+        // were taken while it was being written.
         match kind {
             BatchKind::Records(None) => {}
             BatchKind::Records(Some(_)) => state.guards.on_append(&header),
@@ -270,7 +270,8 @@ impl State {
         })
     }
 
-    /// The batch as every replica stores it. Base offset and leader epoch lie outside the CRC, so it stays valid.
+    /// Sets the batch's base offset, leader epoch and log append time, if the topic uses one. The CRC doesn't cover
+    /// base offset and leader epoch, so setting them keeps it valid.
     fn stamped(
         &self,
         batch: Batch,

@@ -1,5 +1,5 @@
-//! Compaction of a partition's log. The lock is held to plan a pass and to install its segments, but not while they are written
-//! (see `cleaning` in `storage`).
+//! Compaction of a partition's log. The partition's lock is held to plan a compaction pass and to install the new
+//! segments, but not while they are written (see `cleaning` in `storage`).
 
 use std::sync::atomic::Ordering;
 
@@ -14,7 +14,8 @@ impl Partition {
         self.settings.load().log.compaction.is_some() && !self.is_uncleanable()
     }
 
-    /// Whether the log is compacted before its active segment reaches `segment.bytes` (the offsets topic).
+    /// Whether the active segment is rolled for compaction before it reaches `segment.bytes`. That applies to the
+    /// offsets topic.
     pub(crate) fn is_kept_small(&self) -> bool {
         let settings = self.settings.load();
         settings
@@ -38,7 +39,8 @@ impl Partition {
         self.uncleanable.store(true, Ordering::Release);
     }
 
-    /// Rolls and syncs the active segment if it is large enough for a pass of its own. Blocks on the disk.
+    /// Rolls and syncs the active segment if it has reached `roll_bytes`, so that it can be compacted. Blocks on the
+    /// disk.
     ///
     /// # Errors
     /// A disk error.
@@ -62,7 +64,8 @@ impl Partition {
         self.flush().map(drop)
     }
 
-    /// Plans a pass over the log below `checkpointed`, a durable recovery point; `None` if none is due. Blocks on the disk.
+    /// Plans a compaction pass over the log below `checkpointed`, which is a durable recovery point. Returns `None` if
+    /// no pass is due. Blocks on the disk.
     ///
     /// # Errors
     /// A disk error.
@@ -95,7 +98,7 @@ impl Partition {
         Ok(state.log.plan_cleaning(input))
     }
 
-    /// Replaces segments by their compacted successor. False if the log was changed meanwhile.
+    /// Replaces a group of segments with their compacted version. Returns false if the log was changed meanwhile.
     ///
     /// # Errors
     /// A disk error.
@@ -103,7 +106,7 @@ impl Partition {
         let _writer = self.writer_or_offline()?;
         let mut state = self.lock();
         if state.retired {
-            // A new topic of the same name may own these files by now.
+            // The replica is retired, and its file paths may belong to a new topic of the same name by now.
             return Ok(false);
         }
         let (installed, deletion) = state
@@ -114,12 +117,12 @@ impl Partition {
         Ok(installed)
     }
 
-    /// Notes the end of a pass: the log is compacted below `end`.
+    /// Records that a compaction pass has finished, and that the log is compacted below `end`.
     pub(crate) fn on_cleaned(&self, cleaning: &Cleaning, end: Offset) {
         self.lock().log.on_cleaned(cleaning, end);
     }
 
-    /// Whether the log wasn't truncated or replaced since the pass began.
+    /// Whether the compaction pass is still valid: the log wasn't truncated or replaced since the pass began.
     pub(crate) fn is_cleaned_by(&self, cleaning: &Cleaning) -> bool {
         let state = self.lock();
         !state.retired && state.log.is_cleaned_by(cleaning)

@@ -13,13 +13,13 @@ use super::partition::{Partition, Role};
 /// Why DeleteRecords failed.
 #[derive(Debug, Error)]
 pub enum DeleteRecordsError {
-    /// Another broker leads.
+    /// This broker doesn't lead the partition.
     #[error("this broker does not lead the partition")]
     NotLeader,
     /// The requested offset is above the high watermark, or negative.
     #[error("offset {0} is out of range")]
     OutOfRange(Offset),
-    /// Deleted on the leader, but a replica on an unfenced broker hasn't confirmed it in time.
+    /// The leader has deleted the records, but a replica on an unfenced broker hasn't confirmed the deletion in time.
     #[error("the log of at least one replica still starts at {0}")]
     Pending(Offset),
     /// The disk failed.
@@ -30,10 +30,10 @@ pub enum DeleteRecordsError {
 impl Partition {
     /// Advances the log start offset; -1 stands for the high watermark. Returns the requested offset.
     ///
-    /// Followers get it with the next push, and [`Partition::deleted_everywhere`] waits for them.
+    /// Followers learn the new offset from the leader's next message. [`Partition::deleted_everywhere`] waits for them.
     ///
     /// # Errors
-    /// Nothing was deleted.
+    /// This broker doesn't lead the partition, the offset is out of range, or the disk failed. Nothing was deleted.
     pub fn delete_records(&self, before: Offset) -> Result<Offset, DeleteRecordsError> {
         let _writer = self.writer_or_offline()?;
         let (wakes, before) = {
@@ -65,8 +65,8 @@ impl Partition {
         Ok(before)
     }
 
-    /// Waits until the log of every replica on an unfenced broker starts at `before` or later. Then no new leader can serve
-    /// the deleted records. Returns the lowest log start offset (Kafka: the low watermark).
+    /// Waits until the log of every replica on an unfenced broker starts at `before` or later. Then no new leader can
+    /// serve the deleted records. Returns the lowest log start offset (Kafka: the low watermark).
     ///
     /// # Errors
     /// This broker lost the leadership, or [`DeleteRecordsError::Pending`] at the deadline.
@@ -115,8 +115,8 @@ impl Partition {
         }
     }
 
-    /// Deletes segments by `retention.ms` and `retention.bytes`. Their files are removed later, outside the lock. Blocks on the
-    /// disk.
+    /// Deletes segments by `retention.ms` and `retention.bytes`. Their files are removed later, outside the lock.
+    /// Blocks on the disk.
     ///
     /// # Errors
     /// A disk error.
@@ -131,7 +131,7 @@ impl Partition {
             let mut state = self.lock();
             let state = &mut *state;
             if state.retired {
-                // A new topic of the same name may own these files by now.
+                // The replica is retired, and its file paths may belong to a new topic of the same name by now.
                 return Ok(());
             }
             let high_watermark = state.high_watermark();

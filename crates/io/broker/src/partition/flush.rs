@@ -1,4 +1,5 @@
-//! Syncing a partition's log (fsync). The sync runs without the partition's lock, which is taken afterwards to note the result.
+//! Syncing a partition's log (fsync). The sync runs without the partition's lock, which is taken afterwards to note the
+//! result.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -9,7 +10,8 @@ use super::partition::{Partition, Role, State};
 use crate::broker_shared::FlushRequest;
 
 impl Partition {
-    /// Requests a sync within that time (`flush.messages`, `flush.ms`). If the queue is full, the periodic sync covers it.
+    /// Requests an fsync of the log within the given time (`flush.messages`, `flush.ms`). If the queue is full, the
+    /// periodic sync handles the log instead.
     pub(super) fn request_flush(&self, within: Option<Duration>) {
         let Some(within) = within else { return };
         // One timer per partition is enough: its sync covers all appends until then.
@@ -26,7 +28,7 @@ impl Partition {
         }
     }
 
-    /// The timer for `flush.ms` has expired, so the next append starts another one.
+    /// Records that the `flush.ms` timer has ended, so that the next append starts a new one.
     pub(crate) fn end_flush_timer(&self) {
         self.flush_timed.store(false, Ordering::Release);
     }
@@ -34,7 +36,7 @@ impl Partition {
     /// Syncs the log and returns the offset up to which it is synced. Blocks on the disk.
     ///
     /// # Errors
-    /// A failed sync. The log refuses further appends.
+    /// The sync failed. The log then refuses further appends.
     pub fn flush(&self) -> Result<Offset, storage::LogError> {
         let task = self.lock().log.flush_task();
         if let Some(task) = task {
@@ -42,7 +44,8 @@ impl Partition {
             let wakes = {
                 let mut state = self.lock();
                 if state.retired {
-                    // The files may be renamed or deleted by now, so an error means nothing.
+                    // The replica is retired, so its files may be renamed or deleted by now. A sync error is therefore
+                    // ignored.
                     return Ok(state.log.synced_end());
                 }
                 let synced = match synced {
@@ -60,16 +63,18 @@ impl Partition {
         Ok(self.lock().log.synced_end())
     }
 
-    /// Acknowledges the synced end. A leader counts it for the high watermark, and a follower sends it to the leader.
+    /// Acknowledges the offset up to which the log is synced. A leader counts it toward the high watermark, and a
+    /// follower sends it to the leader.
     pub(super) fn count_synced_end(&self) {
         let wakes = self.lock().on_synced();
         self.run(wakes);
     }
 
-    /// Ends all file access in the partition's directory, which is about to be renamed. The replica is retired, so no append
-    /// begins. Blocks on the disk.
+    /// Ends all file access in the partition's directory, which is about to be renamed. The replica is already retired,
+    /// so no new append can start. Blocks on the disk.
     pub(crate) fn end_flushes(&self) {
-        // A running append may still open a file by name. After the rename, that could be a file of a new topic.
+        // Waits for a running append, which may still open a file by name. After the rename, that name could belong to
+        // a new topic.
         let _writer = self.writer();
         let end = self.lock().log.end_flushes();
         end.run();
@@ -91,7 +96,8 @@ impl Partition {
     /// Retires the replica and closes its log for a clean shutdown.
     ///
     /// Coordinators and other brokers may still send markers and records. They must be refused, because the next start
-    /// trusts the indexes of a clean log. A late abort marker would be missing there, and its records would look committed.
+    /// trusts the indexes of a clean log. A late abort marker would be missing there, and its records would look
+    /// committed.
     ///
     /// # Errors
     /// A disk error.

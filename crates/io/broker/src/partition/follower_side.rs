@@ -1,4 +1,5 @@
-//! The follower's side of one partition's replication: it follows the leader, writes pushed batches and truncates.
+//! The follower's side of one partition's replication: it requests records from the leader, writes the batches that the
+//! leader pushes, and truncates the log.
 //!
 //! `replication/follower_side` runs the stream and calls this. See `leader_side` for the words *follow* and *push*.
 
@@ -22,7 +23,7 @@ use super::writer::{NotWritten, Written};
 /// This follower's offsets after it has written the batches that the leader sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PushOutcome {
-    /// The end that this replica acknowledges: the log end, or the synced end with `flush.messages=1`.
+    /// The offset that this replica acknowledges: the log end offset, or with `flush.messages=1` the synced offset.
     pub acknowledgeable_end: Offset,
     /// Log end offset.
     pub log_end: Offset,
@@ -51,7 +52,7 @@ struct Taken {
 /// Why a follower didn't write the batches that the leader sent (a push).
 #[derive(Debug, Error)]
 pub enum PushError {
-    /// The batches answer another replication request than the current one, or don't start at the log end.
+    /// The batches belong to an outdated replication request, or don't start at the log end offset.
     #[error(transparent)]
     Refused(#[from] PushRefusal),
     /// This replica isn't a follower.
@@ -70,7 +71,7 @@ pub enum PushError {
         /// Epoch of the leader.
         leader_epoch: LeaderEpoch,
     },
-    /// The directory is full. The replica follows again when there is space.
+    /// The directory is full. The replica resumes replication when there is space.
     #[error("the log directory is full")]
     DiskFull,
     /// The disk failed.
@@ -137,7 +138,8 @@ impl Partition {
     /// Writes pushed batches unchanged, after checking CRC, order and epochs.
     ///
     /// # Errors
-    /// Nothing was written.
+    /// The batches are invalid or out of order, this replica no longer follows, or the write failed. Nothing was
+    /// appended.
     pub(crate) fn on_push(&self, follow_id: FollowId, push: &Push) -> Result<PushOutcome, PushError> {
         tracing::trace!(id = %self.id, follow = push.follow_id, base = push.base_offset, bytes = push.records.len(),
             high_watermark = push.high_watermark, "push");
@@ -164,7 +166,8 @@ impl Partition {
         }
     }
 
-    /// Truncates to the end of the last epoch that this log shares with the leader's. `end` is where the leader's epoch ends.
+    /// Truncates to the end of the last epoch that this log shares with the leader's. `end` is where the leader's epoch
+    /// ends.
     ///
     /// Returns whether the recovery point moved back. Then it must be checkpointed before the next append.
     ///
@@ -191,7 +194,8 @@ impl Partition {
         self.host.delete_later(truncated.deletion);
         follower.on_truncated(state.log.log_end_offset());
         follower.follow = None;
-        // A truncation cancels a sync that is under way. Without another one, the follower's acknowledgements would lag.
+        // A truncation cancels a running sync, so a new one is requested. Otherwise the follower's acknowledgements
+        // would lag.
         self.request_flush(state.sync_due());
         Ok(truncated.recovery_point_lowered)
     }
@@ -267,7 +271,7 @@ impl State {
         }
     }
 
-    /// Takes over the leader's log start offset and high watermark, after the batches were written.
+    /// Applies the leader's log start offset and high watermark to this replica, after the batches were written.
     fn finish_push(&mut self, push: &Push, now: TimestampMs) -> Result<Taken, PushError> {
         let log_end = self.log.log_end_offset();
         let mut deletion = None;

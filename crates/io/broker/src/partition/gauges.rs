@@ -1,6 +1,7 @@
 //! Copies of a replica's offsets and role, which metrics read without the partition's lock.
 //!
-//! GAUGE-1: the lock's guard updates the copies before it unlocks, if the state was borrowed mutably. So no change is missed.
+//! GAUGE-1: if the partition's state was borrowed mutably, the lock guard updates the copies before it unlocks. So the
+//! copies miss no change.
 
 use std::ops::{Deref, DerefMut};
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
@@ -12,7 +13,8 @@ use types::{Offset, TimestampMs};
 
 use super::partition::{Role, State};
 
-/// A replica's state. Each value is current, but two values may belong to different appends.
+/// A replica's offsets and role, for metrics. The values are read one by one, so an append may happen between two of
+/// them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReplicaGauges {
     /// Whether this replica is the leader.
@@ -25,11 +27,12 @@ pub struct ReplicaGauges {
     pub log_start_offset: Offset,
     /// Offset after the last committed record, as far as this replica knows.
     pub high_watermark: Offset,
-    /// Offsets between the last stable offset and the high watermark.
+    /// The high watermark minus the last stable offset.
     pub last_stable_offset_lag: i64,
     /// First offset of the earliest open transaction, and the time of its last batch.
     pub oldest_transaction: Option<(Offset, TimestampMs)>,
-    /// The latest offset of ListOffsets. `None` on a follower, and on a new leader that doesn't know it yet (KIP-207).
+    /// The offset that ListOffsets returns as the latest. `None` on a follower, and on a new leader that doesn't know
+    /// it yet (KIP-207).
     pub latest_offset: Option<Offset>,
     /// Offset of the next record.
     pub log_end_offset: Offset,
@@ -39,7 +42,8 @@ pub struct ReplicaGauges {
     pub waiting: u32,
 }
 
-/// Time for a coordinator to abort a transaction after its timeout, as in Kafka.
+/// A transaction counts as hanging this long after its maximum timeout, as in Kafka. That gives the coordinator time to
+/// abort it.
 const LATE_AFTER: Duration = Duration::from_secs(5 * 60);
 
 impl ReplicaGauges {

@@ -1,8 +1,8 @@
 //! The leader's side of one partition's replication.
 //!
-//! A follower sends one *follow*: a request for all records from an offset on. The leader then pushes records as they are
-//! appended, and the follower acknowledges them. A follow id tells a follower's requests apart, so that no message of an
-//! earlier one counts.
+//! A follower sends one *follow*: a request for all records from an offset on. The leader then pushes records as they
+//! are appended, and the follower acknowledges them. Each follow has an id, so that late messages of an earlier follow
+//! can be ignored.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -299,7 +299,8 @@ impl State {
     }
 }
 
-/// Continues after a read from the disk, or reads from memory.
+/// Returns the result of the disk read `cold`, or continues at the offset where that read stopped short. Without
+/// `cold`, tries to read from memory.
 fn read_or_resume(log: &Log, wanted: ReadRequest, cold: Option<ColdRead>) -> Result<CachedRead, LogError> {
     let Some(cold) = cold else {
         return log.read_cached(wanted);

@@ -1,6 +1,7 @@
 //! The offsets that ListOffsets returns: earliest, latest, or by timestamp.
 //!
-//! LOOKUP-1: a look-up by timestamp reads on the pool, without the partition's lock. Writes and acknowledgements go on.
+//! LOOKUP-1: a look-up by timestamp reads on the blocking pool, without the partition's lock. So it doesn't delay
+//! writes and acknowledgements.
 
 use partition::{IsolationLevel, ReadRefusal};
 use storage::TimeLookup;
@@ -10,8 +11,8 @@ use super::partition::Partition;
 use super::read::ReadError;
 use crate::blocking::BlockingPool;
 
-/// Maximum attempts of a look-up. It starts anew if compaction or a truncation changed the log meanwhile. Such changes
-/// are minutes apart.
+/// Maximum attempts of a look-up by timestamp. A look-up restarts if compaction or a truncation changed the log
+/// meanwhile. Such changes are minutes apart, so a few attempts are enough.
 const LOOKUPS_MAX: usize = 5;
 
 /// The offset that ListOffsets asks for.

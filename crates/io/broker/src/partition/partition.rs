@@ -1,6 +1,7 @@
 //! `Partition`, one replica on this broker, and the state behind its lock.
 //!
-//! PART-1: the state under the lock belongs to one role. A role change answers every waiting request and drops every follow.
+//! PART-1: the state under the lock belongs to one role, leader or follower. A role change answers every waiting
+//! request and ends the partition's replication sessions.
 
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -190,8 +191,8 @@ impl Partition {
             health,
         } = disk;
         log.share_tail_budget(&host.tails);
-        // A producer id that exists already may have written to this log before the restart, or to a deleted topic of
-        // the same name. Its producer state is unknown, so a sequence that isn't 0 is no error.
+        // Any producer id that is already allocated may have written to this log before the restart, or to a deleted
+        // topic of the same name. Its state may be missing here, so its first batch needn't have sequence 0.
         log.may_have_forgotten_producers_below(host.image.load().next_producer_id());
         let high_watermark = high_watermark.max(log.log_start_offset()).min(log.log_end_offset());
         let settings = Arc::new(settings);
@@ -318,7 +319,8 @@ impl Partition {
         if state.retired { None } else { state.proposal.clone() }
     }
 
-    /// Drops the proposal made at `partition_epoch`, because the controller refused it. The next image settles the ISR (ISR-1).
+    /// Drops the ISR proposal made at `partition_epoch`, because the controller refused it. The next metadata update
+    /// determines the ISR (ISR-1).
     pub fn on_proposal_refused(&self, partition_epoch: PartitionEpoch) {
         let mut state = self.lock();
         let refused = |proposal: &IsrProposal| proposal.partition_epoch == partition_epoch;
@@ -331,8 +333,8 @@ impl Partition {
     pub(super) fn run(&self, wakes: Wakes) {
         if wakes.run() && self.host.proposals.try_send(self.id).is_err() {
             self.host.proposals_overflowed.store(true, Ordering::Release);
-            // The ISR reporter may have emptied the queue before the flag was set. This message then makes it read the
-            // flag.
+            // The ISR reporter may have emptied the queue before the flag was set. Sending again wakes the reporter, so
+            // that it sees the flag.
             let _ = self.host.proposals.try_send(self.id);
         }
     }
@@ -381,10 +383,10 @@ impl Partition {
         self.health.load_full()
     }
 
-    /// Takes the directory offline after a storage fault (promise DISK). A full disk is no fault.
+    /// Takes the data directory offline after a storage fault (promise DISK). A full disk doesn't count as a fault.
     pub(super) fn report_fault(&self, error: &storage::LogError) {
         let health = self.health.load();
-        // A read that was prepared before the log moved may fail in the old directory.
+        // An error in another directory is ignored. It comes from a read that was prepared before the log moved here.
         let is_elsewhere = error.path().is_some_and(|path| !path.starts_with(health.path()));
         if error.is_storage_fault() && !is_elsewhere {
             health.fail(&error.to_string());
@@ -406,8 +408,8 @@ impl State {
         }
     }
 
-    /// Collects the requests and streams to wake for the leader's effects. A higher high watermark wakes the followers'
-    /// streams.
+    /// Applies the leader's `effects`, and returns the requests and streams to wake. A higher high watermark also wakes
+    /// the followers' streams.
     pub(super) fn settle(&mut self, effects: LeaderEffects) -> Wakes {
         let mut wakes = Wakes::default();
         if let Some(high_watermark) = effects.high_watermark {

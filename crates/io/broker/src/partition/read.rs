@@ -1,7 +1,7 @@
 //! Reads of the partition's log for Fetch and OffsetForLeaderEpoch.
 //!
-//! `ReadView` in `logic/partition` decides which records a client may see. This file takes the view under the partition's lock and
-//! reads the batches.
+//! `ReadView` in `logic/partition` decides which records a client may see. This file takes the view under the
+//! partition's lock and reads the batches.
 
 use std::sync::{Arc, Weak};
 
@@ -20,7 +20,7 @@ use crate::blocking::BlockingPool;
 pub struct ReadRequest {
     /// The fetch offset.
     pub from: Offset,
-    /// Maximum bytes to return. `min_one` may exceed it.
+    /// Maximum bytes to return. With `min_one`, the first batch may exceed this.
     pub max_bytes: usize,
     /// Return at least one whole batch, whatever its size.
     pub min_one: bool,
@@ -67,7 +67,7 @@ pub enum ReadError {
 pub struct ReadWaiter(Arc<Notify>);
 
 impl ReadWaiter {
-    /// Waits until one of the partitions has a higher high watermark or another role.
+    /// Waits until the high watermark advances or the replica's role changes in one of the partitions.
     pub async fn woken(&self) {
         self.0.notified().await;
     }
@@ -84,8 +84,8 @@ struct PlannedRead {
 }
 
 impl Partition {
-    /// Reads committed batches. Reads from the disk run on the pool without the lock, so that no write and no other request
-    /// waits for them.
+    /// Reads committed batches. Reads from the disk run on the pool without the lock, so that no write and no other
+    /// request waits for them.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -222,7 +222,7 @@ impl Partition {
     pub fn wake_on_change(&self, waiter: &ReadWaiter) {
         let mut state = self.lock();
         if state.readers.len() >= 64 {
-            // On an idle partition, waiters of finished requests would accumulate.
+            // Removes the waiters of finished requests. On an idle partition they would otherwise accumulate.
             state.readers.retain(|reader| reader.strong_count() > 0);
         }
         state.readers.push(waiter.weak());
@@ -252,8 +252,8 @@ impl Partition {
         }
     }
 
-    /// Reads committed batches in any role: a coordinator loads its partition this way. Returns the batches, the next offset and
-    /// the high watermark. Blocks on the disk, without the lock.
+    /// Reads committed batches in any role: a coordinator loads its partition this way. Returns the batches, the next
+    /// offset and the high watermark. Blocks on the disk, without the lock.
     ///
     /// # Errors
     /// As [`Partition::read`].
@@ -308,7 +308,7 @@ impl ReplicaStanding for Partition {
 }
 
 impl ReadResult {
-    /// The replica's offsets without records.
+    /// A result with the replica's offsets and no records.
     fn empty(view: &ReadView) -> Self {
         Self {
             records: Vec::new(),

@@ -1,4 +1,4 @@
-//! A future replica takes over: the partition's log continues in another data directory of this broker (KIP-113).
+//! Replaces a partition's log with its future replica, in another data directory of this broker (KIP-113).
 //!
 //! The replica keeps its role, its waiting requests and its followers.
 
@@ -12,7 +12,8 @@ use thiserror::Error;
 use super::partition::Partition;
 use crate::logs::LogManagerError;
 
-/// Maximum bytes for the last step of a move between directories. Writes to the partition wait during that step.
+/// Maximum bytes that may be left to copy in the last step of a move between directories. Writes to the partition wait
+/// during that step.
 const REST_BYTES: u64 = 4 << 20;
 
 /// The data directory of the future replica.
@@ -79,12 +80,13 @@ impl Partition {
         self.lock().log.begin_copy(file_system, path)
     }
 
-    /// Copies the rest of the log and continues in the copy. Blocks on both disks, and writes to the partition wait for it.
+    /// Copies the rest of the log, and switches the partition to the copy. Blocks on both disks, and writes to the
+    /// partition wait meanwhile.
     ///
     /// The returned value ends the flushes in the old directory. Run it where it may block.
     ///
     /// # Errors
-    /// The log stays in its directory, or, after `Unknown`, the replica is retired.
+    /// The move failed, and the log stays in its old directory. After `Unknown`, the replica is retired instead.
     pub(crate) fn relocate(
         &self,
         copy: &mut LogCopy,
@@ -98,7 +100,8 @@ impl Partition {
                 return Err(RelocationError::NotWanted);
             }
             match state.log.write_derived() {
-                // A full disk doesn't stop the move, because the next start rebuilds the derived files.
+                // A full disk doesn't stop the move, because the next startup rebuilds the indexes and the producer
+                // snapshot.
                 Err(error) if error.is_full() => {}
                 written => written?,
             }
@@ -122,7 +125,7 @@ impl Partition {
             self.directory.store(place.directory, Ordering::Release);
             flushes
         };
-        // The copy is synced to its end, which completes the waiting requests.
+        // The copy is fully synced, so requests that waited for a sync can complete now.
         self.count_synced_end();
         Ok(flushes)
     }

@@ -1,4 +1,4 @@
-//! Applies committed registrations of the partition: this replica becomes leader or follower, or its ISR changes.
+//! Applies the partition's committed metadata: this replica becomes the leader or a follower, or its ISR changes.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -13,7 +13,7 @@ use super::PartitionSettings;
 use super::partition::{Partition, Role, State};
 use super::wakes::Wakes;
 
-/// If the partition's lock isn't free after this time, a hanging write is assumed to hold it.
+/// How long `give_up` waits for the partition's lock. After that, it assumes that a hanging write holds the lock.
 const GIVE_UP_WAIT: Duration = Duration::from_millis(50);
 
 /// A replica's role after new metadata of its partition was applied.
@@ -61,8 +61,9 @@ impl Partition {
                 RoleChange::Follows { unchanged, .. } => !unchanged,
                 RoleChange::Leaderless => false,
             };
-            // A new role requests a sync if the topic's flush settings ask for one. After a restart the synced end is
-            // the last checkpoint, so the high watermark would otherwise wait for the periodic sync.
+            // A new role requests a sync if the topic's flush settings require one. After a restart, the log counts as
+            // synced only up to its last checkpoint. Without this sync, the high watermark would wait for the periodic
+            // one.
             (wakes, change, if anew { state.sync_due() } else { None })
         };
         self.log_starts.notify_waiters();
@@ -125,7 +126,7 @@ impl Partition {
         (wakes, RoleChange::Leads { newly: true })
     }
 
-    /// Proposes to remove replicas in full log directories from the ISR, if they lack a record (ISR-5).
+    /// Proposes to remove followers from the ISR whose log directory is full and that have fallen behind (ISR-5).
     pub(super) fn leave_full_behind(&self) {
         if !self.host.any_full.load(Ordering::Relaxed) {
             return;
@@ -142,15 +143,16 @@ impl Partition {
         self.run(wakes);
     }
 
-    /// Ends the replica's role for good, because the topic was deleted, the replica was reassigned, or the broker stops.
+    /// Ends the replica's role for good, because the topic was deleted, the replica was reassigned, or the broker
+    /// stops.
     pub fn retire(&self) {
         let wakes = self.lock().retire();
         self.log_starts.notify_waiters();
         self.run(wakes);
     }
 
-    /// Ends the replica's role, because its log directory failed. If a hanging write holds the lock, waiting requests aren't
-    /// answered and end at their own deadlines.
+    /// Ends the replica's role, because its log directory failed. If a hanging write holds the lock, waiting requests
+    /// aren't answered and end at their own deadlines.
     pub fn give_up(&self) {
         self.given_up.store(true, Ordering::Release);
         self.log_starts.notify_waiters();
@@ -184,8 +186,8 @@ impl Partition {
 }
 
 impl State {
-    /// The end offset that a follower acknowledges and a leader counts for itself: the log end, or the synced end with
-    /// `flush.messages=1`.
+    /// The end offset that this replica acknowledges, as a follower or as the leader. It is the log end offset, or the
+    /// end of the synced records with `flush.messages=1`.
     pub(super) fn acknowledgeable_end(&self) -> Offset {
         let waits_for_sync = self.settings.log.acknowledges_synced_end();
         #[cfg(feature = "bugs")]
@@ -214,7 +216,8 @@ impl State {
             if follower.leader_epoch == registration.leader_epoch && follower.leader == registration.leader);
         let mut wakes = Wakes::default();
         if unchanged {
-            // This replica may have left the ISR. Then its consumers must go to the leader.
+            // This follower may have left the ISR. Wake its waiting fetches, because their consumers must then fetch
+            // from the leader.
             wakes.readers = std::mem::take(&mut self.readers);
         } else {
             let high_watermark = self.high_watermark();

@@ -1,4 +1,5 @@
-//! Transactional batches and markers on the leader. The rules are in `transaction_guard` and `admission` of `logic/partition`.
+//! Transactional batches and markers on the leader. The rules are in `transaction_guard` and `admission` of
+//! `logic/partition`.
 
 use partition::producer_state::ProducerEntry;
 use partition::{Acks, AdmissionRefusal, VerificationGuard};
@@ -10,8 +11,8 @@ use super::partition::{Partition, Role};
 
 impl Partition {
     /// Takes a verification guard (KIP-890), before the transaction coordinator is asked about a batch. Returns `None`
-    /// if the transaction is already open here or the batch is a retry: then the coordinator needn't be asked. For a
-    /// batch that a coordinator writes, `base_sequence` is -1.
+    /// if no verification is needed, because the transaction is already open here or the batch is a retry. For a batch
+    /// that a coordinator writes, `base_sequence` is -1.
     ///
     /// # Errors
     /// This broker doesn't lead, or the producer epoch is fenced.
@@ -32,10 +33,10 @@ impl Partition {
         Ok(guard.map_err(AdmissionRefusal::from)?)
     }
 
-    /// Appends a transactional batch, with the result of [`Partition::begin_verification`].
+    /// Appends a transactional batch. `guard` is the result of [`Partition::begin_verification`].
     ///
     /// # Errors
-    /// Nothing was written.
+    /// This broker isn't the leader, the batch is refused, or the log can't be written. Nothing was appended.
     pub fn append_in_transaction(
         &self,
         batch: Batch,
@@ -46,10 +47,10 @@ impl Partition {
         self.append_as(BatchKind::Records(guard), batch, acks, leader_epoch)
     }
 
-    /// Appends a marker with acks=all.
+    /// Appends a transaction's commit or abort marker with acks=all.
     ///
     /// # Errors
-    /// Nothing was written.
+    /// This broker isn't the leader, the marker is refused, or the log can't be written. Nothing was appended.
     pub fn append_marker(
         &self,
         marker: &TransactionMarker,
@@ -63,10 +64,10 @@ impl Partition {
         )
     }
 
-    /// The producers whose open transaction began before this leadership. A follower has none.
+    /// The producers whose open transaction began before the current leader epoch. Empty on a follower.
     ///
     /// # Errors
-    /// The ISR is too small for their markers.
+    /// `NotEnoughReplicas` if the ISR is below `min.insync.replicas`, so that no marker could be appended.
     pub(crate) fn inherited_transactions(&self) -> Result<Vec<ProducerEntry>, ErrorCode> {
         let state = self.lock();
         let Role::Leader(leader) = &state.role else {

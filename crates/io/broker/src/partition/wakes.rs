@@ -14,8 +14,8 @@ pub(super) type Wait = oneshot::Receiver<WaitResult>;
 /// The sender with which the partition ends a request's wait for the high watermark.
 pub(crate) type Waiter = oneshot::Sender<WaitResult>;
 
-/// The requests and streams to wake once the partition's lock is released. If this is dropped instead, their
-/// acknowledgements are lost.
+/// The requests and streams to wake once the partition's lock is released. The caller must call `run`, or the waiting
+/// producers get NOT_LEADER_OR_FOLLOWER even for committed records.
 #[must_use]
 #[derive(Debug, Default)]
 pub(crate) struct Wakes {
@@ -29,7 +29,7 @@ pub(crate) struct Wakes {
     pub(crate) streams: Vec<(Arc<dyn PushStream>, FollowId)>,
     /// Followers' streams with only a new high watermark or log start offset to send.
     pub(crate) marks: Vec<(Arc<dyn PushStream>, FollowId)>,
-    /// An ISR proposal is to be sent to the controller.
+    /// Whether an ISR proposal must be sent to the controller.
     pub(crate) proposal: bool,
 }
 

@@ -1,14 +1,15 @@
 //! The writer lock of a partition's log, and the write of an append's bytes.
 //!
-//! WRITER-1: every change of the log's files happens under the writer lock, which is taken before the partition's lock. An
-//! append writes its bytes under the writer lock alone. So a hanging disk blocks the partition's other writers, but not
-//! reads, acknowledgements, the metadata feed or heartbeats.
+//! WRITER-1: every change of the log's files happens under the writer lock, which is taken before the partition's lock.
+//! An append writes its bytes under the writer lock alone. So a hanging disk blocks the partition's other writers, but
+//! not reads, acknowledgements, the metadata feed or heartbeats.
 //!
-//! WRITER-2: a wait for the writer lock ends when the directory goes offline or the replica is given up.
+//! WRITER-2: a wait for the writer lock ends when the log directory goes offline, or when the broker drops the replica
+//! after a disk failure.
 //!
-//! WRITER-3: at most [`REACTOR_WRITES`] threads of the async runtime write at a time. Any further thread first hands its tasks
-//! to another one (`block_in_place`), and so does every thread while the disk is slow. Otherwise reads and heartbeats would
-//! wait for the disk.
+//! WRITER-3: at most [`REACTOR_WRITES`] threads of the async runtime write at a time. Any further thread first hands
+//! its tasks to another one (`block_in_place`), and so does every thread while the disk is slow. Otherwise reads and
+//! heartbeats would wait for the disk.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
@@ -27,7 +28,8 @@ const PATIENCE: Duration = Duration::from_millis(100);
 /// Threads of the async runtime that may block in writes at a time. A runtime needs more threads than that.
 pub const REACTOR_WRITES: usize = 2;
 
-/// Writes that take longer count as slow. A large batch reaches the page cache in a tenth of this time.
+/// A write that takes longer than this marks the disk as slow. Even a large batch reaches the page cache in a tenth of
+/// this time.
 const SLOW: Duration = Duration::from_millis(5);
 
 /// Why an append's bytes weren't written.
@@ -35,7 +37,7 @@ const SLOW: Duration = Duration::from_millis(5);
 pub(super) enum NotWritten {
     /// The directory is full. The log is unchanged.
     Full,
-    /// The disk failed, or the batches don't continue the log.
+    /// The disk failed, or the batches don't start at the log end offset.
     Failed(LogError),
 }
 
@@ -43,7 +45,7 @@ pub(super) enum NotWritten {
 pub(super) enum Written<T> {
     /// The batches are in the log.
     Done(T),
-    /// The replica lost its role during the write, so the batches don't count.
+    /// The replica lost its role during the write, so the append was abandoned.
     Deposed,
 }
 
@@ -90,7 +92,7 @@ impl Partition {
         })
     }
 
-    /// As [`Self::writer`], with the error of an offline log.
+    /// Like [`Self::writer`], but returns `LogError::Poisoned` instead of `None`.
     pub(super) fn writer_or_offline(&self) -> Result<MutexGuard<'_, ()>, LogError> {
         self.writer().ok_or_else(|| LogError::Poisoned {
             path: self.health.load().path().to_owned(),
@@ -99,8 +101,7 @@ impl Partition {
 
     /// Writes batches to the log. The lock in `state` is released during the write and returned with [`Written::Done`].
     ///
-    /// The caller holds the writer lock. `has_role` checks after the write whether the replica still has the role that it
-    /// wrote in.
+    /// The caller holds the writer lock. `has_role` checks whether the replica has kept its role during the write.
     pub(super) fn write_batches<'a>(
         &self,
         batches: &[Bytes],

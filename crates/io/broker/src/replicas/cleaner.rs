@@ -1,8 +1,8 @@
 //! The log cleaner: one task for each data directory compacts the logs that are due.
 //!
-//! - CLEANER-1: a log that can't be compacted (damage, a transaction) is skipped, logged and counted in a metric. The others are
-//!   still compacted.
-//! - CLEANER-2: a pass doesn't delay requests. It works without the partition's lock, at most at
+//! - CLEANER-1: a log that can't be compacted, because of damage or a transaction, is skipped, logged and counted in a
+//!   metric. The other logs are still compacted.
+//! - CLEANER-2: a compaction pass doesn't delay requests. It runs without the partition's lock, and is throttled to
 //!   `log.cleaner.io.max.bytes.per.second`.
 
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use super::ReplicaManager;
 use crate::partition::Partition;
 use crate::replication::Throttle;
 
-/// Bytes that one job on the directory's pool reads.
+/// Bytes that one step of a compaction pass reads. Each step is a job on the directory's thread pool.
 const STEP_BYTES: u64 = 4 << 20;
 
 /// Interval at which the cleaner checks the offsets topic, whose logs must stay small.
@@ -58,7 +58,7 @@ impl CleanerSettings {
     }
 
     fn backoff(&self) -> Duration {
-        // With 0 ms the task would use a whole core.
+        // Wait at least 10 ms, because a backoff of 0 would keep a whole core busy.
         Duration::from_millis(self.backoff_ms.load(Ordering::Relaxed).max(10))
     }
 
@@ -68,7 +68,7 @@ impl CleanerSettings {
     }
 }
 
-/// Starts a task for each directory. They end with the runtime.
+/// Starts a cleaner task for each log directory. The tasks run until the async runtime shuts down.
 pub(crate) fn start(replicas: &Arc<ReplicaManager>, config: &ServerConfig) {
     if !config.log.cleaner_enable {
         return;
@@ -90,16 +90,16 @@ pub(crate) fn start(replicas: &Arc<ReplicaManager>, config: &ServerConfig) {
     }
 }
 
-/// Progress of a pass.
+/// The result of one step of a compaction pass.
 enum Passed {
     /// The pass is over.
     Over,
-    /// This many bytes were read and written.
+    /// The pass continues. The step read and wrote this many bytes.
     Worked(u64),
 }
 
 impl ReplicaManager {
-    /// Compacts the directory's logs that are due, either all of them or only those that must stay small.
+    /// Compacts the directory's logs that are due. Unless `all` is set, it checks only the offsets topic.
     async fn clean(self: &Arc<Self>, directory: usize, all: bool) {
         let candidates: Vec<Arc<Partition>> = self
             .partitions_in(directory)
@@ -178,7 +178,8 @@ impl ReplicaManager {
                     while let Some(wait) = throttle.wait() {
                         sleep(wait).await;
                     }
-                    // Stop if the topic isn't compacted any more, or if the replica is moving: its copy would start anew.
+                    // Stop if the topic is no longer compacted, or if the replica is moving to another log directory.
+                    // Compaction would force the move to restart its copy.
                     if self.may_clean(partition) {
                         continue;
                     }
@@ -188,7 +189,7 @@ impl ReplicaManager {
                 Err(_) if !partition.is_cleaned_by(&cleaning) => {}
                 Err(error) => partition.on_cleaning_failed(&error),
             }
-            // Best effort: the next start deletes leftover files.
+            // Errors are ignored, because leftover files are deleted at the next startup.
             let _ = self.pool_of(directory).run(move || cleaning.abandon()).await;
             return;
         }
@@ -224,7 +225,8 @@ impl Partition {
             CleaningStep::Done(end) => {
                 self.wants_room_to_clean(false);
                 self.on_cleaned(cleaning, end);
-                // The cleaner checkpoint must not be written before the sync (CLEAN-6 of `storage`).
+                // Sync the log before its cleaner checkpoint is written, so that a power cut can't restore old segments
+                // behind the checkpoint (CLEAN-6 of `storage`).
                 self.flush()?;
                 tracing::debug!(partition = %self.id(), %end, "compaction pass finished");
                 Ok(Passed::Over)

@@ -1,4 +1,4 @@
-//! Applies partition registrations: creates missing replicas, and makes each one a leader or a follower.
+//! Applies the partitions' metadata: creates missing replicas, and makes each one a leader or a follower.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -14,13 +14,15 @@ use super::role_news::RoleNews;
 use crate::logs::LogManagerError;
 use crate::partition::{Partition, PartitionSettings, ReplicaDisk, RoleChange};
 
-/// Logs that one job on the directory's pool creates. Small enough that the first partitions of a large topic serve early.
+/// Maximum number of logs that one job on a directory's thread pool creates. It is small so that the first partitions
+/// of a large topic are available early.
 const MADE_AT_ONCE: usize = 64;
 
-/// New logs with the index of their directory, or the error. A log is missing if its directory went offline meanwhile.
+/// For each new replica: the index of its log directory, and its log or the error of the creation. A replica has no
+/// entry if its directory went offline meanwhile.
 type MadeLogs = HashMap<TopicIdPartition, (usize, Result<Log, LogManagerError>)>;
 
-/// Settings by topic, so that they are resolved once for all of its partitions.
+/// A cache of topic settings, so that they are resolved once per topic and not for each partition.
 pub(super) type Settings = HashMap<TopicId, PartitionSettings>;
 
 struct WantedLog {
@@ -120,7 +122,7 @@ impl ReplicaManager {
             let (logs, now) = (Arc::clone(&self.logs), self.host.clock.now());
             let replicas = Arc::clone(self);
             let make = move || {
-                // On a full disk creating the logs fails, too, and is tried again later.
+                // A failure is only logged. On a full disk, creating the logs also fails, and is retried later.
                 let forgotten = replicas.forget_left(directory);
                 let make = |wanted: WantedLog| {
                     let log = logs.create(directory, &wanted.name, wanted.id, wanted.config, now);
@@ -178,16 +180,17 @@ impl ReplicaManager {
             return wanted;
         }
         let mut found = self.found.lock();
-        // A log found at the start with this name but another topic id belongs to a deleted topic. It is closed here,
-        // and the new log replaces its directory. Otherwise the later removal of stray logs would delete the new
-        // directory (RM-1).
+        // A log found at startup with this name but another topic id belongs to a deleted topic. It is closed here, and
+        // the new log replaces its directory. Otherwise the later removal of stray logs would delete the new directory
+        // (RM-1).
         found.retain(|other, log| {
             names
                 .get(&(&log.topic, other.partition))
                 .is_none_or(|wanted| wanted == other)
         });
         for (id, registration, topic) in missing {
-            // An offline directory may hold the log. An empty log elsewhere would replace its records.
+            // The replica's log may be in an offline directory. Then no log is created, because an empty log would
+            // replace the existing records.
             let may_be_offline = self.logs.any_offline() && self.logs.directory_of_unopened(id).is_none();
             if found.contains_key(&id) || (may_be_offline && !registration.is_new()) {
                 continue;
@@ -203,7 +206,7 @@ impl ReplicaManager {
         wanted
     }
 
-    /// Creates the replica from the log that was found at the start, or from a new one.
+    /// Creates the replica from the log that was found at startup, or from a new log.
     fn host_replica(
         self: &Arc<Self>,
         id: TopicIdPartition,

@@ -19,24 +19,24 @@ use super::removal::name_of;
 use crate::logs::{FoundLog, LogManagerError, RecoveryThreads, on_threads};
 use crate::partition::Partition;
 
-/// How often a wait for a directory checks whether it is offline.
+/// How often a task that waits for disk work checks whether the log directory has gone offline.
 const OFFLINE_CHECK: Duration = Duration::from_millis(250);
-/// Maximum replicas in one heartbeat to the controller. A disk may hold thousands.
+/// Maximum number of offline or full replicas in each list of a heartbeat to the controller. A disk may hold thousands.
 const REPORTS_MAX: usize = 1_000;
 
 impl ReplicaManager {
     /// Writes all checkpoints of a directory. Blocks on the disk.
     ///
     /// # Errors
-    /// A disk error.
+    /// A checkpoint file can't be written.
     pub fn write_checkpoints(&self, directory: usize) -> Result<(), LogManagerError> {
         self.write_checkpoints_with(directory, None, &Checkpoint::ALL)
     }
 
-    /// Writes some checkpoints of a directory, because each kind has its own interval.
+    /// Writes only the checkpoint files in `which`. Each kind of checkpoint has its own interval.
     ///
     /// # Errors
-    /// A disk error.
+    /// A checkpoint file can't be written.
     pub(crate) fn write_some_checkpoints(&self, directory: usize, which: &[Checkpoint]) -> Result<(), LogManagerError> {
         self.write_checkpoints_with(directory, None, which)
     }
@@ -44,7 +44,7 @@ impl ReplicaManager {
     /// Removes the offsets of removed replicas from the checkpoints. Blocks on the disk.
     ///
     /// # Errors
-    /// A disk error.
+    /// A checkpoint file can't be written. The next call tries again.
     pub(super) fn forget_left(&self, directory: usize) -> Result<(), LogManagerError> {
         let Some(left) = self
             .left
@@ -57,10 +57,11 @@ impl ReplicaManager {
             .inspect_err(|_| left.store(true, Ordering::Release))
     }
 
-    /// Writes checkpoints that include `coming`, a future replica that is about to take over and is synced to its end.
+    /// Writes the checkpoint files in `which`. They also get entries for `coming`, a fully synced future replica that
+    /// is about to replace the current log.
     ///
     /// # Errors
-    /// A disk error.
+    /// A checkpoint file can't be written.
     pub(super) fn write_checkpoints_with(
         &self,
         directory: usize,
@@ -96,7 +97,7 @@ impl ReplicaManager {
             start.push(entry(status.log_start_offset));
             cleaned.extend(partition.cleaned_up_to().map(entry));
         }
-        // Logs that were found at the start but have no replica yet keep their checkpoint entries.
+        // Logs that were found at startup but have no replica yet keep their checkpoint entries.
         for (id, found) in self
             .found
             .lock()
@@ -124,7 +125,7 @@ impl ReplicaManager {
                 self.logs.write_checkpoint(directory, checkpoint, entries)?;
             }
         }
-        // The cleaner checkpoint seldom changes, so it is written only if it did.
+        // The cleaner checkpoint rarely changes, so it is written only after a change.
         if let Some(last) = &mut one
             && last.as_ref() != Some(&cleaned)
             && which.contains(&Checkpoint::Cleaner)
@@ -135,8 +136,8 @@ impl ReplicaManager {
         Ok(())
     }
 
-    /// Drops the replicas of a failed directory and reports them to the controller. They are offline until the broker restarts.
-    /// Never waits for a lock that a hanging write may hold.
+    /// Drops the replicas of a failed directory and reports them to the controller. They are offline until the broker
+    /// restarts. Never waits for a lock that a hanging write may hold.
     pub fn take_offline(&self, directory: usize) {
         let hosted: Vec<(TopicIdPartition, Arc<Partition>)> = {
             let mut hosted = self.hosted.write();
@@ -194,7 +195,7 @@ impl ReplicaManager {
         self.offline_changed.send_modify(|changes| *changes += 1);
     }
 
-    /// Changes whenever replicas go offline, or their directory becomes full or has free space again.
+    /// A receiver that is notified when replicas go offline, or when a directory becomes full or has free space again.
     #[must_use]
     pub fn offline_changes(&self) -> watch::Receiver<u64> {
         self.offline_changed.subscribe()
@@ -215,8 +216,8 @@ impl ReplicaManager {
         untold.take(REPORTS_MAX).map(|id| (*id).into()).collect()
     }
 
-    /// Replicas in full directories that the metadata doesn't show as full yet, and replicas that it wrongly shows as full. Up to
-    /// 1,000 each.
+    /// Returns two lists for the controller, with up to 1,000 replicas each. The first has the replicas in full
+    /// directories that the metadata doesn't mark as full yet. The second has those that it wrongly marks as full.
     #[must_use]
     pub fn full_to_report(&self) -> (Vec<PartitionId>, Vec<PartitionId>) {
         let image = self.host.image.load();
@@ -262,8 +263,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Frees space in a full directory by retention and pending deletions. Returns whether it accepts records again. Blocks on
-    /// the disk.
+    /// Frees space in a full directory: applies retention, and deletes pending files at once. Returns whether the
+    /// directory accepts records again. Blocks on the disk.
     #[must_use]
     pub fn make_room(&self, directory: usize) -> bool {
         let health = self.logs.health(directory);
@@ -276,7 +277,8 @@ impl ReplicaManager {
         if !health.has_room() {
             return false;
         }
-        // HEALTH-3: a recovery point that a truncation lowered must be durable before the next append.
+        // HEALTH-3: write the checkpoints before appends resume. A truncation may have lowered a recovery point, which
+        // must be durable before the next append.
         let written = self
             .write_checkpoints(directory)
             .and_then(|()| self.logs.catch_up(directory));
@@ -292,7 +294,7 @@ impl ReplicaManager {
         }
     }
 
-    /// Creates the replicas whose log didn't fit on a full disk.
+    /// Retries creating the replicas whose log couldn't be created because the disk was full.
     pub async fn make_missing(self: &Arc<Self>) {
         let _one = self.applying.lock().await;
         let missing = std::mem::take(&mut *self.missing.lock());
@@ -313,7 +315,7 @@ impl ReplicaManager {
 
     /// Clean shutdown: stops replication, closes every log, and writes the clean-shutdown markers. Blocks on the disk.
     ///
-    /// A directory that fails or is full gets no marker, so the next start recovers its logs.
+    /// A failed or full directory gets no marker, so its logs are recovered at the next startup.
     pub fn close(&self, threads: RecoveryThreads) {
         self.fetchers.stop();
         self.stop_moves();

@@ -1,5 +1,5 @@
-//! Watches the data directories (promise DISK): frees space in a full one, drops the replicas of a failed one, and ends the
-//! process when the last directory or the metadata log's has failed.
+//! Watches the log directories (promise DISK). It frees space in a full directory, and drops the replicas of a failed
+//! one. It stops the process when all log directories have failed, or the one with the metadata log.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,12 +14,12 @@ use crate::fault::FaultSink;
 /// Interval at which a full directory is checked for free space.
 const ROUND: Duration = Duration::from_secs(1);
 
-/// Starts the watch. It ends with the runtime.
+/// Starts the task that watches the log directories. It runs until the async runtime shuts down.
 pub(crate) fn start(replicas: &Arc<ReplicaManager>, faults: FaultSink) {
     let changed = Arc::new(Notify::new());
     let runtime = Handle::current();
     for health in replicas.logs().healths() {
-        // Runs on the thread that noticed the change, because the watch's own task may be blocked by the same disk.
+        // This callback runs on the thread that noticed the change, because the same disk may block the `watch` task.
         let (changed, faults, replicas) = (Arc::clone(&changed), faults.clone(), Arc::downgrade(replicas));
         let runtime = runtime.clone();
         health.on_change(move || {
@@ -37,8 +37,8 @@ pub(crate) fn start(replicas: &Arc<ReplicaManager>, faults: FaultSink) {
     tokio::spawn(watch(Arc::clone(replicas), changed));
 }
 
-/// Deletes the directories' incarnation files, so that the next start is unclean (MARK-1). This runs on new threads,
-/// because a hanging disk may block all threads of its pool.
+/// Deletes each directory's incarnation file, so that the next startup assumes an unclean shutdown (MARK-1). This runs
+/// on new threads, because a hanging disk may block all threads of its pool.
 fn unmark(runtime: &Handle, replicas: &Arc<ReplicaManager>) {
     for at in 0..replicas.logs().directory_count() {
         let (job, pool) = (Arc::clone(replicas), replicas.pool().another());

@@ -1,6 +1,6 @@
 //! Periodic background work: syncs, checkpoints, retention, expiry of producers, and the check for lagging replicas.
 //!
-//! A kind of work never runs twice at a time on a data directory. No request waits for it.
+//! Each kind of work runs at most once at a time in a log directory. No request waits for this work.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,14 +16,14 @@ use super::ReplicaManager;
 use crate::broker_shared::FlushRequest;
 use crate::partition::Partition;
 
-/// Leaders check for lagging replicas this many times within `replica.lag.time.max.ms`, within the two limits below.
+/// Number of checks for lagging replicas per `replica.lag.time.max.ms`. The next two constants bound the interval.
 const LAG_LOOKS: u32 = 10;
 const LAG_LOOK_MIN: Duration = Duration::from_millis(100);
 const LAG_LOOK_MAX: Duration = Duration::from_secs(3);
-/// Interval of the periodic sync. A power cut of all replicas loses at most the records of this time. Each round also
-/// frees the in-memory copies of records from before the previous round.
+/// Interval of the periodic sync. If all replicas lose power, at most the records of one interval are lost. Each round
+/// also frees the in-memory copies of records from before the previous round.
 const SYNC_ROUND: Duration = Duration::from_secs(5);
-/// Minimum interval between two writes of checkpoints, in case 0 is configured.
+/// Minimum interval between two checkpoint writes. It prevents a busy loop if the configured interval is 0.
 const CHECKPOINTS_PAUSE: Duration = Duration::from_millis(100);
 /// Maximum partitions of one directory that wait for a sync.
 const FLUSHES_DEPTH: usize = 16_384;
@@ -35,7 +35,7 @@ pub(crate) struct BackgroundQueues {
     pub(crate) deletions: mpsc::Receiver<DeletionTask>,
 }
 
-/// Starts the tasks. They end with the runtime.
+/// Starts the maintenance tasks. They run until the async runtime shuts down.
 pub(crate) fn start(replicas: &Arc<ReplicaManager>, config: &ServerConfig, queues: BackgroundQueues) {
     tokio::spawn(flush_on_demand(Arc::clone(replicas), queues.flushes));
     tokio::spawn(delete_files(Arc::clone(replicas), queues.deletions));
@@ -49,14 +49,15 @@ pub(crate) fn start(replicas: &Arc<ReplicaManager>, config: &ServerConfig, queue
     });
     // Each directory has its own tasks, so that a hanging disk doesn't delay the others.
     for at in 0..replicas.logs().directory_count() {
-        // Leftover directories are deleted after a delay, because a starting node needs its disk for more urgent work.
+        // Leftover partition directories are deleted after a delay, so that the deletion doesn't slow down the startup.
         let delay = LogConfig::default().file_delete_delay;
         let leftovers = replicas.logs().take_leftovers(at).into_iter();
         replicas.remove_later(at, leftovers.map(|removal| (delay, removal)).collect());
         blocking_every(at, SYNC_ROUND, replicas, move |replicas| {
             for partition in replicas.partitions_in(at) {
                 if partition.has_unsynced() {
-                    // A failed sync takes the directory offline by itself. On a full disk the next round tries again.
+                    // Errors need no handling here: a failed sync takes the directory offline, and after a full disk
+                    // the next round retries.
                     let _ = partition.flush();
                 }
                 partition.release_old();
@@ -118,8 +119,8 @@ fn blocking_every(
     });
 }
 
-/// Writes a directory's checkpoints, each kind at its own interval. Checkpoints that are due together share one pass over all
-/// partitions.
+/// Writes a directory's checkpoints, each kind at its own interval. Checkpoints that are due together share one pass
+/// over all partitions.
 async fn write_checkpoints(replicas: Arc<ReplicaManager>, directory: usize, kinds: Vec<(Checkpoint, Duration)>) {
     let interval = |interval: Duration| interval.max(CHECKPOINTS_PAUSE);
     let start = Instant::now();
@@ -135,7 +136,8 @@ async fn write_checkpoints(replicas: Arc<ReplicaManager>, directory: usize, kind
             }
         }
         let job = Arc::clone(&replicas);
-        // A failed write takes the directory offline by itself. On a full disk the next round tries again.
+        // Errors need no handling here: a failed write takes the directory offline, and after a full disk the next
+        // round retries.
         let written = move || drop(job.write_some_checkpoints(directory, &which));
         replicas.pool_of(directory).run(written).await;
     }
@@ -180,7 +182,8 @@ async fn flush_on_demand(replicas: Arc<ReplicaManager>, mut flushes: mpsc::Recei
     }
 }
 
-/// Syncs the requested partitions of one directory. Appends that arrive during a sync share the next one (group commit).
+/// Syncs the requested partitions of one directory. Appends that arrive during a sync share the next one (group
+/// commit).
 async fn flush_directory(
     replicas: Arc<ReplicaManager>,
     directory: usize,
@@ -215,8 +218,8 @@ async fn delete_files(replicas: Arc<ReplicaManager>, mut deletions: mpsc::Receiv
                     () = hurry => {}
                 }
             }
-            // The deletion runs on the pool of the file's directory. A hanging disk would block the threads of a shared
-            // pool.
+            // The deletion runs on the thread pool of the file's directory. In a shared pool, a hanging disk would also
+            // delay the other disks.
             let pool = match replicas.logs().directory_of(deletion.directory()) {
                 Some(at) => replicas.pool_of(at),
                 None => replicas.pool(),

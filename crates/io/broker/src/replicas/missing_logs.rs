@@ -1,4 +1,5 @@
-//! Warns about replicas whose log is missing at the start, before they are created empty. The usual cause is an unmounted disk.
+//! Warns about replicas whose log is missing at startup, before empty logs are created for them. The usual cause is an
+//! unmounted disk.
 
 use metadata::MetadataImage;
 use types::TopicIdPartition;
@@ -18,8 +19,8 @@ pub(super) struct MissingLogs {
 }
 
 impl ReplicaManager {
-    /// Logs the replicas without a log, once, with the first metadata image. Does nothing while a directory is offline,
-    /// because it may hold those logs, and no empty ones are created then.
+    /// Warns once about replicas without a log, when the first metadata image is applied. Does nothing while a
+    /// directory is offline: that directory may hold the logs, so no empty ones are created.
     pub(super) fn warn_of_missing_logs(&self, image: &MetadataImage) {
         if *self.sorted_out.lock() || self.logs.any_offline() {
             return;

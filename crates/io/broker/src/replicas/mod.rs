@@ -1,7 +1,7 @@
 //! The replicas on this broker: created, changed and removed as the metadata says.
 //!
-//! Start with `replica_manager`, the counterpart of Kafka's `ReplicaManager`. `maintenance`, `cleaner` and `directory_watch` are
-//! its background tasks.
+//! Start with `replica_manager`, the counterpart of Kafka's `ReplicaManager`. `maintenance`, `cleaner` and
+//! `directory_watch` are its background tasks.
 
 pub(crate) mod cleaner;
 mod creation;

@@ -1,7 +1,8 @@
 //! Future replicas (KIP-113): AlterReplicaLogDirs moves a replica to another data directory of this broker.
 //!
-//! A background task copies one log at a time. When the copy, the *future replica*, is nearly complete, it takes over from the
-//! current log (see `partition/relocation`). A restart cancels all moves and deletes the copies, so the client must ask again.
+//! A background task copies one log at a time. When the copy, the *future replica*, is nearly complete, it takes over
+//! from the current log (see `partition/relocation`). A restart cancels all moves and deletes the copies, so the client
+//! must ask again.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -22,11 +23,11 @@ use crate::partition::{Adoption, NewDirectory, Partition, RelocationError};
 
 /// Bytes that one job on the directory's pool copies.
 const CHUNK_BYTES: u64 = 4 << 20;
-/// With at most this many bytes left to copy, the future replica may take over.
+/// The future replica may replace the current log once at most this many bytes are left to copy.
 const NEAR_BYTES: u64 = 1 << 20;
-/// Maximum remembered directories for replicas that this broker doesn't have yet.
+/// Maximum number of stored AlterReplicaLogDirs requests for replicas that this broker doesn't have yet.
 const PREFERENCES_MAX: usize = 100_000;
-/// How long a shutdown waits for a future replica that is just taking over.
+/// How long a shutdown waits for a future replica that is replacing the current log.
 const STOP_WAIT: Duration = Duration::from_secs(10);
 
 /// The requested moves, and the requested directories of replicas that don't exist yet.
@@ -35,7 +36,7 @@ pub(super) struct Moves {
     asked: Mutex<RequestedMoves>,
     preferred: Mutex<BTreeMap<TopicIdPartition, usize>>,
     stopped: AtomicBool,
-    /// Held while a future replica takes over.
+    /// Held while a future replica replaces the current log.
     taking_place: Mutex<()>,
 }
 
@@ -73,7 +74,8 @@ impl ReplicaManager {
     ///
     /// # Errors
     /// - KAFKA_STORAGE_ERROR: one of the directories is offline.
-    /// - REPLICA_NOT_AVAILABLE: this broker has no such replica. If it gets one, the replica is created in that directory.
+    /// - REPLICA_NOT_AVAILABLE: this broker has no such replica. If it gets one, the replica is created in that
+    ///   directory.
     /// - UNKNOWN_TOPIC_OR_PARTITION: there is no such partition.
     pub fn alter_directory(
         self: &Arc<Self>,
@@ -147,8 +149,9 @@ impl ReplicaManager {
         }
     }
 
-    /// The directory for a new replica, if it is fixed: the one with its unopened log (UNOPENED-1), or the requested
-    /// one. Adds the replica to that directory's number of partitions.
+    /// The directory in which a new replica must be created, if any. It is the directory that holds the replica's
+    /// unopened log (UNOPENED-1), or else the one from AlterReplicaLogDirs. Increments that directory's partition
+    /// count.
     pub(super) fn preferred_directory(&self, id: TopicIdPartition) -> Option<usize> {
         if let Some(at) = self.logs.directory_of_unopened(id) {
             self.logs.take_place(at);
@@ -162,7 +165,7 @@ impl ReplicaManager {
         Some(to)
     }
 
-    /// Stops all moves. Waits for a future replica that is just taking over, at most 10 s.
+    /// Stops all moves. Waits up to 10 s for a future replica that is replacing the current log.
     pub(super) fn stop_moves(&self) {
         self.moves.stopped.store(true, Ordering::Release);
         drop(self.moves.taking_place.try_lock_for(STOP_WAIT));
@@ -234,7 +237,7 @@ impl ReplicaManager {
             copy = back;
             let (copied, left) = match copied {
                 Ok(copied) => copied,
-                // Compaction has replaced segments. The copy starts anew.
+                // Compaction has replaced segments of the source log, so the copy starts over.
                 Err(_) if !partition.content().is_same_log(&content) => continue,
                 Err(error) => {
                     tracing::warn!(partition = %name, %error, "moving the replica failed: its log could not be copied");
@@ -250,7 +253,7 @@ impl ReplicaManager {
                 self.throttle(moving, copied).await;
                 continue;
             }
-            // Replicas must not be created, removed or get another role meanwhile.
+            // Hold `applying`, so that no replica is created, removed or given another role during the switch.
             let _one = self.applying.lock().await;
             if !self.still_moves(moving) {
                 continue;
@@ -266,7 +269,8 @@ impl ReplicaManager {
                     }
                     return self.abandon(moving, back).await;
                 }
-                // A directory went offline, so it is unknown whether the future replica took over. The replica is dropped.
+                // A directory went offline, so it is unknown whether the future replica took over. The replica is
+                // dropped.
                 None => return self.give_up_replica(moving),
             }
         }
@@ -295,7 +299,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Lets the future replica take over. Returns the copy for another attempt; `None` if a directory went offline meanwhile.
+    /// Replaces the current log with the future replica. Also returns the copy, so that the caller can retry. Returns
+    /// `None` if a directory went offline meanwhile.
     async fn take_place(
         self: &Arc<Self>,
         moving: &Arc<Move>,
@@ -322,8 +327,8 @@ impl ReplicaManager {
         self.unless_either_offline(from, moving.to, moved).await
     }
 
-    /// Deletes the old log after a move. If that fails, the log stays marked as moved away, and the next start deletes
-    /// it.
+    /// Deletes the old log after a move. If that fails, the log stays marked as moved, and is deleted at the next
+    /// startup.
     async fn leave(self: &Arc<Self>, moving: &Move, from: usize, name: TopicPartition, flushes: FlushesEnd) {
         let (to, partition) = (moving.to, &moving.partition);
         let paths = (self.logs.path(from).display(), self.logs.path(to).display());
@@ -379,7 +384,7 @@ impl Move {
     }
 }
 
-/// A future replica that takes over.
+/// The steps by which a future replica replaces the current log.
 struct Takeover {
     replicas: Arc<ReplicaManager>,
     moving: Arc<Move>,

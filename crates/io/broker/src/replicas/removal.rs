@@ -1,4 +1,4 @@
-//! Removes replicas: their directories are renamed at once, many together, and deleted after `file.delete.delay.ms`.
+//! Removes replicas. Their directories are renamed immediately, in batches, and deleted after `file.delete.delay.ms`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -109,7 +109,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Deletes directories after their delay, or at once if the disk is full. One after the other, to leave the disk to other work.
+    /// Deletes partition directories after their delay, or at once if the disk is full. They are deleted one at a time,
+    /// so that other disk work isn't slowed down.
     pub(crate) fn remove_later(self: &Arc<Self>, directory: usize, mut removals: Vec<(Duration, DirectoryRemoval)>) {
         let (replicas, began) = (Arc::clone(self), Instant::now());
         removals.sort_by_key(|(delay, _)| *delay);

@@ -1,7 +1,7 @@
 //! `ReplicaManager`: finds a partition's replica, and applies each new metadata image to all of them.
 //!
-//! RM-1: a replica has the topic id that the image holds under the topic's name. A log with another id is deleted, so that a
-//! recreated topic never shows old records.
+//! RM-1: a replica's topic id must match the id of its topic in the metadata image. A log with another id is deleted,
+//! so that a recreated topic never shows old records.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -25,8 +25,8 @@ use crate::metadata::stored_configs::warn_of_ignored;
 use crate::partition::{Partition, PartitionSettings, resolve};
 use crate::replication::{ReplicaFetchers, Throttles};
 
-/// The offsets topic's active segments are closed for compaction at this size. With Kafka's 100 MiB, its fifty partitions would
-/// take gigabytes, and a new coordinator would load them slowly.
+/// An active segment of the offsets topic is rolled at this size, so that it can be compacted. With Kafka's 100 MiB,
+/// the topic's fifty partitions would take gigabytes, and a new coordinator would load them slowly.
 const OFFSETS_ROLL_BYTES: u64 = 16 << 20;
 
 #[derive(Debug, Clone)]
@@ -44,14 +44,15 @@ pub struct ReplicaManager {
     pub(super) pool: BlockingPool,
     /// A pool for each data directory, so that a hanging disk blocks only its own threads.
     pub(super) pools: Vec<BlockingPool>,
-    /// A second pool for each directory, for reads of records. Slow reads don't delay syncs, checkpoints or new replicas.
+    /// A second pool for each directory, for reads of records. Slow reads don't delay syncs, checkpoints or new
+    /// replicas.
     pub(super) read_pools: Vec<BlockingPool>,
     pub(super) hosted: RwLock<HashMap<TopicIdPartition, Hosted>>,
     pub(super) found: Mutex<HashMap<TopicIdPartition, FoundLog>>,
     /// Whether stray logs were removed. That happens once, with the first image.
     pub(super) sorted_out: Mutex<bool>,
-    /// For each directory: held while its checkpoints are collected and written, so that an older state can't overwrite a newer
-    /// one. Holds the last cleaner checkpoint.
+    /// One lock per directory, held while its checkpoints are collected and written, so that older offsets can't
+    /// overwrite newer ones. The value is the cleaner checkpoint that was written last.
     pub(super) checkpoints: Vec<Mutex<Option<Vec<CheckpointEntry>>>>,
     /// For each directory: whether replicas were removed since its checkpoints were written. If so, the checkpoints are
     /// rewritten before a log is created, so that a new log of the same name doesn't get the old offsets.
@@ -69,7 +70,7 @@ pub struct ReplicaManager {
 }
 
 impl ReplicaManager {
-    /// A manager without replicas. `found` are the logs that the start has opened.
+    /// Creates a manager without replicas. `found` has the logs that were opened at startup.
     #[must_use]
     pub fn new(
         host: Arc<BrokerShared>,
@@ -139,7 +140,7 @@ impl ReplicaManager {
         self.pools.get(directory).unwrap_or(&self.pool)
     }
 
-    /// The broker's static configuration, the default for topics.
+    /// The broker's static configuration, which supplies the defaults of topic settings.
     #[must_use]
     pub fn defaults(&self) -> &BrokerDefaults {
         &self.defaults

@@ -43,7 +43,7 @@ impl RoleNews {
         }
     }
 
-    /// Writes the lines.
+    /// Logs one line for the new leaderships and one for the ISR changes, if there are any.
     pub(super) fn log(&self) {
         if self.led.count > 0 {
             tracing::info!(

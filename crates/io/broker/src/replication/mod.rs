@@ -1,13 +1,14 @@
 //! Replication streams between brokers. They replace the Fetch requests of Kafka's followers.
 //!
-//! A follower's broker opens two streams to each leader's broker (`follower_side`): the *tail* lane for partitions that are
-//! nearly caught up, and the *catch-up* lane for the others. The leader's broker serves them (`leader_side`). Each partition
-//! on a stream has a *follow*: its leader pushes records, its follower acknowledges them.
+//! A follower's broker opens two streams to each leader's broker (`follower_side`): the *tail* lane for partitions that
+//! are nearly caught up, and the *catch-up* lane for the others. The leader's broker serves them (`leader_side`). Each
+//! partition on a stream has a *follow*: its leader pushes records, its follower acknowledges them.
 //!
 //! - REPL-1: unacknowledged bytes on a stream are bounded.
 //! - REPL-2: a partition that fails doesn't stop the others on its stream.
 //! - REPL-3 is in `leader_side/follower_stream`.
-//! - REPL-4: each order to follow a partition has a number, its *turn*. Only the lane with the newest turn follows it.
+//! - REPL-4: each command to replicate a partition has an increasing number, its *turn*. Only the lane with the newest
+//!   turn replicates the partition.
 
 mod follower_side;
 mod leader_side;

@@ -2,7 +2,7 @@
 //!
 //! They limit the bandwidth of replicas that catch up. The rate is the sum over all of a broker's throttled replicas.
 //!
-//! - The leader (`leader.replication.throttled.rate`) delays pushes.
+//! - The leader (`leader.replication.throttled.rate`) delays sending records.
 //! - The follower (`follower.replication.throttled.rate`) pauses replication until its average rate is below the limit.
 //!   The leader sends such a replica one message at a time, so that few bytes are discarded when it pauses.
 //!
@@ -26,7 +26,8 @@ const BURST: Windows = Windows {
     count: 1,
     length_ms: 1_000,
 };
-/// Interval at which a delayed replica is checked again: throttles change, and replicas join the ISR.
+/// Interval at which a throttled replica is checked again. The rate may have changed, or the replica may have joined
+/// the ISR.
 const SLICE: Duration = Duration::from_millis(100);
 
 /// The rate of a throttle that isn't set.
@@ -74,7 +75,8 @@ impl Throttle {
         (rate != UNLIMITED).then_some(rate as f64)
     }
 
-    /// Time since the start. The wall clock may be set back, which would stop replication.
+    /// Monotonic time since this throttle was created. The wall clock isn't used, because setting it back would stop
+    /// replication.
     fn now(&self) -> TimestampMs {
         TimestampMs(i64::try_from(self.since.elapsed().as_millis()).unwrap_or(i64::MAX))
     }
@@ -86,7 +88,7 @@ impl Throttle {
         (!debt.is_zero()).then(|| debt.min(SLICE))
     }
 
-    /// Counts bytes that passed.
+    /// Counts transferred bytes towards the rate.
     pub(crate) fn take(&self, bytes: usize) {
         if let Some(limit) = self.limit() {
             #[expect(clippy::cast_precision_loss, reason = "far below 2^53 bytes")]
@@ -136,7 +138,8 @@ pub(crate) enum Sending {
 }
 
 impl ReplicaManager {
-    /// Whether the leader may send more of `partition` to broker `replica`, which hasn't acknowledged `in_flight` bytes.
+    /// Whether the leader may send more records of `partition` to the broker `replica`. `in_flight` returns the bytes
+    /// that this follower hasn't acknowledged yet.
     pub(crate) fn sending(
         &self,
         partition: &Partition,

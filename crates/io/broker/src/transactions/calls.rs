@@ -32,7 +32,7 @@ pub(crate) struct TransactionCalls {
     pub(super) groups: Arc<GroupCoordinator>,
     pub(super) controllers: Arc<ControllerClient>,
     pub(super) identity: PeerIdentity,
-    /// Changes with every applied image.
+    /// Signals each new metadata image.
     pub(super) image_changes: watch::Sender<()>,
     pub(super) unclean: UncleanPartitions,
     streams: PeerStreams,
@@ -115,14 +115,14 @@ impl TransactionCalls {
         })
     }
 
-    /// Waits until the metadata shows that this leadership has ended, that is, the partition has another leader epoch.
+    /// Waits until the metadata shows another leader or leader epoch for the partition.
     pub(super) async fn end_of(&self, leadership: Leadership<'_>) {
         let is_over = |(): &()| self.leadership(leadership.topic, leadership.partition) != Some(leadership);
         let _ = self.image_changes.subscribe().wait_for(is_over).await;
     }
 
-    /// Sends a call to a partition's leader. The call ends when the leadership does, so a silent broker delays it only
-    /// until that broker is fenced.
+    /// Sends a call to a partition's leader. The call fails when the leader changes, so an unresponsive broker delays
+    /// it only until that broker is fenced.
     pub(super) async fn call(
         &self,
         to: Leadership<'_>,
@@ -193,7 +193,7 @@ impl ImageListener for TransactionCalls {
     }
 }
 
-/// The id of the topic in the sender's image.
+/// The partition's topic id according to the sender's metadata.
 pub(super) fn topic_id_of(partition: &NamedPartition) -> Option<TopicId> {
     Uuid::from_slice(&partition.topic_id).ok().map(TopicId)
 }

@@ -1,7 +1,8 @@
-//! Ends transactions whose marker an unclean election has lost. They would block `read_committed` consumers for ever.
+//! Ends transactions whose marker was lost in an unclean election. They would block `read_committed` consumers forever.
 //!
-//! - LOST-1: the leader reads the producer's state, then asks the coordinators, and appends a marker only if the state is unchanged.
-//!   A transaction is complete only after its markers (TXCO-2), so a transaction that is still open has lost its marker.
+//! - LOST-1: the leader reads the producer's state, and then asks the coordinators. It appends a marker only if that
+//!   state is unchanged. A coordinator completes a transaction only after all its markers are written (TXCO-2). So a
+//!   completed transaction that is still open in the partition has lost its marker.
 //! - LOST-2: the marker is an abort, unless the coordinator knows that this transaction is committed.
 
 use std::collections::BTreeSet;
@@ -47,7 +48,8 @@ impl UncleanPartitions {
 }
 
 impl TransactionCalls {
-    /// Checks one transaction at a time. The task ends with the runtime.
+    /// Checks the open transactions of uncleanly elected partitions, one at a time, and appends the lost markers. Runs
+    /// until the async runtime shuts down.
     pub(crate) async fn replace_lost_markers(self: Arc<Self>) {
         let mut images = self.image_changes.subscribe();
         loop {
@@ -67,8 +69,8 @@ impl TransactionCalls {
     }
 
     async fn check_partition(&self, partition: &Partition) -> Result<(), ErrorCode> {
-        // The offsets topic is skipped. Only the group coordinator may append to it, because its state must follow the
-        // log.
+        // The offsets topic is skipped. Only the group coordinator may append to it, because the coordinator's
+        // in-memory state must match the log.
         if partition.topic().as_str() == OFFSETS_TOPIC {
             return Ok(());
         }
@@ -123,7 +125,7 @@ impl TransactionCalls {
         if let Some(found) = replies.iter().flatten().find_map(|reply| reply.found) {
             return Ok(found);
         }
-        // The producer id is unknown only if every shard has answered.
+        // Treat the producer id as unknown, and abort, only if every partition of `__transaction_state` has answered.
         replies.into_iter().try_for_each(|reply| reply.map(drop))?;
         Ok(FoundResult {
             ended: true,

@@ -1,4 +1,5 @@
-//! Sends each marker of a transaction to its partition's leader, until it is written or another broker coordinates.
+//! Sends each marker of a transaction to its partition's leader. It retries until the marker is written or the
+//! coordinator epoch changes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +19,7 @@ use crate::coordinator::TRANSACTIONS_TOPIC;
 /// The first and the longest pause between attempts to send a marker. The pause doubles, and new metadata ends it
 /// early.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(500));
-/// A marker that has failed this often, for about ten seconds, is logged.
+/// A warning is logged after this many failed attempts to write a marker, which take about ten seconds.
 const WARN_AT_ATTEMPT: u64 = 25;
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -81,8 +82,9 @@ impl TransactionCalls {
         }
     }
 
-    /// Confirms that a partition was deleted, and so needs no marker. This broker's image may simply be too old to show
-    /// the partition. So an empty request fetches the controller's metadata offset, which the image must have reached.
+    /// Confirms that a partition was deleted, and so needs no marker. This broker's metadata may simply be too old to
+    /// contain the partition. So an empty AlterPartition request asks for the controller's metadata offset, which this
+    /// broker must have reached.
     async fn confirm_deleted(&self, partition: &TopicPartition) -> Result<(), ErrorCode> {
         let host = self.replicas.host();
         let empty = AlterPartitionRequest {

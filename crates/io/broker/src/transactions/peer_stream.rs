@@ -63,7 +63,8 @@ impl PeerStreams {
     }
 }
 
-/// Sends and receives at the same time, so that two full directions can't block each other.
+/// Sends calls and receives replies concurrently. Otherwise the stream could deadlock when the buffers of both
+/// directions are full.
 async fn run(link: Link<TransactionCall, TransactionReply>, header: PeerHeader, mut queued: mpsc::Receiver<Queued>) {
     let Link { tx, mut rx } = link;
     let unanswered = Mutex::new(BTreeMap::new());

@@ -70,8 +70,8 @@ impl TransactionCalls {
         let mut reply = TransactionReply::default();
         match call.call.ok_or(ErrorCode::UnsupportedVersion)? {
             Call::Enlist(enlist) => {
-                // The topic ids must match this broker's metadata, because `__transaction_state` stores only topic names.
-                // With stale metadata, this broker would send the marker to a deleted topic of the same name.
+                // The topic ids must match this broker's metadata, because `__transaction_state` stores only topic
+                // names. With stale metadata, this broker would send the marker to a deleted topic of the same name.
                 let is_known = |named: &NamedPartition| topic_id_of(named) == self.topic_id(&named.topic);
                 if !enlist.partitions.iter().all(is_known) {
                     return Err(ErrorCode::CoordinatorNotAvailable);

@@ -16,7 +16,7 @@ use super::type_config::{LogId, TypeConfig};
 #[derive(Debug, Default)]
 pub(super) struct Matched {
     agreed: Mutex<BTreeMap<u64, (u64, u64)>>,
-    /// When a member last reported that acknowledged entries are missing.
+    /// When each member last reported that it lacks entries that it had acknowledged.
     reverted: Mutex<BTreeMap<u64, Instant>>,
 }
 
@@ -100,8 +100,8 @@ fn was_sent(request: &AppendEntriesRequest<TypeConfig>, upto: Option<&LogId>) ->
     upto == request.prev_log_id.as_ref() || upto.is_some_and(|upto| sent().any(|sent| sent == upto))
 }
 
-/// Decides whether a snapshot transfer goes on. A receiver may ask for earlier positions again after a restart, but not
-/// endlessly.
+/// Decides whether a snapshot transfer continues. A restarted receiver may ask for earlier chunks again, but only a
+/// limited number of times.
 #[derive(Debug)]
 pub(super) struct Resumption {
     left_bytes: u64,

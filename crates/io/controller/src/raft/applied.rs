@@ -70,7 +70,7 @@ pub(super) fn decode_records(bytes: &Bytes) -> Result<Vec<MetadataRecord>, prost
     Ok(records)
 }
 
-/// The latest applied batches without gaps, up to a budget in bytes.
+/// The most recently applied batches. They are consecutive, and their total size is limited.
 #[derive(Debug)]
 pub(super) struct RecentBatches {
     budget_bytes: usize,

@@ -1,7 +1,7 @@
 //! The configuration of a quorum member.
 //!
 //! The timeouts are long on purpose (heartbeat 250 ms, election 500 to 1000 ms). A controller whose port refuses
-//! connections is replaced at once by the fast election. So the timeouts only have to cover hosts that stop answering.
+//! connections is replaced at once (see `election`). So the timeouts only have to cover hosts that stop answering.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -51,8 +51,8 @@ pub enum LogIo {
 /// The runtime of Raft's tasks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RaftThreads {
-    /// A runtime with a thread of its own, so that a busy broker causes no election. Long or blocking work runs on
-    /// other threads.
+    /// A separate runtime with its own thread, so that a busy broker can't delay heartbeats and cause an election. Long
+    /// or blocking work runs on other threads.
     Own,
     /// The runtime that calls [`MetadataQuorum::start`](super::MetadataQuorum::start). The simulator and tests use it.
     Current,
@@ -77,8 +77,8 @@ pub struct QuorumConfig {
     pub directory_id: Option<DirectoryId>,
     /// The configured cluster id. A new cluster gets this id, and the node refuses any other cluster.
     pub cluster_id: Option<ClusterId>,
-    /// The cluster that the node's log directories belong to. The node neither joins another cluster nor founds a new
-    /// one over that data.
+    /// The cluster that the node's log directories belong to. If set, the node neither joins another cluster nor
+    /// creates a new one.
     pub registered_in: Option<ClusterId>,
     /// The cluster id that `kafka-storage.sh format` wrote into the node's directories, if no broker has used them yet.
     /// A node with an empty metadata log creates the cluster with this id, and joins no other.

@@ -1,12 +1,12 @@
 //! Fast election: replaces a dead leader without waiting for its lease.
 //!
-//! A follower dials the leader when a heartbeat is missing or the leader's connections have closed. If the port
-//! refuses, the leader's process is dead. If the port accepts, the follower asks the process whether it still leads,
-//! because a restarted leader doesn't. In both cases the lowest surviving voter with a long enough log stands for
-//! election at once. It uses openraft's leadership transfer, which ignores leases.
+//! A follower connects to the leader's port when a heartbeat is missing or the leader's connections have closed. If the
+//! port refuses, the leader's process is dead. If the port accepts, the follower asks the process whether it still
+//! leads, because a restarted leader doesn't. If the leader is dead or restarted, the voter with the lowest id and a
+//! long enough log stands for election at once. It uses openraft's leadership transfer, which ignores leases.
 //!
-//! Otherwise the follower repeats the dial for a moment, because a killed process closes its connections before its
-//! listener. After that the ordinary election timeout decides. The fast election only starts an election, so Raft's
+//! Otherwise the follower keeps connecting for a moment, because a killed process closes its connections before its
+//! listener. After that the ordinary election timeout applies. The fast election only starts an election, so Raft's
 //! safety rules still hold.
 
 use std::sync::Arc;
@@ -32,9 +32,9 @@ const REDIAL_FOR: Duration = Duration::from_millis(100);
 
 /// Watches the leader until the node stops. If this node leads, it sends the heartbeats.
 ///
-/// openraft's own clock ticks five times per heartbeat interval, which is most of the work of an idle node. It only
-/// starts elections and heartbeats. So it is stopped while the leader is heard, or while this task sends the
-/// heartbeats.
+/// openraft's own timer ticks five times per heartbeat interval, which is most of the work of an idle node. The timer
+/// only triggers elections and heartbeats. So it is disabled while the leader's heartbeats arrive, or while this task
+/// sends them.
 pub(super) async fn watch_leader(node: Arc<Node>) {
     let mut stop = node.stop_signal();
     let mut leadership = node.leadership.subscribe();
@@ -55,7 +55,8 @@ pub(super) async fn watch_leader(node: Arc<Node>) {
         }
         hears_leader = false;
         let clock = node.raft.runtime_config();
-        // A voter that lost acknowledged entries in a disk restore must not stand, because it could win (RAFT-8).
+        // A voter that lost acknowledged entries in a disk restore must not stand for election, because it could win
+        // without them (RAFT-8).
         clock.elect(node.wire.owed().is_none());
         let Some((leader, member)) = node.leader() else {
             clock.tick(true);
@@ -80,7 +81,7 @@ pub(super) async fn watch_leader(node: Arc<Node>) {
         if node.is_voter() {
             node.suspect(leader, &member).await;
         }
-        // Give the election as much time as a silent leader gets, before checking again.
+        // Wait before checking again, so that the election has time to finish.
         pause = patience;
     }
 }
@@ -158,8 +159,8 @@ impl Node {
         }
     }
 
-    /// Asks the voters in the order of their ids to stand for election. Stops at the first that agrees, or at this
-    /// node.
+    /// Asks the voters, in the order of their ids, to stand for election, until one agrees. If this node comes first,
+    /// it stands itself.
     async fn elect_survivor(&self, leader: u64, vote: Vote) {
         let metrics = self.metrics();
         let last_log_id = self.log.last_log_id();

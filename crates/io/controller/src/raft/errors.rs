@@ -53,11 +53,11 @@ pub enum WriteError {
     /// This node isn't the active controller in that term. Nothing was appended.
     #[error("not the active controller of that term")]
     NotLeader,
-    /// Leadership or the majority was lost while the entry was in flight, so the entry may still be committed. The
-    /// writer must drop all decisions based on it and start again from the image.
+    /// Leadership or the majority was lost before the entry was committed, but it may still be committed later. The
+    /// caller must discard all decisions that depend on the entry, and continue from the applied image.
     #[error("leadership was lost before the entry was committed, so its outcome is unknown")]
     Unknown,
-    /// The entry was committed, but the image had another offset by then. No node applied it.
+    /// The entry was committed, but its records were computed from an outdated metadata image. No node applied it.
     #[error("the records are based on metadata offset {decided_on}, but the image was at {actual}")]
     Refused {
         /// The offset of the metadata image from which the records were computed.
@@ -65,8 +65,8 @@ pub enum WriteError {
         /// The image's offset when the entry was replayed.
         actual: MetadataOffset,
     },
-    /// The records can't be applied to the image that they were decided on, which is a bug in the decision. Nothing was
-    /// appended.
+    /// The records can't be applied to the image from which they were computed, which is a bug in the controller.
+    /// Nothing was appended.
     #[error("the records can't be applied to the metadata image: {0}")]
     Invalid(String),
     /// The records exceed the size limit of an entry. Nothing was appended.
@@ -172,7 +172,7 @@ pub enum MembershipError {
     Rejected(String),
 }
 
-/// Why the process must exit: it can't rely on its metadata log any more.
+/// An error after which the process must exit, because it can no longer rely on its metadata log.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("metadata quorum stopped: {0}")]
 pub struct FatalError(pub String);

@@ -76,8 +76,8 @@ pub(super) async fn follow_metrics(node: Arc<Node>) {
                 }
                 return;
             },
-            // A leader must notice when the majority's last acknowledgement is too old. Each acknowledgement changes
-            // the metrics, so this timer fires only without them. A follower's metrics rarely change.
+            // A leader must notice when a majority has stopped acknowledging. The metrics don't change then, so this
+            // timer triggers the check. A follower needs it less often.
             () = tokio::time::sleep(if leads { node.config.patience() } else { FOLLOWER_LOOK }) => {}
         }
     }
@@ -105,9 +105,9 @@ impl Node {
         }
     }
 
-    /// The time during which no other controller can become active. A majority that has answered this leader elects no
-    /// other within the leader's lease (`election_max`). The fast election (see `election`) ignores the lease, but it
-    /// happens only after the leader's process has ended.
+    /// How much longer no other controller can become active. A majority that has answered this leader elects no other
+    /// within the leader's lease (`election_max`). The fast election (see `election`) ignores the lease, but it happens
+    /// only after the leader's process has ended.
     pub(super) fn undisputed_for(&self) -> Duration {
         let metrics = self.metrics();
         let membership = metrics.membership_config.membership();
@@ -137,8 +137,8 @@ impl Node {
         }
     }
 
-    /// Records durably that this node is a voter. If it is removed later, the record keeps it from asking to vote
-    /// again.
+    /// Records durably that this node is a voter. If an operator removes it later, this record stops it from rejoining
+    /// as a voter by itself.
     fn remember_vote(&self, metrics: &Metrics) {
         let membership = &metrics.membership_config;
         let is_voter = membership.voter_ids().any(|voter| voter == self.raft_id());

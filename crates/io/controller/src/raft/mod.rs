@@ -8,19 +8,19 @@
 //!   unsynced data again, because a later sync may succeed without writing it.
 //! - RAFT-2: a voter is a pair of node id and directory id. A wiped disk is another voter, so no voter forgets its
 //!   vote.
-//! - RAFT-3: an entry is applied only if the image has the offset that the entry was decided on.
-//! - RAFT-4: damage in the synced part of the log is refused with file and offset, and never skipped. Only entries
-//!   that weren't synced before a power cut are truncated.
+//! - RAFT-3: an entry is applied only if the image is still at the offset from which its records were computed.
+//! - RAFT-4: damage in the synced part of the log is never skipped. It causes an error that names the file and the
+//!   offset. Only entries that weren't synced before a power cut are truncated.
 //! - RAFT-5: sled only caches the applied image. The cache is deleted after any error, and the image is rebuilt from
 //!   the snapshot and the log.
-//! - RAFT-6: a node founds a cluster only when every listed voter is blank. So no second cluster is created beside
-//!   the first.
+//! - RAFT-6: a node creates a cluster only if no listed voter has metadata. So no second cluster is created beside the
+//!   first.
 //! - RAFT-7: after a forced recovery, the recovered quorum refuses the lost voters. They stop when they learn of the
 //!   recovery.
-//! - RAFT-8: a voter whose disk was restored from an older copy keeps its earlier promises. If every other voter is
-//!   healthy, it joins again with another directory id. Otherwise it catches up first.
-//! - RAFT-9: a learner whose vote is in a higher term than the leader's catches up, because the leader is elected
-//!   again above that term. Learners can raise the term at most once a minute, by 1000 at most.
+//! - RAFT-8: a voter whose disk was restored from an older copy honours its earlier votes and acknowledgements. If
+//!   every other voter is healthy, it joins again with another directory id. Otherwise it catches up first.
+//! - RAFT-9: a learner can catch up even if its term is higher than the leader's, because the leader gets itself
+//!   elected in a still higher term. Learners can raise the term at most once a minute, by 1000 at most.
 //! - RAFT-10: a node connects to every member on the first of its own `controller.listener.names`, whatever that
 //!   member's first one is. A refusal at a port that the leader no longer advertises doesn't prove that it is dead.
 

@@ -4,7 +4,7 @@
 //! report of a forced recovery or a higher vote is believed. The response must have that voter's node id, directory id
 //! and cluster id. A learner's higher vote only causes an occasional election (RAFT-9).
 //!
-//! ANSWER-2: no response can make openraft panic or send endlessly (`answers`).
+//! ANSWER-2: no response can make openraft panic or resend data endlessly (see `answers`).
 
 use std::future::Future;
 use std::sync::{Arc, OnceLock};
@@ -83,7 +83,7 @@ impl Wire {
         member.address_on(&self.listener_name)
     }
 
-    /// Sends a request. A refusal is an error. `to` is 0 if only the address is known.
+    /// Sends a request to the member with Raft id `to`, or 0 if only the address is known. A refusal becomes an error.
     pub(super) async fn call(
         &self,
         address: &VoterAddress,
@@ -236,12 +236,14 @@ impl Peer {
         RPCError::Network(NetworkError::from_string(format!("malformed response: {what}")))
     }
 
-    /// The error for an impossible response. It calls the member unreachable, so that openraft pauses before a retry.
+    /// The error for an impossible response. It reports the member as unreachable, so that openraft pauses before a
+    /// retry.
     fn implausible(what: &str) -> RPCError<TypeConfig> {
         RPCError::Unreachable(Unreachable::new(&TransportError::Refused(what.to_owned())))
     }
 
-    /// Reports a learner's higher term to [`LearnerTerms`]. If openraft knew it, the leader would step down at once.
+    /// Reports a learner's higher term to [`LearnerTerms`] and hides it from openraft, which would make the leader step
+    /// down at once.
     fn refused_by_learner(&self, vote: &Vote) -> RPCError<TypeConfig> {
         self.wire.learner_terms.report(self.target, vote.leader_id.term);
         Self::implausible("a member that isn't a voter reported a higher vote")

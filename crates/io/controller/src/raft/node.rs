@@ -28,14 +28,14 @@ pub(super) struct Node {
     pub(super) leadership: watch::Sender<Leadership>,
     pub(super) fatal: watch::Sender<Option<FatalError>>,
     pub(super) stopping: watch::Sender<bool>,
-    /// What this node waits for before it belongs to a quorum with a leader. `None` once it does.
+    /// The reason why this node isn't yet part of a quorum with a leader. `None` once it is.
     pub(super) waiting: watch::Sender<Option<String>>,
     pub(super) receiving: tokio::sync::Mutex<Option<Receiving>>,
     /// Locked while a change of the members is being committed.
     pub(super) admissions: tokio::sync::Mutex<()>,
     /// Limits the number of join requests handled at once, see `JOINS_MAX`.
     pub(super) joins: tokio::sync::Semaphore,
-    /// Locked while an operator adds or removes a voter, which may take minutes.
+    /// Locked while an operator adds a voter, which may take minutes.
     pub(super) operator: tokio::sync::Mutex<()>,
     /// Set when another member claims that the quorum was recovered by force without this node. `bootstrap` then checks
     /// the claim with the voters and the configured addresses.

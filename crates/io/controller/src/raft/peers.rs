@@ -1,4 +1,4 @@
-//! When this node last heard from each member over Raft, in either direction.
+//! Tracks when this node last received a Raft request or response from each member.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -66,12 +66,12 @@ impl Peers {
         }
     }
 
-    /// Time since the member was last caught up. `None`: never since this process started.
+    /// Time since the member was last caught up. `None` if it hasn't been since this process started.
     pub(super) fn since_caught_up(&self, raft_id: u64) -> Option<Duration> {
         self.caught_up.lock().get(&raft_id).map(Instant::elapsed)
     }
 
-    /// Time since the last contact. `None`: none since this process started.
+    /// Time since the last contact with the member. `None` if there was none since this process started.
     pub(super) fn silence(&self, raft_id: u64) -> Option<Duration> {
         self.heard.lock().get(&raft_id).map(Instant::elapsed)
     }

@@ -25,8 +25,8 @@ use super::status::QuorumStatus;
 use super::type_config::{Outcome, Proposal};
 use super::{Leadership, QuorumConfig, RaftThreads, RaftTransport, VoterAddress, start};
 
-/// Number of worker threads of Raft's runtime. More would wake each other for each message. Blocking work runs
-/// elsewhere.
+/// Number of worker threads of Raft's runtime. With more than one, each message would cause wake-ups between threads.
+/// Blocking work runs on other threads.
 const THREADS: usize = 1;
 /// Number of threads for blocking or long work, such as snapshots.
 const BLOCKING_THREADS: usize = 8;
@@ -68,8 +68,8 @@ impl Drop for Inner {
 }
 
 impl MetadataQuorum {
-    /// Opens the metadata log and starts Raft. Returns without waiting for a cluster. The node finds or founds one in
-    /// the background, and the other members must reach [`handle`](Self::handle) for that.
+    /// Opens the metadata log and starts Raft. Returns without waiting for a cluster. The node joins or creates one in
+    /// the background. For that, the caller must pass the other members' requests to [`handle`](Self::handle).
     ///
     /// # Errors
     /// The directory is damaged or belongs to another node or cluster, or the configuration is invalid. Nothing was
@@ -141,11 +141,12 @@ impl MetadataQuorum {
         self.inner.node.leadership.subscribe()
     }
 
-    /// Commits records as one entry, as the leader of `term`. They were decided on the image at `decided_on`. Returns
-    /// the offset after the records when a majority has stored them and this node has applied them.
+    /// Commits records as one entry, as the leader of `term`. `decided_on` is the offset of the image from which they
+    /// were computed. Returns the offset after the records, once a majority has stored them and this node has applied
+    /// them.
     ///
-    /// Callers must wait for each write before the next. A second write would be decided on an offset that the first
-    /// one changes.
+    /// Callers must wait for each write before starting the next. Otherwise the second write would be based on an
+    /// outdated offset.
     ///
     /// # Errors
     /// See [`WriteError`]. After [`WriteError::Unknown`] the records may still be committed.
@@ -174,12 +175,12 @@ impl MetadataQuorum {
             .unwrap_or_else(|| Err(WriteError::Fatal("raft's runtime is gone".to_owned())))
     }
 
-    /// The outcome of a [`write`](Self::write) in `term` that ended with [`WriteError::Unknown`]. `None` if it is still
-    /// open, or if this node can't tell.
+    /// The outcome of a [`write`](Self::write) in `term` that ended with [`WriteError::Unknown`]. `None` if the outcome
+    /// isn't final yet, or if this node can't determine it.
     ///
-    /// FATE-1: the outcome is final in two cases. First, this node has applied an entry of a later term: terms never
-    /// decrease in a log, so the write can't follow. Second, the image has moved to another offset: records that were
-    /// decided on the old offset are refused from then on (RAFT-3).
+    /// FATE-1: the outcome is final once this node has applied an entry of a later term, because terms never decrease
+    /// in a log. It is also final once the image has passed `decided_on`, because records based on that offset are then
+    /// refused (RAFT-3).
     pub async fn write_outcome(
         &self,
         term: u64,
@@ -224,8 +225,8 @@ impl MetadataQuorum {
         self.on_raft(node.handle(request)).await.unwrap_or_default()
     }
 
-    /// Checks the leader after its connections were closed. If its port refuses, another leader is elected at once. A
-    /// needless call does no harm, because it can only start an election.
+    /// Checks whether the leader is alive, after its connections were closed. If its port refuses connections, another
+    /// leader is elected at once. An unnecessary call is safe, because at worst it starts an election.
     pub async fn suspect_leader(&self) {
         let node = Arc::clone(&self.inner.node);
         let _ = self.on_raft(async move { node.suspect_leader().await }).await;
@@ -264,7 +265,7 @@ impl MetadataQuorum {
             .unwrap_or_else(|| Err(MembershipError::Rejected("raft's runtime is gone".to_owned())))
     }
 
-    /// What this node waits for before it belongs to a quorum with a leader. `None` once it does.
+    /// The reason why this node isn't yet part of a quorum with a leader. `None` once it is.
     #[must_use]
     pub fn waiting_for(&self) -> Option<String> {
         self.inner.node.waiting.borrow().clone()
@@ -276,8 +277,8 @@ impl MetadataQuorum {
         let _ = self.on_raft(async move { node.resign().await }).await;
     }
 
-    /// The time during which no other controller can become active. Zero if this node isn't the active controller, or
-    /// if no majority answered it recently.
+    /// How much longer no other controller can become active. Zero if this node isn't the active controller, or if no
+    /// majority answered it recently.
     #[must_use]
     pub fn undisputed_for(&self) -> Duration {
         self.inner.node.undisputed_for()
@@ -401,7 +402,7 @@ async fn propose(node: &Node, term: u64, proposal: Proposal) -> Result<MetadataO
         _ = leadership.wait_for(|leadership| !leads(leadership)) => return Err(WriteError::Unknown),
     };
     match response {
-        // The core stopped together with the node, which is no error.
+        // openraft stopped because the node is shutting down, so this isn't a fatal error.
         Ok(Err(_)) | Err(_) if *node.stopping.borrow() => Err(WriteError::Unknown),
         Ok(Ok(response)) => match response.data {
             Outcome::Applied(offset) => Ok(offset),

@@ -1,7 +1,7 @@
 //! The async runtime for openraft: tokio, with random numbers that the simulator can seed.
 //!
-//! openraft uses random numbers only for election timeouts. It takes them from a static function, so the seed belongs
-//! to the thread. The simulator has a single thread.
+//! openraft uses random numbers only for election timeouts. It gets them from a static function, so the seed is
+//! thread-local. That is enough because the simulator has a single thread.
 
 use std::cell::Cell;
 use std::convert::Infallible;

@@ -4,8 +4,9 @@
 //! a forced recovery removed (RAFT-7). Raft doesn't see them. Only `Identify` is answered for every sender, so that
 //! nodes can find out that they belong elsewhere.
 //!
-//! A blank node takes over the cluster id of a member that addresses its exact node id and directory id. If a request
-//! claims that the quorum was recovered without this node, the node only asks the members that it trusts.
+//! A node without metadata adopts the cluster id of a member that addresses it by its exact node id and directory id. A
+//! request may claim that the quorum was recovered without this node. The node doesn't trust that claim, but checks it
+//! with the voters and the configured addresses.
 
 use std::io;
 use std::path::PathBuf;
@@ -366,7 +367,8 @@ fn chunk_answer(next_position: u64, vote: &super::type_config::Vote, installed: 
 fn finish(receiving: Receiving) -> io::Result<SnapshotFile> {
     receiving.file.sync_data()?;
     let snapshot = crate::raft::files::snapshots::check(&receiving.path, Arc::clone(&receiving.file))?;
-    // The members aren't compared. A sender of release 0.1 omits their listeners, although the file may contain them.
+    // The memberships aren't compared. A sender of release 0.1 omits the members' listeners from its message, although
+    // the file may contain them.
     let position = |meta: &proto::SnapshotMeta| (meta.last_log_id, meta.offset);
     if snapshot.crc32c != receiving.crc32c || position(&snapshot.meta) != position(&receiving.meta) {
         return Err(io::Error::new(

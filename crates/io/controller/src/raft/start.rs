@@ -49,7 +49,7 @@ pub(super) async fn start(
         crate::raft::members::learner_terms::pass_learner_terms(Arc::clone(&node)),
     );
     if node.is_only_voter() {
-        // No other node can win, so the election needs no timeout.
+        // This node is the only voter, so it starts the election without waiting for a timeout.
         let _ = node.raft.trigger().elect(false).await;
     }
     Ok(node)
@@ -159,8 +159,8 @@ fn raft_config(config: &QuorumConfig) -> Result<Config, QuorumError> {
         max_in_snapshot_log_to_keep: u64::MAX,
         replication_lag_threshold: config.snapshot_entries.saturating_mul(2),
         enable_pre_vote: Some(true),
-        // A member whose disk was restored from an older copy gets the lost entries again (RAFT-8). `answers` limits
-        // how often.
+        // The leader resends lost entries to a member whose disk was restored from an older copy (RAFT-8). The module
+        // `answers` limits how often.
         allow_log_reversion: Some(true),
         // A restarted leader must win a new election, because it has lost the in-memory state of its old term.
         enable_leader_restore: Some(false),
@@ -234,7 +234,8 @@ impl Node {
         if self.stopping.send_replace(true) {
             return;
         }
-        // Requests from here on are refused before they reach the stopped core.
+        // Mark this node as inactive first, so that new requests are refused before they reach the stopped openraft
+        // core.
         self.leadership
             .send_if_modified(|leadership| std::mem::replace(&mut leadership.active, false));
         let _ = self.raft.shutdown().await;

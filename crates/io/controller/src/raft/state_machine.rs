@@ -1,8 +1,8 @@
 //! Applies committed entries to the image, in the same order on every node.
 //!
-//! Every node refuses an entry that was decided on another offset than the image's (RAFT-3). The entry has no effect
-//! then. A record that the image can't apply stops the node, because an invariant is broken. The writer prevents that:
-//! it tries every batch on the image before it proposes the batch.
+//! Every node skips an entry whose records were computed from an image at another offset (RAFT-3). A record that can't
+//! be applied stops the node, because an invariant is broken. To prevent that, the active controller tries every batch
+//! on a copy of the image before proposing it.
 
 use std::io;
 use std::sync::Arc;
@@ -64,7 +64,7 @@ pub(super) struct StateMachine {
     inline: bool,
 }
 
-/// Size from which records are applied in [`run_blocking`], so that heartbeats aren't delayed.
+/// Entries of at least this many bytes are applied in [`run_blocking`], so that heartbeats aren't delayed.
 const LARGE_PROPOSAL: usize = 64 << 10;
 
 impl StateMachine {

@@ -1,8 +1,8 @@
 //! The interface of the network between quorum members. It carries encoded messages, so an implementation needs no
 //! knowledge of Raft.
 //!
-//! Each call is a request with one response. Calls may be reordered. An implementation must drop a broken connection,
-//! or a restarted member would receive nothing.
+//! Each call is a request with one response. Calls may be reordered. An implementation must replace a broken
+//! connection, so that a restarted member receives messages again.
 
 use std::time::Duration;
 

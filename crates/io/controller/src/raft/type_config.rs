@@ -56,11 +56,11 @@ impl std::fmt::Display for Proposal {
 pub(super) enum Outcome {
     /// The records were applied. Contains the image's new offset.
     Applied(MetadataOffset),
-    /// The records were decided on an outdated image, so no node applied them (RAFT-3). Contains the image's offset.
+    /// The records were computed from an outdated image, so no node applied them (RAFT-3). Contains the image's offset.
     Refused(MetadataOffset),
 }
 
-/// A member of the quorum. The directory id distinguishes a voter from its successor on a new disk.
+/// A member of the quorum. The directory id distinguishes a voter from the same node on a new disk.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Member {
     pub(super) node_id: BrokerId,

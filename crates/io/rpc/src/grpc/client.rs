@@ -38,7 +38,7 @@ enum Purpose {
     Transactions,
 }
 
-/// The most cached connections. It allows four connections to each of a thousand peers.
+/// Maximum number of cached connections. It allows four connections to each of a thousand peers.
 const MAX_CHANNELS: usize = 4_096;
 
 /// The connections to peers. They are opened at the first call, and again after a failure.
@@ -86,7 +86,8 @@ impl GrpcNetwork {
             Purpose::Tail | Purpose::CatchUp | Purpose::Transactions => self.to_brokers.clone(),
         };
         let channel = endpoint.connect_with_connector_lazy(Dialer { to: to.clone(), login });
-        // A peer can name any number of addresses, so the map needs a limit. Connections in use stay open.
+        // Peers can advertise any number of addresses, so the cache needs a limit. Clearing it leaves connections in
+        // use open.
         if channels.len() >= MAX_CHANNELS {
             channels.clear();
         }

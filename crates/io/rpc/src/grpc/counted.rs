@@ -1,5 +1,5 @@
 //! A connection that counts against two limits while it is open: the node's `max.connections`, and the limit for
-//! connections from other nodes. It ends when the peer loses its permission.
+//! connections from other nodes. Reads fail once the peer may no longer call the internal services.
 
 use std::io;
 use std::pin::Pin;
@@ -17,7 +17,7 @@ pub type Permission = Box<dyn Fn() -> bool + Send + Sync>;
 
 pub(super) struct Counted {
     pub(super) stream: Stream,
-    /// Bytes that were taken from the stream before tonic got it.
+    /// The HTTP/2 preface, which the server has already read from the stream. tonic reads these bytes first.
     pub(super) unread: &'static [u8],
     pub(super) permission: Option<Permission>,
     pub(super) _counted: (ConnectionSlot, OwnedSemaphorePermit),

@@ -19,7 +19,7 @@ use crate::PeerAddress;
 /// Proves to another node that this one belongs to the cluster.
 #[async_trait]
 pub trait NodeLogin: Debug + Send + Sync + 'static {
-    /// Logs in on a new connection, within a deadline of its own.
+    /// Logs in on a new connection. The implementation sets its own deadline for the login.
     async fn log_in(&self, to: &PeerAddress, tcp: TcpStream) -> io::Result<Stream>;
 }
 

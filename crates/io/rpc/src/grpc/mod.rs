@@ -29,28 +29,30 @@ const STREAM_WINDOW_BYTES: u32 = 8 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 /// The largest HTTP/2 frame.
 const FRAME_BYTES: u32 = 1 << 20;
-/// The most concurrent calls and streams on one connection. A peer's client queues further ones. On a PLAINTEXT listener
-/// any client can connect, so this and the next three limits restrict its use of resources.
+/// The most concurrent calls and streams on one connection. The calling node queues further calls. Any client can
+/// connect to a PLAINTEXT listener, so this limit and the next three bound the resources that a client can use.
 const CONCURRENT_STREAMS: u32 = 128;
-/// The largest headers of one call. Klamm's own have a few hundred bytes.
+/// The size limit for the HTTP/2 headers of one call. Klamm's own headers take a few hundred bytes.
 const HEADER_LIST_BYTES: u32 = 16 << 10;
 /// The most streams that a client can open and reset before the server handles them ("rapid reset"). With more, the
 /// connection is closed.
 const PENDING_RESETS: usize = 20;
 /// A client must send the HTTP/2 preface within this time.
 const HANDSHAKE_DEADLINE: Duration = Duration::from_secs(5);
-/// The most connections from other nodes: four from each of a thousand nodes. Each can use memory for streams and
-/// windows. `max.connections` is meant for clients, and has no limit by default.
+/// The most connections from other nodes: four from each of a thousand nodes. Each connection can use memory for
+/// streams and flow-control windows. `max.connections` doesn't bound that memory, because it is meant for clients and
+/// is unlimited by default.
 const NODE_CONNECTIONS: usize = 4_096;
-/// The largest request. Only entries of the metadata quorum are sent to a server in bulk. The records of partitions are
-/// in responses.
+/// The size limit for a request. Only the entries of the metadata quorum travel in large requests. Partition records
+/// travel in responses.
 const REQUEST_BYTES: usize = 16 << 20;
 /// The largest message, except for those with the records of partitions.
 const MESSAGE_BYTES: usize = 64 << 20;
 /// The largest message in which a leader pushes records to a follower. A Produce request is at most 2 GiB, because its
 /// size is an `i32`. So every accepted batch fits, together with the records of other partitions.
 pub const PUSHES_BYTES: usize = (2 << 30) + (16 << 20);
-/// How often a gRPC client pings its server. It is short, so that a node soon gives up a dead peer and tries another.
+/// How often a gRPC client pings its server. It is short, so that a node quickly detects a dead peer and tries another
+/// one.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
 /// How often a server probes a connection. This only frees the resources of dead clients. Heartbeats and
 /// acknowledgements show whether a node is alive.

@@ -1,8 +1,8 @@
 //! Encodes a leader's messages on a replication stream as the body of a gRPC response, without copying their records.
 //!
 //! tonic would copy each whole message to a buffer. Here the other fields are encoded as small pieces, and the log's
-//! own slices with the records are sent between them. The bytes on the wire are the same (a test uses tonic's own
-//! client).
+//! own slices with the records are sent between them. The result is still valid gRPC, which a test checks with tonic's
+//! own client.
 
 use std::collections::VecDeque;
 use std::pin::Pin;

@@ -1,6 +1,6 @@
 //! Decodes a leader's messages on a replication stream. Their records are slices of the received bytes.
 //!
-//! tonic would copy each whole message first. Here, records are only copied if HTTP/2 has split them.
+//! tonic would copy each whole message first. This decoder copies records only if they span several HTTP/2 frames.
 
 use std::collections::VecDeque;
 use std::pin::Pin;

@@ -1,5 +1,5 @@
-//! The replication stream over gRPC. It uses tonic's connections with its own bodies, so that the leader's records
-//! aren't copied.
+//! The replication stream over gRPC. It uses tonic's connections but encodes and decodes the response body itself, so
+//! that the leader's records aren't copied.
 
 use std::convert::Infallible;
 use std::future::{Ready, poll_fn, ready};
@@ -31,7 +31,7 @@ const SERVICE: &str = "klamm.internal.Replication";
 const STREAM: &str = "/klamm.internal.Replication/Stream";
 const GRPC: HeaderValue = HeaderValue::from_static("application/grpc");
 
-/// The leader's end of the stream.
+/// The gRPC service that accepts replication streams on the leader.
 #[derive(Clone)]
 pub(super) struct ReplicationCalls(pub(super) Arc<dyn ReplicationService>);
 
@@ -64,7 +64,7 @@ impl Service<Request<Body>> for ReplicationCalls {
     }
 }
 
-/// Opens the follower's end of the stream.
+/// Opens a replication stream from a follower to a leader.
 pub(super) async fn open_stream(mut channel: Channel) -> Result<Link<FollowerToLeader, LeaderToFollower>, Status> {
     let (tx, outgoing) = mpsc::channel(Link::<FollowerToLeader, ()>::DEPTH);
     let encoder = ProstCodec::<FollowerToLeader, LeaderToFollower>::default().encoder();

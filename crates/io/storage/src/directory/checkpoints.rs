@@ -1,6 +1,6 @@
 //! The checkpoints of a log directory, in Kafka's format: a line `topic partition offset` for each partition.
 //!
-//! They are replaced as a whole every few seconds. An old value only makes the next start slower.
+//! Each file is replaced as a whole every few seconds. An outdated offset only slows down the next startup.
 
 use std::fmt;
 
@@ -76,11 +76,11 @@ fn parse(line: &str) -> Option<CheckpointEntry> {
 }
 
 impl LogDirectory {
-    /// A checkpoint's entries. A missing or invalid file counts as empty, because a start works without checkpoints. An
-    /// invalid file is logged.
+    /// Reads a checkpoint's entries. A missing or invalid file counts as empty, because the broker can start without
+    /// checkpoints. An invalid file is logged as a warning.
     ///
     /// # Errors
-    /// `Storage`.
+    /// `Storage` if the file can't be read.
     pub fn read_checkpoint(&self, checkpoint: Checkpoint) -> Result<Vec<CheckpointEntry>, DirectoryError> {
         let path = self.path().join(checkpoint.file_name());
         let text = match read_text(self.file_system(), &path) {
@@ -97,7 +97,7 @@ impl LogDirectory {
     /// Replaces a checkpoint, durably.
     ///
     /// # Errors
-    /// `Storage`.
+    /// `Storage` if the file can't be written or synced.
     pub fn write_checkpoint(&self, checkpoint: Checkpoint, entries: &[CheckpointEntry]) -> Result<(), DirectoryError> {
         let path = self.path().join(checkpoint.file_name());
         write_file_atomically(

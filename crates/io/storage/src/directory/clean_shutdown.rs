@@ -1,5 +1,5 @@
-//! `.kafka_cleanshutdown`, the clean-shutdown marker. It is written when every log of the directory is closed and synced, and removed
-//! before the first append. As in Kafka 4, it contains the broker epoch.
+//! `.kafka_cleanshutdown`, the clean-shutdown marker. It is written when every log of the directory is closed and
+//! synced, and removed before the first append. As in Kafka 4, it contains the broker epoch.
 
 use types::BrokerEpoch;
 
@@ -10,10 +10,11 @@ use crate::directory::{DirectoryError, LogDirectory};
 const FILE_NAME: &str = ".kafka_cleanshutdown";
 
 impl LogDirectory {
-    /// The broker epoch in the marker, `BrokerEpoch::NONE` when it has none. `None` without a marker.
+    /// Reads the broker epoch from the clean-shutdown marker. Returns `None` if the file is missing, and
+    /// `BrokerEpoch::NONE` if it holds no valid epoch.
     ///
     /// # Errors
-    /// `Storage`.
+    /// `Storage` if the marker can't be read.
     pub fn clean_shutdown(&self) -> Result<Option<BrokerEpoch>, DirectoryError> {
         let path = self.path().join(FILE_NAME);
         let text = match read_text(self.file_system(), &path) {
@@ -23,21 +24,22 @@ impl LogDirectory {
         Ok(text.map(|text| parse(&text)))
     }
 
-    /// Removes the marker, durably. Call it after all logs are loaded, so that a crash during loading still counts as a
-    /// clean shutdown. Call it before the first append, because a later crash must count as unclean.
+    /// Durably removes the clean-shutdown marker. Call it after all logs are loaded, so that a crash during loading
+    /// still counts as a clean shutdown. Call it before the first append, because a later crash must count as unclean.
     ///
     /// # Errors
-    /// `Storage`.
+    /// `Storage` if the marker can't be removed, or the directory can't be synced.
     pub fn remove_clean_shutdown(&self) -> Result<(), DirectoryError> {
         let path = self.path().join(FILE_NAME);
         ignore_not_found(self.file_system().remove_file(&path)).during("remove", &path)?;
         self.file_system().sync_dir(self.path()).during("sync", self.path())
     }
 
-    /// Writes the marker, durably. Call it only after `close_clean` has succeeded for every log, and the checkpoints are written.
+    /// Durably writes the clean-shutdown marker. Call it only after `close_clean` has succeeded for every log, and the
+    /// checkpoints are written.
     ///
     /// # Errors
-    /// `Storage`.
+    /// `Storage` if the marker can't be written or synced.
     pub fn write_clean_shutdown(&self, broker_epoch: BrokerEpoch) -> Result<(), DirectoryError> {
         let path = self.path().join(FILE_NAME);
         let content = format!("{{\"version\":0,\"brokerEpoch\":{broker_epoch}}}");

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
-/// Errors of a log directory, each with its file.
+/// Why an operation on a log directory failed. Each error names the affected path.
 #[derive(Debug, Error)]
 pub enum DirectoryError {
     /// Another process, or another entry of `log.dirs`, uses the directory.
@@ -32,13 +32,13 @@ pub enum DirectoryError {
     Invalid {
         /// The file.
         path: PathBuf,
-        /// The first error in it.
+        /// The first error found in the file.
         reason: String,
     },
 }
 
 impl DirectoryError {
-    /// Whether the disk had no room.
+    /// Whether the operation failed because the disk is full.
     #[must_use]
     pub fn is_full(&self) -> bool {
         matches!(self, Self::Storage { source, .. } if crate::room::is_full(source))

@@ -1,9 +1,12 @@
 //! `klamm.incarnation`: the boot id and the broker epoch of the last process that wrote to a log directory.
 //!
-//! A start uses it to recognise an unclean shutdown, when there is no clean-shutdown marker:
-//! - Another boot id: the machine has restarted, and unsynced writes may be lost. The file is rewritten only after the controller has
-//!   committed the registration. Otherwise a second crash would look clean.
-//! - No file: a write or sync has failed, and the file was removed. The page cache may hold bytes that the disk lacks.
+//! If the clean-shutdown marker is missing at startup, the broker uses this file to find out whether writes may be
+//! lost:
+//! - The boot id differs from the current one: the machine has restarted, and unsynced writes may be lost. The file is
+//!   rewritten only after the controller has committed the broker's new registration. Otherwise a second crash would
+//!   look clean.
+//! - The file is missing: a write or sync has failed, and the file was removed. The page cache may hold bytes that the
+//!   disk lacks.
 //! - The file's creation time differs from the one written in it: the directory is a copy, and may lack later writes. A
 //!   copy isn't recognised if an earlier release wrote the file, or if the file system records no creation time.
 
@@ -58,7 +61,8 @@ impl Incarnation {
 }
 
 impl Incarnation {
-    /// Removes the incarnation file, so that the next start counts as unclean. The caller syncs the directory.
+    /// Removes the incarnation file, so that the next startup assumes an unclean shutdown. The caller syncs the
+    /// directory.
     pub(crate) fn remove(file_system: &dyn FileSystem, directory: &Path) -> std::io::Result<()> {
         ignore_not_found(file_system.remove_file(&directory.join(FILE_NAME)))
     }
@@ -66,7 +70,7 @@ impl Incarnation {
     /// Reads `klamm.incarnation` without opening the log directory. `None` when the file is missing or invalid.
     ///
     /// # Errors
-    /// `Storage`.
+    /// `Storage` if the file can't be read.
     pub fn read(file_system: &dyn FileSystem, directory: &Path) -> Result<Option<Self>, DirectoryError> {
         let path = directory.join(FILE_NAME);
         match read_text(file_system, &path) {
@@ -77,10 +81,11 @@ impl Incarnation {
 }
 
 impl LogDirectory {
-    /// Reads which broker process last wrote here. `None` if the file is missing or invalid, which counts as unclean.
+    /// Reads which broker process last wrote to this directory. Returns `None` if `klamm.incarnation` is missing or
+    /// invalid, which counts as an unclean shutdown.
     ///
     /// # Errors
-    /// `Storage`.
+    /// `Storage` if the file can't be read.
     pub fn read_incarnation(&self) -> Result<Option<Incarnation>, DirectoryError> {
         Incarnation::read(self.file_system(), self.path())
     }
@@ -88,7 +93,7 @@ impl LogDirectory {
     /// Whether this directory is a copy of another one, such as a restored backup.
     ///
     /// # Errors
-    /// `Storage`.
+    /// `Storage` if `stat` fails on `klamm.incarnation`.
     pub fn is_copy(&self) -> Result<bool, DirectoryError> {
         let path = self.path().join(FILE_NAME);
         let Ok(Some(text)) = read_text(self.file_system(), &path) else {
@@ -99,10 +104,10 @@ impl LogDirectory {
         Ok(found.is_some() && written.is_some() && found != written)
     }
 
-    /// Durably removes `klamm.incarnation`, so that the next start counts as unclean.
+    /// Durably removes `klamm.incarnation`, so that the next startup assumes an unclean shutdown.
     ///
     /// # Errors
-    /// `Storage`.
+    /// `Storage` if the file can't be removed, or the directory can't be synced.
     pub fn remove_incarnation(&self) -> Result<(), DirectoryError> {
         let removed = Incarnation::remove(self.file_system(), self.path());
         removed.during("remove", &self.path().join(FILE_NAME))?;
@@ -112,10 +117,11 @@ impl LogDirectory {
     /// Durably records which broker process writes to this directory (`klamm.incarnation`).
     ///
     /// # Errors
-    /// `Storage`.
+    /// `Storage` if the file can't be created, written or synced.
     pub fn write_incarnation(&self, incarnation: &Incarnation) -> Result<(), DirectoryError> {
         let (files, path) = (self.file_system(), self.path().join(FILE_NAME));
-        // The file contains its own creation time, so it has to exist first. It is renamed when it is complete.
+        // The file contains its own creation time, so the temporary file is created first. Writing and renaming it
+        // keeps that time.
         let temporary = temporary(&path);
         drop(files.open(&temporary, OpenMode::CREATE).during("create", &temporary)?);
         let created = files.file_stat(&temporary).during("stat", &temporary)?.created_ns;

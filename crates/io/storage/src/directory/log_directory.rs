@@ -26,7 +26,8 @@ pub struct LogDirectory {
     _lock: Box<dyn FileLock>,
 }
 
-/// Removes a partition's renamed directory. It may take long, so run it on a blocking thread.
+/// A task that removes a partition directory that was renamed for deletion. It may take a long time, so run it on a
+/// blocking thread.
 #[derive(Debug)]
 #[must_use = "the space is freed when it runs"]
 pub struct DirectoryRemoval {
@@ -38,10 +39,10 @@ pub struct DirectoryRemoval {
 pub type RetiredPartition = Result<Option<DirectoryRemoval>, DirectoryError>;
 
 impl DirectoryRemoval {
-    /// Removes the directory. A missing directory is no error.
+    /// Removes the directory. A missing directory isn't an error.
     ///
     /// # Errors
-    /// `Storage`.
+    /// `Storage` if the directory can't be removed.
     pub fn run(self) -> Result<(), DirectoryError> {
         match self.file_system.remove_dir_all(&self.path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -51,10 +52,11 @@ impl DirectoryRemoval {
 }
 
 impl LogDirectory {
-    /// Locks the directory, which is created when it is missing.
+    /// Opens and locks the log directory, and creates it if it is missing.
     ///
     /// # Errors
-    /// `Locked` when another process, or another entry of `log.dirs`, uses it; `Storage`.
+    /// `Locked` if another process, or another entry of `log.dirs`, uses the directory. `Storage` if the directory or
+    /// its lock file can't be created.
     pub fn open(file_system: Arc<dyn FileSystem>, path: &Path) -> Result<Self, DirectoryError> {
         create_dir_durably(&*file_system, path).during("create", path)?;
         let lock_path = path.join(LOCK_FILE_NAME);
@@ -74,7 +76,7 @@ impl LogDirectory {
         })
     }
 
-    /// The state of the directory, shared by all its users.
+    /// Whether the directory is online, full or offline. All logs in the directory share this state.
     #[must_use]
     pub fn health(&self) -> Arc<DirectoryHealth> {
         Arc::clone(&self.health)
@@ -105,25 +107,26 @@ impl LogDirectory {
     /// An unused directory name for the future replica of a partition that moves to this log directory (MOVE-2).
     ///
     /// # Errors
-    /// `Storage`.
+    /// `Storage` if the check for an existing name fails.
     pub fn future_path(&self, partition: &TopicPartition, unique: Uuid) -> Result<PathBuf, DirectoryError> {
         self.free_name(partition, unique, partition_directory::future_name)
     }
 
-    /// Gives a finished copy the partition's name, and returns its new path. [`LogDirectory::sync_names`] makes the name durable.
+    /// Renames a finished future replica (`copy`) to the partition's directory name, and returns its new path.
+    /// [`LogDirectory::sync_names`] makes the name durable.
     ///
     /// # Errors
-    /// `Storage`: the copy has its old name.
+    /// `Storage` if the rename fails. The copy then keeps its old name.
     pub fn adopt(&self, copy: &Path, partition: &TopicPartition) -> Result<PathBuf, DirectoryError> {
         let path = self.partition_path(partition);
         self.file_system.rename(copy, &path).during("rename", copy)?;
         Ok(path)
     }
 
-    /// Makes the names of partition directories durable.
+    /// Syncs the log directory, so that created and renamed partition directories survive a power cut.
     ///
     /// # Errors
-    /// `Storage`.
+    /// `Storage` if the sync fails.
     pub fn sync_names(&self) -> Result<(), DirectoryError> {
         self.file_system.sync_dir(&self.path).during("sync", &self.path)
     }
@@ -131,7 +134,7 @@ impl LogDirectory {
     /// Whether the partition's log here is marked as moved to another log directory (MOVE-3).
     ///
     /// # Errors
-    /// `Storage`.
+    /// `Storage` if the check for the marker file fails.
     pub fn is_left(&self, partition: &TopicPartition) -> Result<bool, DirectoryError> {
         let mark = self.partition_path(partition).join(LEFT);
         self.file_system.exists(&mark).during("stat", &mark)
@@ -141,7 +144,7 @@ impl LogDirectory {
     /// partition.
     ///
     /// # Errors
-    /// `Storage`.
+    /// `Storage` if the marker file can't be removed.
     pub fn take_back(&self, partition: &TopicPartition) -> Result<(), DirectoryError> {
         let mark = self.partition_path(partition).join(LEFT);
         ignore_not_found(self.file_system.remove_file(&mark)).during("remove", &mark)
@@ -150,7 +153,7 @@ impl LogDirectory {
     /// The partitions in this directory, sorted by the names of their directories.
     ///
     /// # Errors
-    /// `Storage`.
+    /// `Storage` if the directory can't be listed, or a partition's `partition.metadata` can't be read.
     pub fn partitions(&self) -> Result<Vec<PartitionDirectory>, DirectoryError> {
         let mut found = Vec::new();
         for name in self.file_system.read_dir(&self.path).during("list", &self.path)? {
@@ -190,7 +193,7 @@ impl LogDirectory {
     /// the other directories are still renamed.
     ///
     /// # Errors
-    /// `Storage`: the new names aren't durable.
+    /// `Storage` if the log directory can't be synced. The renames may then not be durable.
     pub fn retire_partitions(
         &self,
         partitions: &[(&TopicPartition, Uuid)],
@@ -219,8 +222,8 @@ impl LogDirectory {
         }
     }
 
-    /// Finds an unused directory name. The first candidate is taken if an earlier replica's directory isn't removed
-    /// yet.
+    /// Finds an unused directory name. The name built from `unique` may still be in use by an earlier replica that
+    /// awaits removal. In that case `unique` is incremented.
     fn free_name(
         &self,
         partition: &TopicPartition,
@@ -238,10 +241,10 @@ impl LogDirectory {
         }
     }
 
-    /// Directories whose removal was interrupted by the end of a process.
+    /// Returns removal tasks for the `-delete` and `-future` directories that an earlier process left behind.
     ///
     /// # Errors
-    /// `Storage`.
+    /// `Storage` if the directory can't be listed.
     pub fn leftovers(&self) -> Result<Vec<DirectoryRemoval>, DirectoryError> {
         let names = self.file_system.read_dir(&self.path).during("list", &self.path)?;
         let retired = names.into_iter().filter(|name| partition_directory::is_retired(name));
@@ -252,18 +255,18 @@ impl LogDirectory {
         Ok(retired.map(removal).collect())
     }
 
-    /// The size of the volume.
+    /// The total size of the volume that holds this directory, in bytes.
     ///
     /// # Errors
-    /// `Storage`.
+    /// `Storage` if the volume can't be queried.
     pub fn total_bytes(&self) -> Result<u64, DirectoryError> {
         self.file_system.total_bytes(&self.path).during("stat", &self.path)
     }
 
-    /// The free bytes of the volume.
+    /// The free space on the volume that holds this directory, in bytes.
     ///
     /// # Errors
-    /// `Storage`.
+    /// `Storage` if the volume can't be queried.
     pub fn free_bytes(&self) -> Result<u64, DirectoryError> {
         self.file_system.free_bytes(&self.path).during("stat", &self.path)
     }

@@ -1,4 +1,4 @@
-//! `meta.properties`: the cluster and the node that a directory belongs to, in Kafka's version 1.
+//! `meta.properties`: the cluster and the node that a directory belongs to, in version 1 of Kafka's format.
 
 use std::path::Path;
 
@@ -67,7 +67,8 @@ impl MetaProperties {
     /// Reads `meta.properties` without opening the log directory. `None` when the directory is new.
     ///
     /// # Errors
-    /// `Invalid` for an invalid file: an identity must not be guessed. `Storage`.
+    /// `Invalid` if the file can't be parsed, because the directory's identity must not be guessed. `Storage` if the
+    /// file can't be read.
     pub fn read(file_system: &dyn FileSystem, directory: &Path) -> Result<Option<Self>, DirectoryError> {
         let path = directory.join(FILE_NAME);
         let Some(text) = read_text(file_system, &path).during("read", &path)? else {
@@ -78,17 +79,19 @@ impl MetaProperties {
             .map_err(|reason| DirectoryError::Invalid { path, reason })
     }
 
-    /// Whether another program wrote the file: `kafka-storage.sh format`, or an editor.
+    /// Whether `meta.properties` was written by something other than a Klamm node, such as `kafka-storage.sh format` or
+    /// an editor.
     #[must_use]
     pub fn is_foreign(file_system: &dyn FileSystem, directory: &Path) -> bool {
         let text = read_text(file_system, &directory.join(FILE_NAME)).ok().flatten();
         text.is_some_and(|text| Self::decode(&text).is_ok_and(|found| found.encode() != text))
     }
 
-    /// Replaces the identity of a directory, durably. Only the directory's owner may call it, because no lock protects the file.
+    /// Replaces the identity of a directory, durably. Only the directory's owner may call it, because no lock protects
+    /// the file.
     ///
     /// # Errors
-    /// `Storage`.
+    /// `Storage` if the file can't be written or synced.
     pub fn write(&self, file_system: &dyn FileSystem, directory: &Path) -> Result<(), DirectoryError> {
         let path = directory.join(FILE_NAME);
         write_file_atomically(file_system, &path, self.encode().as_bytes()).during("write", &path)
@@ -99,7 +102,8 @@ impl LogDirectory {
     /// Reads `meta.properties`. `None` when the directory is new.
     ///
     /// # Errors
-    /// `Invalid` for an invalid file: an identity must not be guessed. `Storage`.
+    /// `Invalid` if the file can't be parsed, because the directory's identity must not be guessed. `Storage` if the
+    /// file can't be read.
     pub fn meta_properties(&self) -> Result<Option<MetaProperties>, DirectoryError> {
         MetaProperties::read(self.file_system(), self.path())
     }
@@ -107,7 +111,7 @@ impl LogDirectory {
     /// Replaces `meta.properties`, durably.
     ///
     /// # Errors
-    /// `Storage`.
+    /// `Storage` if the file can't be written or synced.
     pub fn write_meta_properties(&self, properties: &MetaProperties) -> Result<(), DirectoryError> {
         properties.write(self.file_system(), self.path())
     }

@@ -23,7 +23,7 @@ pub struct PartitionDirectory {
     pub path: PathBuf,
 }
 
-/// The partition of a directory, from its name.
+/// Parses a directory name of the form `<topic>-<partition>`.
 pub(crate) fn parse(name: &str) -> Option<TopicPartition> {
     let (topic, partition) = name.rsplit_once('-')?;
     if partition.is_empty() || !partition.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -37,8 +37,8 @@ pub(crate) fn parse(name: &str) -> Option<TopicPartition> {
     })
 }
 
-/// Whether the next start removes the directory: its removal was interrupted, or it is an unfinished copy (MOVE-2). Kafka's `-stray`
-/// directories stay.
+/// Whether a directory with this name is removed at startup. That applies to interrupted deletions (`-delete`) and
+/// unfinished copies (`-future`, MOVE-2). Kafka's `-stray` directories are kept.
 pub(crate) fn is_retired(name: &str) -> bool {
     let rest = name
         .strip_suffix(DELETE_SUFFIX)
@@ -47,7 +47,8 @@ pub(crate) fn is_retired(name: &str) -> bool {
         .is_some_and(|(_, id)| id.len() == 32 && id.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
-/// The name of a partition's directory before its removal. A long topic name is cut, as in Kafka.
+/// The `-delete` name that a partition's directory gets before it is removed. A long topic name is truncated, as in
+/// Kafka.
 pub(crate) fn retired_name(partition: &TopicPartition, unique: Uuid) -> String {
     unique_name(partition, unique, DELETE_SUFFIX)
 }

@@ -23,7 +23,7 @@ impl AbortedIndex {
         self.entries.push(aborted);
     }
 
-    /// Replaces the entries whose markers are in this range.
+    /// Replaces the entries whose abort markers are in the range `markers` with `kept`.
     pub(crate) fn replace(&mut self, markers: Range<Offset>, kept: &[AbortedTransaction]) {
         let range = self.position(markers.start)..self.position(markers.end);
         if !range.is_empty() {

@@ -1,10 +1,12 @@
 //! Appends batches: one vectored write, then the updates of everything that is derived from their headers.
 //!
 //! - APPEND-1: an append to one segment is visible as a whole or not at all.
-//! - APPEND-2: after a failed write the log accepts no more changes. The next start recovers the log end from the file.
+//! - APPEND-2: after a failed write the log accepts no more changes. The next startup recovers the log end from the
+//!   file.
 //! - APPEND-3: on a full disk, or with too many open files, the partial write is truncated, and the log stays usable.
-//! - APPEND-4: between [`Log::begin_append`] and [`Log::finish_append`] or [`Log::abandon_append`] the owner allows no other change of the
-//!   log. Reads, syncs and epochs go on; they don't depend on the unfinished append.
+//! - APPEND-4: between [`Log::begin_append`] and [`Log::finish_append`] or [`Log::abandon_append`] the caller must not
+//!   change the log in any other way. Reads, syncs and leader epoch updates may continue, because they don't depend on
+//!   the unfinished append.
 //!
 //! An append syncs nothing, and changes file names only to roll a segment.
 
@@ -35,13 +37,13 @@ pub struct AppendOutcome {
     pub size_bytes: u64,
     /// Whether a segment was rolled. The caller should then schedule a flush.
     pub rolled: bool,
-    /// Transactions whose markers were appended. They hold the last stable offset back until the high watermark has passed their
-    /// `last_offset`.
+    /// Transactions whose markers were appended. They hold the last stable offset back until the high watermark has
+    /// passed their `last_offset`.
     pub completed: Vec<CompletedTransaction>,
 }
 
 impl AppendOutcome {
-    /// The outcome as far as it is known before the write.
+    /// The parts of the outcome that follow from the batch headers alone.
     fn expected(headers: &[BatchHeader], log_end_offset: Offset) -> Self {
         Self {
             first_offset: headers.first().map_or(log_end_offset, |first| first.base_offset),
@@ -73,7 +75,7 @@ impl PendingAppend {
     /// Writes the bytes. May block on the disk.
     ///
     /// # Errors
-    /// `Storage`. Pass it to [`Log::finish_append`].
+    /// `Storage` if the segment can't be opened or written. Pass the error to [`Log::finish_append`].
     pub fn write(&self) -> Result<(), LogError> {
         let file = match self.file.get() {
             Some(file) => file,
@@ -97,8 +99,8 @@ pub enum BegunAppend {
 }
 
 impl Log {
-    /// Like [`Log::append`], in two steps: [`PendingAppend::write`] waits for the disk, outside the owner's lock. Only an append that
-    /// rolls a segment is done here as a whole.
+    /// Begins an append like [`Log::append`], but leaves the disk write to [`PendingAppend::write`], which runs outside
+    /// the log's lock. An append that rolls a segment is completed here instead.
     ///
     /// # Errors
     /// As [`Log::append`].
@@ -128,7 +130,8 @@ impl Log {
     /// Finishes an append with the result of its write.
     ///
     /// # Errors
-    /// The error of `written`, and `Poisoned` from then on. Without room the log is as it was before (APPEND-3).
+    /// The error in `written`, after which the log is poisoned. A temporary error, such as a full disk, leaves the log
+    /// as it was before the append (APPEND-3).
     pub fn finish_append(
         &mut self,
         pending: PendingAppend,
@@ -143,21 +146,24 @@ impl Log {
         Ok(outcome)
     }
 
-    /// Gives up an append, written or not, because the partition's leader has changed.
+    /// Abandons a pending append and truncates any bytes that it wrote. Call it when the partition's leader has
+    /// changed.
     ///
     /// # Errors
-    /// `Storage` when the written bytes can't be cut off. The log is poisoned then.
+    /// `Storage` if the written bytes can't be truncated. The log is then poisoned.
     pub fn abandon_append(&mut self, pending: PendingAppend) -> Result<(), LogError> {
         self.segments.active().keep_file(pending.file.get());
         drop(pending);
         self.poisoning(self.undo_torn_write())
     }
 
-    /// Appends whole batches, each with its base offset and leader epoch. The caller has checked their CRC. Offsets rise from the log end
-    /// on; a follower of a compacted log gets batches with gaps between them.
+    /// Appends whole batches, each with its base offset and leader epoch. The caller has checked their CRC. Offsets
+    /// must ascend from the log end. Gaps are allowed, because a follower of a compacted log receives batches with
+    /// gaps.
     ///
     /// # Errors
-    /// `InvalidBatch`, `BatchSize`, `OutOfOrder` before anything was written. `Storage` when the disk failed, and `Poisoned` from then on.
+    /// `InvalidBatch`, `BatchSize` or `OutOfOrder` if a batch is refused, in which case nothing is written. `Storage`
+    /// if the write fails. `Poisoned` if an earlier write or sync failed.
     pub fn append(&mut self, batches: &[Bytes], now: TimestampMs) -> Result<AppendOutcome, LogError> {
         self.check_not_poisoned()?;
         let headers = self.check_batches(batches)?;
@@ -199,7 +205,8 @@ impl Log {
         Ok(outcome)
     }
 
-    /// Writes one group per segment. Nearly always that is one group, hence one write.
+    /// Splits the batches into groups that fit into one segment, and writes each group. Almost every append is a single
+    /// group, and so a single write.
     fn append_groups(
         &mut self,
         headers: &[BatchHeader],
@@ -218,7 +225,7 @@ impl Log {
             let limits = roll_limits(headers, now);
             let active = self.segments.active();
             if active.should_roll(&self.config, &limits) {
-                // The new segment starts at the log end, even if the batch starts after a gap. Recovery would take
+                // The new segment starts at the log end, even if the batch starts after a gap. Recovery would mistake
                 // missing offsets between two segments for lost data (REC-2).
                 let joined = limits.last_offset.0.saturating_sub(self.log_end_offset.0) <= i64::from(i32::MAX);
                 self.roll_at(if joined { self.log_end_offset } else { first.base_offset }, now)?;
@@ -233,7 +240,7 @@ impl Log {
         Ok(())
     }
 
-    /// How many of the batches fit into one segment: at least one.
+    /// How many of the leading batches fit into one segment. The first batch always counts, even if it is too large.
     fn group_len(&self, headers: &[BatchHeader]) -> usize {
         let Some(first) = headers.first() else { return 0 };
         let mut bytes = 0_u64;
@@ -251,7 +258,8 @@ impl Log {
         write_batches(&*file, active.size_bytes, batches).during("write", active.path())
     }
 
-    /// Undoes a write that may work later (APPEND-3). Any other failure poisons the log (APPEND-2).
+    /// Undoes a write that failed with a temporary error, such as a full disk (APPEND-3). Any other failure poisons the
+    /// log, so that it accepts no more changes (APPEND-2).
     fn undo_or_poison(&self, written: Result<(), LogError>) -> Result<(), LogError> {
         match written {
             Err(error) if error.is_passing() => {
@@ -262,8 +270,8 @@ impl Log {
         }
     }
 
-    /// Truncates the file after its last whole batch. That needs no disk space and opens no file. After a failure the
-    /// file's content is unknown.
+    /// Truncates the file after its last whole batch. That needs no disk space and opens no file. If the truncation
+    /// fails, the file's content is unknown.
     fn undo_torn_write(&self) -> Result<(), LogError> {
         let active = self.segments.active();
         let Some(file) = active.opened_file() else {
@@ -319,7 +327,8 @@ impl Log {
     /// Closes the active segment and creates the next one at the log end. An empty segment stays active.
     ///
     /// # Errors
-    /// `Storage`, `Poisoned`.
+    /// `Storage` if the indexes, the producer snapshot or the new segment can't be written. `Poisoned` if an earlier
+    /// write or sync failed.
     pub fn roll(&mut self, now: TimestampMs) -> Result<(), LogError> {
         self.check_not_poisoned()?;
         if self.segments.active().size_bytes == 0 {
@@ -341,7 +350,8 @@ impl Log {
         Ok(())
     }
 
-    /// Replaces an empty segment whose relative offsets can't reach the next batch.
+    /// Replaces the empty active segment with one at `base_offset`. This is needed when the next batch is too far from
+    /// the old base offset for a 32-bit relative offset.
     fn replace_empty_active(&mut self, base_offset: Offset, now: TimestampMs) -> Result<(), LogError> {
         let old = self.segments.active().path().to_owned();
         let next = ActiveSegment::create(&self.files, base_offset, now)?;

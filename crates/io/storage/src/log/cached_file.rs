@@ -11,7 +11,8 @@ use crate::log::read_only_file::ReadAt;
 pub(crate) struct CachedFile(pub(crate) Arc<dyn File>);
 
 impl ReadAt for CachedFile {
-    /// Callers ask only for bytes that the file has. So a shorter read means that the rest isn't in memory, not the end of the file.
+    /// Callers only ask for bytes within the file. So a short read means that the rest isn't in the page cache, and
+    /// never that the file has ended.
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
         let read = self.0.read_cached_at(buffer, position)?;
         if read < buffer.len() {

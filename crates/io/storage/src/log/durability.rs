@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::{Mutex, MutexGuard};
 use types::Offset;
 
-/// What a log and its flushes share.
+/// The state that a log shares with its flush tasks.
 #[derive(Debug, Default)]
 pub(crate) struct FlushState {
     poisoned: AtomicBool,
@@ -53,7 +53,8 @@ impl FlushState {
         self.exclusive.lock()
     }
 
-    /// [`FlushProgress::epochs_written`]. While a flush holds the lock it returns 0, and the next flush checks again.
+    /// Returns [`FlushProgress::epochs_written`] without blocking, or 0 while a flush holds the lock. Returning 0 is
+    /// safe, because the next flush checks the version again.
     pub(crate) fn epochs_written(&self) -> u64 {
         self.exclusive.try_lock().map_or(0, |progress| progress.epochs_written)
     }
@@ -66,8 +67,8 @@ impl FlushProgress {
     }
 }
 
-/// Identifies a log between two truncations or moves. Work outside the lock keeps a copy, and is dropped if the log's
-/// version has changed.
+/// A version of a log that changes with every truncation and every move to another log directory. Tasks that run
+/// outside the log's lock keep a copy. Their result is discarded if the log's version has changed.
 #[derive(Debug, Clone)]
 pub(crate) struct LogVersion {
     pub(crate) flushes: Arc<FlushState>,
@@ -140,7 +141,7 @@ impl Durability {
         self.version.truncations = progress.truncations;
     }
 
-    /// File names changed: the next flush syncs the directory.
+    /// Records that files were created, renamed or removed, so that the next flush syncs the directory.
     pub(crate) fn on_names_changed(&mut self) {
         self.names_version += 1;
     }
@@ -164,7 +165,8 @@ impl Durability {
         self.directory_synced = true;
     }
 
-    /// The log continues in a copy that is durable up to `log_end_offset`. Flushes that were planned before belong to the old directory.
+    /// Resets the state after the log has moved to a copy that is durable up to `log_end_offset`. Flushes that were
+    /// planned earlier still refer to the old directory.
     pub(crate) fn relocate(&mut self, log_end_offset: Offset) {
         self.recovery_point = log_end_offset;
         self.names_synced = self.names_version;

@@ -4,11 +4,12 @@
 //! epochs:   | 1 ........ | 3 ............... | 4 ........ |
 //! offsets:  0            10                  25           log end
 //! ```
-//! - EPOCH-1: epochs rise strictly, and start offsets never fall. The truncation of followers depends on it.
+//! - EPOCH-1: epochs rise strictly, and start offsets never fall. Followers rely on this order to find their truncation
+//!   offset.
 //! - EPOCH-2: when compaction has left a gap before an epoch's first batch, the epoch starts where the gap starts. So a
 //!   follower truncates its own records in the gap, which the leader of that epoch may have overwritten.
 //!
-//! Entries are derived from batch headers. The file has to hold only those that recovery doesn't scan.
+//! Entries are derived from batch headers. The file only needs the entries for batches that recovery doesn't scan.
 
 use types::{EpochEnd, LeaderEpoch, Offset};
 
@@ -50,7 +51,8 @@ impl EpochCache {
         self.entries.last().copied()
     }
 
-    /// Adds an epoch that starts at `start_offset`, unless it is known. Entries that contradict it are removed, as in Kafka.
+    /// Adds an epoch that starts at `start_offset`, unless it is known. Entries that contradict it are removed, as in
+    /// Kafka.
     pub(crate) fn assign(&mut self, epoch: LeaderEpoch, start_offset: Offset) {
         if epoch.0 < 0
             || self
@@ -78,7 +80,7 @@ impl EpochCache {
         }
     }
 
-    /// Removes epochs that end at `start` or below. The epoch of `start` then starts there.
+    /// Removes epochs that end at `start` or below. The epoch that contains `start` gets `start` as its start offset.
     pub(crate) fn truncate_from_start(&mut self, start: Offset) {
         let below = self.entries.partition_point(|entry| entry.start_offset < start);
         if below == 0 {

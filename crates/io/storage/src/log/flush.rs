@@ -1,14 +1,16 @@
 //! Makes a log durable, outside its lock.
 //!
-//! - FLUSH-1: the recovery point rises only after every byte, epoch and name below it was synced without an error.
-//! - FLUSH-2: a failed sync poisons the log. It is never retried, because a later sync may succeed without writing the lost bytes.
+//! - FLUSH-1: the recovery point rises only after all records below it, with their leader epochs and file names, were
+//!   synced without an error.
+//! - FLUSH-2: a failed sync poisons the log. It is never retried, because a later sync may succeed without writing the
+//!   lost bytes.
 //! - FLUSH-3: a truncation and a flush exclude each other. A flush that was planned before a truncation does nothing.
 //! - FLUSH-4: once the log gives up its directory, for example after a topic deletion, no flush writes to it and no
 //!   read opens a file in it. A new partition of the same name may own the path by then.
 //!
-//! A flush syncs the segments from the recovery point on, by the handles that wrote them. It also syncs the indexes of segments that were
-//! closed since, new epochs, and directories. Of the active segment's indexes it syncs only new aborted transactions:
-//! recovery rebuilds the others.
+//! A flush syncs the segments from the recovery point on, through the file handles that wrote them. It also syncs the
+//! indexes of newly closed segments, new leader epochs, and directories. Of the active segment's indexes it syncs only
+//! `.txnindex`, because recovery rebuilds the others.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -25,7 +27,7 @@ use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
 use crate::segment::{AbortedTransaction, aborted_transactions};
 
-/// Ends the flushes of a log whose directory is about to be given up.
+/// A task that stops a log's flushes before the log gives up its directory, for example after a topic deletion.
 #[derive(Debug)]
 #[must_use = "flushes go on until it runs"]
 pub struct FlushesEnd(Arc<FlushState>);
@@ -63,7 +65,7 @@ pub struct FlushTask {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[must_use = "pass it to Log::on_flushed"]
 pub struct Flushed {
-    /// Everything below is durable, unless the log was truncated meanwhile.
+    /// All records below this offset are durable, unless the log was truncated meanwhile.
     pub synced_end: Offset,
     truncations: u64,
     names_version: u64,
@@ -76,11 +78,11 @@ impl FlushTask {
         self.up_to
     }
 
-    /// Syncs. Blocks on the disk.
+    /// Runs the flush. Blocks on the disk.
     ///
     /// # Errors
-    /// `Storage`: the log is poisoned and its directory has to go offline, unless the disk was only full. `Poisoned`
-    /// when the log was poisoned before.
+    /// `Storage` if a write or sync fails. Unless the error is temporary, such as a full disk, the log is then poisoned
+    /// and its directory must go offline. `Poisoned` if an earlier write or sync failed.
     pub fn run(self) -> Result<Flushed, LogError> {
         let flushes = Arc::clone(&self.version.flushes);
         let mut progress = flushes.exclusive();
@@ -154,7 +156,8 @@ impl FlushTask {
 }
 
 impl Log {
-    /// The flush that makes everything appended so far durable. `None` when it is durable, or the log is poisoned.
+    /// Returns a task that makes everything appended so far durable. Returns `None` if there is nothing to sync, or if
+    /// the log is poisoned.
     #[must_use]
     pub fn flush_task(&self) -> Option<FlushTask> {
         let durability = &self.durability;
@@ -197,7 +200,7 @@ impl Log {
         })
     }
 
-    /// Ends the flushes of a log that takes no more appends.
+    /// Returns a task that stops this log's flushes. Call it when the log takes no more appends.
     pub fn end_flushes(&self) -> FlushesEnd {
         FlushesEnd(Arc::clone(self.durability.flushes()))
     }
@@ -225,11 +228,11 @@ impl Log {
         Ok(())
     }
 
-    /// Writes indexes and producer states, syncs everything, and returns the recovery point. The owner may write the clean-shutdown marker
-    /// only after this returned `Ok` for every log of the directory.
+    /// Writes indexes and producer states, syncs everything, and returns the recovery point. The owner may write the
+    /// clean-shutdown marker only after this returned `Ok` for every log of the directory.
     ///
     /// # Errors
-    /// `Storage`, `Poisoned`.
+    /// `Storage` if a file can't be written or synced. `Poisoned` if an earlier write or sync failed.
     pub fn close_clean(&mut self) -> Result<Offset, LogError> {
         self.write_derived()?;
         self.durability.on_names_changed();

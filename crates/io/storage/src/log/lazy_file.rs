@@ -18,7 +18,7 @@ use crate::log_files::LogFiles;
 pub(crate) struct LazyFile {
     files: LogFiles,
     segment: Offset,
-    /// Keeps the opened file for later reads.
+    /// The log's read cache, which keeps the opened file for later reads.
     cache: ReadCache,
     /// The log's flush state, which says whether the log still owns its directory.
     flushes: Arc<FlushState>,
@@ -46,7 +46,8 @@ impl LazyFile {
         };
         let (file, is_kept) = match open(LOG) {
             Ok(file) => (file, true),
-            // Retention has renamed the segment. Its files stay for `file.delete.delay.ms`, for reads that began before.
+            // Retention has renamed the segment. Its files stay for `file.delete.delay.ms`, for reads that began
+            // before.
             Err(error) if error.kind() == io::ErrorKind::NotFound => (open(&format!("{LOG}.{DELETED}"))?, false),
             Err(error) => return Err(error),
         };

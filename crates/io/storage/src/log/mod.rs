@@ -1,4 +1,5 @@
-//! One partition's log. Each file has either one part of a [`Log`], with its rules, or one operation on it.
+//! One partition's log. Each submodule holds either one component of a [`Log`] with its invariants, or one operation on
+//! the log.
 
 mod aborted_transactions;
 mod append;

@@ -1,7 +1,9 @@
-//! Opens a log: reads the files of its directory, repairs them where a crash has interrupted a change, and builds a [`Log`].
+//! Opens a log: reads the files of its directory, repairs them where a crash has interrupted a change, and builds a
+//! [`Log`].
 //!
-//! After a clean shutdown only the end of the last segment is read. After an unclean one everything past the recovery point is checked
-//! (`recovery`). Indexes, epochs and producer states are loaded where they are valid, and rebuilt from the batches elsewhere.
+//! After a clean shutdown, only the end of the last segment is read. After an unclean shutdown, everything past the
+//! recovery point is checked (see `recovery`). Indexes, epochs and producer states are loaded from their files if those
+//! are valid. Otherwise they are rebuilt from the batches.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -31,31 +33,34 @@ use crate::segment::ActiveSegment;
 /// The log directory's checkpoints for one partition, and how the directory was closed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OpenInput {
-    /// `recovery-point-offset-checkpoint`: everything below was synced. Zero when it is unknown.
+    /// The offset from `recovery-point-offset-checkpoint`, below which all records were synced. Zero when it is
+    /// unknown.
     pub recovery_point: Offset,
     /// Whether the log directory had its clean-shutdown marker. The marker has been removed since.
     pub clean_shutdown: bool,
     /// Whether to rewrite everything past the recovery point. That is needed after a failed sync, because the page
     /// cache may treat bytes as written that the disk lacks.
     pub distrusts_cache: bool,
-    /// `log-start-offset-checkpoint`. Zero when it is unknown.
+    /// The log start offset from `log-start-offset-checkpoint`. Zero when it is unknown.
     pub log_start_offset: Offset,
-    /// `replication-offset-checkpoint`. Zero when it is unknown.
+    /// The high watermark from `replication-offset-checkpoint`. Zero when it is unknown.
     pub high_watermark: Offset,
     /// The current time.
     pub now: TimestampMs,
 }
 
 impl Log {
-    /// Opens the log in `directory`, or creates it. Blocks on the disk: run it on a pool.
+    /// Opens the log in `directory`, or creates it. Blocks on the disk, so run it on a blocking thread.
     ///
     /// The log ends before the first batch past the recovery point that is damaged or out of order.
     ///
-    /// An interrupted truncation leaves the log shorter than its checkpoint. [`Log::recovery_point`] is then below `input.recovery_point`.
-    /// Checkpoint it before the first append, because the appended bytes aren't synced.
+    /// An interrupted truncation leaves the log shorter than its checkpoint. [`Log::recovery_point`] is then below
+    /// `input.recovery_point`. Checkpoint the lower value before the first append. Otherwise the old checkpoint would
+    /// cover new records that aren't synced.
     ///
     /// # Errors
-    /// `InconsistentTopicId` when the directory belongs to another topic of that name; `Storage`.
+    /// `InconsistentTopicId` if the directory belongs to another topic of the same name. `Storage` if a file can't be
+    /// read, created or repaired.
     pub fn open(
         file_system: Arc<dyn FileSystem>,
         directory: &Path,
@@ -76,7 +81,8 @@ impl Log {
             }
             (clean_up(&files)?, read_epochs(fs, directory)?)
         } else {
-            // A new directory is empty. For thousands of new partitions, looking for files would take as long as creating them.
+            // A new directory is empty, so it isn't searched for files. For thousands of new partitions, the search
+            // would take as long as creating them.
             partition_metadata::write(fs, directory, topic_id)?;
             (Vec::new(), None)
         };
@@ -118,8 +124,8 @@ impl Log {
         } else {
             input.recovery_point
         };
-        // The recovery point may be below the first segment. Until the directory is synced, a power cut may bring
-        // deleted segments back.
+        // The recovery point isn't raised to the first segment's base offset. Until the directory is synced, a power
+        // cut may bring deleted segments back.
         let recovery_point = trusted.min(self.log_end_offset);
         self.durability.set_recovery_point(recovery_point);
         self.log_start_offset = self.segments.first_base_offset().max(input.log_start_offset);
@@ -167,7 +173,8 @@ fn check_topic_id(fs: &dyn FileSystem, directory: &Path, topic_id: TopicId) -> R
     }
 }
 
-/// Finishes or removes interrupted changes of files. Returns the base offsets of the segments, ascending.
+/// Finishes interrupted segment swaps, and removes temporary files and orphaned indexes. Returns the base offsets of
+/// the segments, ascending.
 fn clean_up(files: &LogFiles) -> Result<Vec<Offset>, LogError> {
     let names = finish_swaps(files)?;
     let mut bases: Vec<Offset> = names.iter().filter_map(|name| parse_segment_file(name, LOG)).collect();
@@ -187,7 +194,8 @@ fn clean_up(files: &LogFiles) -> Result<Vec<Offset>, LogError> {
     Ok(bases)
 }
 
-/// `None` when the file is missing or invalid. The epochs are then derived from the whole log.
+/// Reads `leader-epoch-checkpoint`. Returns `None` if the file is missing or invalid. The epochs are then derived from
+/// the whole log.
 fn read_epochs(fs: &dyn FileSystem, directory: &Path) -> Result<Option<EpochCache>, LogError> {
     let path = directory.join(LEADER_EPOCH_CHECKPOINT);
     match read_text(fs, &path) {

@@ -4,17 +4,20 @@
 //! segments:   | closed | closed | closed |     active        |
 //! offsets:        log start ^                recovery point ^     ^ log end (exclusive)
 //! ```
-//! - LOG-1: the batches between log start and log end are whole, CRC-valid as appended, ascending in offset.
+//! - LOG-1: the batches between log start and log end are complete, had a valid CRC when they were appended, and ascend
+//!   by offset.
 //! - LOG-2: everything below the recovery point survives a power cut. Everything below the log end survives `kill -9`.
 //! - LOG-3: after a failed write or sync the log is *poisoned*: it accepts no more changes (promise DISK). A write that
 //!   only found the disk full is undone instead.
-//! - LOG-4: indexes, epochs and producer states are derived from the batches. A damaged file of these only costs time.
-//!   The exception is `.txnindex`, which is trusted below the recovery point, as in Kafka.
+//! - LOG-4: indexes, epochs and producer states are derived from the batches. If one of their files is damaged, the log
+//!   only has to read more batches. The exception is `.txnindex`, which is trusted below the recovery point, as in
+//!   Kafka.
 //!
-//! [`Log`] has no lock: the owner holds a mutex per partition. Work that may take long is a value to be run outside that mutex:
-//! [`PreparedRead`](crate::PreparedRead), [`FlushTask`](crate::FlushTask), [`DeletionTask`](crate::DeletionTask).
+//! [`Log`] has no lock: the owner holds a mutex per partition. Slow work is returned as a task, which the owner runs
+//! outside that mutex: [`PreparedRead`](crate::PreparedRead), [`FlushTask`](crate::FlushTask),
+//! [`DeletionTask`](crate::DeletionTask).
 //!
-//! The log consists of parts, each with its rules in its own file. An operation (one file each) works on the parts that it needs:
+//! The log consists of the parts below. Each part and each operation on the log has its own source file.
 //!
 //! | part | holds |
 //! | --- | --- |
@@ -91,7 +94,7 @@ impl Log {
         &self.config
     }
 
-    /// Replaces the configuration. It holds from the next operation on.
+    /// Replaces the configuration. It applies from the next operation on.
     pub fn set_config(&mut self, config: LogConfig) {
         if config.tail_cache_bytes != self.config.tail_cache_bytes {
             let budget = self.tail.budget().clone();
@@ -119,13 +122,13 @@ impl Log {
         self.durability.recovery_point()
     }
 
-    /// [`Log::recovery_point`] under the name that replication uses.
+    /// The offset below which all records are synced. It is the replication code's name for [`Log::recovery_point`].
     #[must_use]
     pub fn synced_end(&self) -> Offset {
         self.recovery_point()
     }
 
-    /// The epoch of the last record, or of a leadership that began at the log end.
+    /// The latest leader epoch. It has no records yet if it began at the log end.
     #[must_use]
     pub fn latest_epoch(&self) -> Option<LeaderEpoch> {
         self.epochs.latest().map(|entry| entry.epoch)
@@ -143,19 +146,21 @@ impl Log {
         self.epochs.entries()
     }
 
-    /// Records the first offset of a new leader's epoch. It reaches the disk with the first flushed records of that epoch.
+    /// Records the first offset of a new leader's epoch. It reaches the disk with the first flushed records of that
+    /// epoch.
     pub fn assign_epoch_start(&mut self, epoch: LeaderEpoch, start_offset: Offset) {
         self.epochs.assign(epoch, start_offset);
     }
 
-    /// Removes epochs that began at the log end and never got a record, because their leader was replaced at once. A follower does
-    /// this before it compares its epochs with the leader's, which may not know such an epoch.
+    /// Removes epochs that began at the log end and never got a record, because their leader was replaced at once. A
+    /// follower does this before it compares its epochs with the leader's, which may not know such an epoch.
     pub fn forget_epochs_without_records(&mut self) {
         self.epochs.truncate_from_end(self.log_end_offset);
     }
 
-    /// The largest epoch up to `epoch`, with its end offset: the log end for the latest epoch (KIP-101, KIP-279). For an epoch below
-    /// all known ones: that epoch, and the first known start offset. `None` when no epoch is known.
+    /// Returns the largest known epoch up to `epoch`, with its end offset (KIP-101, KIP-279). The latest epoch ends at
+    /// the log end. If `epoch` is below all known epochs, returns `epoch` with the first known start offset. Returns
+    /// `None` if no epoch is known.
     #[must_use]
     pub fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> Option<EpochEnd> {
         self.epochs.end_offset_for(epoch, self.log_end_offset)
@@ -173,12 +178,12 @@ impl Log {
         self.producers.states()
     }
 
-    /// The states of producers, for their expiration.
+    /// Mutable access to the producer states, so that the caller can expire producers.
     pub fn producers_mut(&mut self) -> &mut ProducerStates {
         self.producers.states_mut()
     }
 
-    /// Bytes of all segments.
+    /// The total size of all segments, in bytes.
     #[must_use]
     pub fn size_bytes(&self) -> u64 {
         self.segments.size_bytes()
@@ -189,7 +194,8 @@ impl Log {
         self.segments.infos()
     }
 
-    /// Bytes of the batches that are kept in memory. Each batch keeps the whole buffer that it was cut from, which may be larger.
+    /// Bytes of the batches that are kept in memory. The real memory use may be higher, because each batch is a slice
+    /// that keeps its whole buffer alive.
     #[must_use]
     pub fn tail_bytes(&self) -> usize {
         self.tail.size_bytes()
@@ -232,7 +238,7 @@ impl Log {
         Ok(())
     }
 
-    /// Passes `result` on. If it is an error, the log accepts no more changes (LOG-3).
+    /// Returns `result` unchanged. An error poisons the log, so that it accepts no more changes (LOG-3).
     pub(super) fn poisoning<T>(&self, result: Result<T, LogError>) -> Result<T, LogError> {
         if result.is_err() {
             self.durability.flushes().poison();

@@ -12,7 +12,7 @@ use crate::log_error::{LogError, StorageContext};
 /// The topic id of a partition's directory. `None` when the file is missing, or invalid after a power cut.
 ///
 /// # Errors
-/// `Storage`.
+/// `Storage` if the file can't be read.
 pub fn read_topic_id(file_system: &dyn FileSystem, directory: &Path) -> Result<Option<TopicId>, LogError> {
     let path = directory.join(PARTITION_METADATA);
     let text = match read_text(file_system, &path) {
@@ -30,7 +30,7 @@ fn parse(text: &str) -> Option<TopicId> {
     TopicId::parse(lines.next()?.strip_prefix("topic_id:")?.trim())
 }
 
-/// Writes the file. The log's first flush makes it durable.
+/// Writes `partition.metadata`. The log's first flush makes it durable.
 pub(crate) fn write(file_system: &dyn FileSystem, directory: &Path, topic_id: TopicId) -> Result<(), LogError> {
     let path = directory.join(PARTITION_METADATA);
     let file = file_system.open(&path, OpenMode::CREATE).during("create", &path)?;
@@ -38,7 +38,8 @@ pub(crate) fn write(file_system: &dyn FileSystem, directory: &Path, topic_id: To
     file.write_all_at(text(topic_id).as_bytes(), 0).during("write", &path)
 }
 
-/// Overwrites the file with the content that it has (REC-4). The file isn't emptied first, because the process may end in between.
+/// Rewrites `partition.metadata` with the same content after a failed sync, so that the next flush syncs it (REC-4).
+/// The file isn't emptied first, because the process may end in between.
 pub(crate) fn write_again(file_system: &dyn FileSystem, directory: &Path, topic_id: TopicId) -> Result<(), LogError> {
     let path = directory.join(PARTITION_METADATA);
     let file = file_system.open(&path, OpenMode::READ_WRITE).during("open", &path)?;

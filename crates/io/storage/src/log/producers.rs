@@ -1,7 +1,9 @@
-//! The states of a log's producers, Kafka's `<offset>.snapshot` files of them, and the replay of the batches after a snapshot.
+//! A log's producer states. They are saved in Kafka's `<offset>.snapshot` files, and restored by replaying the batches
+//! after a snapshot.
 //!
-//! A snapshot is written when a segment is rolled, with some flushes, and at a clean shutdown. The newest three are kept, and the
-//! newest one at or below the high watermark (LSO-2). A damaged one is removed, and the one before it is loaded.
+//! A snapshot is written when a segment is rolled, with some flushes, and at a clean shutdown. The newest three are
+//! kept. So is the newest one at or below the high watermark (LSO-2). A damaged snapshot is removed, and the one before
+//! it is loaded.
 
 use bytes::Bytes;
 use partition::producer_state::{CompletedTransaction, ProducerStates, decode_snapshot, encode_snapshot};
@@ -23,7 +25,8 @@ use crate::segment::{AbortedTransaction, aborted_transactions};
 /// bytes for each remembered batch of a producer.
 const SNAPSHOTS_KEPT: usize = 3;
 
-/// A flush writes a snapshot when this much was appended since the last one. It bounds the replay after `kill -9`.
+/// A flush writes a snapshot once this many bytes were appended since the last snapshot. This bounds the replay after
+/// `kill -9`.
 const SNAPSHOT_INTERVAL_BYTES: u64 = 16 << 20;
 
 /// The producer states of one log, and the bookkeeping for their snapshots.
@@ -94,7 +97,7 @@ impl LogProducers {
         })
     }
 
-    /// The content of a snapshot, when a flush should write one.
+    /// Encodes a snapshot for the next flush to write. Returns `None` if no snapshot is due.
     pub(crate) fn snapshot_for_flush(&self) -> Option<Vec<u8>> {
         (self.bytes_since_snapshot >= SNAPSHOT_INTERVAL_BYTES).then(|| encode_snapshot(&self.states))
     }
@@ -121,8 +124,8 @@ impl LogProducers {
         remove_snapshots_below(files, Offset(i64::MAX))
     }
 
-    /// Loads the newest usable snapshot at or below `at_most` and returns its offset. Removes damaged snapshots. Also removes those above
-    /// `at_most`: a power cut may have brought them back after their batches were replaced.
+    /// Loads the newest usable snapshot at or below `at_most` and returns its offset. Removes damaged snapshots. Also
+    /// removes those above `at_most`: a power cut may have brought them back after their batches were replaced.
     fn load(
         &mut self,
         files: &LogFiles,
@@ -173,7 +176,7 @@ fn snapshot_offsets(names: &[String]) -> Vec<Offset> {
     offsets
 }
 
-/// Removes all producer snapshots but the newest few, and the newest one at or below the high watermark.
+/// Removes old producer snapshots. Keeps the newest few, and also the newest one at or below the high watermark.
 pub(crate) fn prune_snapshots(files: &LogFiles, high_watermark: Offset) -> Result<(), LogError> {
     let offsets = snapshot_offsets(&files.names()?);
     let committed = offsets.iter().rfind(|offset| **offset <= high_watermark);
@@ -194,7 +197,7 @@ pub(crate) fn remove_snapshots_below(files: &LogFiles, end: Offset) -> Result<()
         .try_for_each(|offset| files.remove(&files.path(offset, SNAPSHOT)))
 }
 
-/// Writes a snapshot without a sync: its CRC shows whether all of it has reached the disk.
+/// Writes a snapshot. It needs no sync, because its CRC reveals an incomplete file when it is loaded.
 pub(crate) fn write_snapshot(files: &LogFiles, offset: Offset, content: &[u8]) -> Result<(), LogError> {
     let path = files.path(offset, SNAPSHOT);
     let file = files.fs().open(&path, OpenMode::CREATE).during("open", &path)?;
@@ -203,12 +206,13 @@ pub(crate) fn write_snapshot(files: &LogFiles, offset: Offset, content: &[u8]) -
 }
 
 impl Log {
-    /// See [`ProducerStates::may_have_forgotten_below`].
+    /// Records that producers with ids below `next` may have written to this partition although it has no state for
+    /// them. See [`ProducerStates::may_have_forgotten_below`].
     pub fn may_have_forgotten_producers_below(&mut self, next: ProducerId) {
         self.producers.states.may_have_forgotten_below(next);
     }
 
-    /// The limit for `read_committed` consumers at this high watermark.
+    /// The last stable offset at this high watermark. `read_committed` consumers read only below it.
     #[must_use]
     pub fn last_stable_offset(&self, high_watermark: Offset) -> Offset {
         self.producers
@@ -227,8 +231,9 @@ impl Log {
         self.producers.write(&self.files, self.log_end_offset)
     }
 
-    /// Rebuilds the producer states of the log end: from the newest snapshot at or below `at_most`, and a replay of the batches after it.
-    /// Transactions that were aborted at `reindex_from` or above are added to the transaction indexes.
+    /// Rebuilds the producer states up to the log end. It loads the newest snapshot at or below `at_most`, and replays
+    /// the batches after it. Transactions that were aborted at `reindex_from` or above are added to the transaction
+    /// indexes.
     pub(super) fn reload_producers(
         &mut self,
         at_most: Offset,

@@ -1,10 +1,11 @@
-//! Reads whole batches: from the tail in memory, else from a segment file.
+//! Reads whole batches. The newest batches (the tail) come from memory, and older ones from a segment file.
 //!
-//! - READ-1: a read returns whole batches in offset order, all of them below its bound. It is prepared under the owner's lock, and may run
-//!   without it. A truncation meanwhile only shortens it, because offsets below the bound are never truncated.
-//! - READ-2: preparing a read waits for no disk, not even to open a file.
+//! - READ-1: a read returns whole batches in offset order, all of them below its `up_to` offset. It is prepared under
+//!   the log's lock, and may run without it. A concurrent truncation can only shorten the result, because offsets below
+//!   `up_to` are never truncated.
+//! - READ-2: preparing a read never waits for the disk, not even to open a file.
 //!
-//! READ-3, on positions that reads remember, is in `read_cache`.
+//! READ-3, about cached file positions, is described in `read_cache`.
 
 use std::io;
 use std::path::PathBuf;
@@ -33,7 +34,8 @@ use crate::segment::{IndexEntry, OffsetEntry};
 pub enum CachedRead {
     /// The batches were in memory.
     Found(ReadOutcome),
-    /// The batches aren't in memory: call [`FileRead::run`], outside the lock. Its outcome may say to continue at another offset.
+    /// The batches aren't in memory: call [`FileRead::run`], outside the lock. Its outcome may say to continue at
+    /// another offset.
     Cold(FileRead),
 }
 
@@ -100,7 +102,8 @@ impl FileRead {
     /// Reads the batches. Blocks on the disk.
     ///
     /// # Errors
-    /// `Storage` when the disk fails, `Corrupt` when no batch starts where one must.
+    /// `Storage` if the disk fails. `Corrupt` if there is no valid batch at the expected position, or if the segment
+    /// was removed after the read was prepared.
     pub fn run(self) -> Result<ReadOutcome, LogError> {
         let mut read = self;
         if !read.cached_only && read.next_segment.is_some() {
@@ -137,8 +140,8 @@ impl FileRead {
         Ok(outcome)
     }
 
-    /// A read from `from` on in one segment of `size_bytes`, for callers without the log's lock. `known` and `index_entries` are those of
-    /// [`FileRead`].
+    /// Prepares a read of one segment from offset `from`, for callers that don't hold the log's lock. See the fields of
+    /// [`FileRead`] for `known` and `index_entries`.
     pub(crate) fn in_segment(
         files: &LogFiles,
         (segment, size_bytes): (Offset, u64),
@@ -184,7 +187,8 @@ impl FileRead {
     pub(crate) fn locate(&self) -> Result<Option<Located>, LogError> {
         let from = self.request.from;
         if let Some(position) = self.cache.position(self.segment, from) {
-            // An earlier read ended here. The batch here is the right one if it starts at `from`, or after a gap.
+            // An earlier read ended at this position. The batch there is the right one if it starts at `from`, or after
+            // a gap that begins at `from`.
             match self.scan(position, from).next_header() {
                 Ok(found) => return Ok(found),
                 Err(LogError::Corrupt { .. }) => {}
@@ -281,7 +285,8 @@ impl Log {
     /// Reads whole batches (READ-1). Blocks on the disk. Returns no batch at the log end.
     ///
     /// # Errors
-    /// `OffsetOutOfRange` below the log start or above the log end; `Storage`, `Corrupt`.
+    /// `OffsetOutOfRange` if the offset is below the log start or above the log end. `Storage` if the disk fails.
+    /// `Corrupt` if the segment is damaged.
     pub fn read(&self, request: ReadRequest) -> Result<ReadOutcome, LogError> {
         let mut request = request;
         loop {
@@ -293,7 +298,7 @@ impl Log {
         }
     }
 
-    /// Reads whole batches (READ-1) from the tail or the page cache, without waiting for the disk.
+    /// Reads whole batches (READ-1) from the log's in-memory cache or the page cache, without waiting for the disk.
     ///
     /// # Errors
     /// As [`Log::read`].
@@ -362,7 +367,8 @@ impl Log {
         }
     }
 
-    /// A segment's file that its first read opens, so that preparing the read doesn't wait for the disk (READ-2).
+    /// Returns a segment's cached file, or a handle that opens the file at its first read. So preparing the read
+    /// doesn't wait for the disk (READ-2).
     fn unopened_file(&self, segment: Offset) -> Arc<dyn File> {
         self.reads.file(segment).unwrap_or_else(|| {
             let (files, cache) = (self.files.clone(), self.reads.clone());

@@ -1,7 +1,7 @@
 //! A cache for reads of a log's closed segments: the positions where earlier reads ended, and one open file.
 //!
-//! READ-3: a position is valid only in the file that it was found in. Before compaction or a truncation changes files, the log
-//! replaces its cache. Reads that still run keep the outdated one, which takes no more positions.
+//! READ-3: a position is valid only in the file that it was found in. Before compaction or a truncation changes files,
+//! the log replaces its cache. Reads that are still running keep the old cache, which stores no more positions.
 
 use std::sync::Arc;
 
@@ -39,7 +39,8 @@ impl ReadCache {
         *self.0.lock() = Content::default();
     }
 
-    /// Begins with an empty cache. Reads that still run neither use the old positions nor add others (READ-3).
+    /// Replaces the cache with an empty one. Reads that are still running can neither use the old positions nor add new
+    /// ones (READ-3).
     pub(crate) fn replace(&mut self) {
         let outdated = std::mem::take(self);
         *outdated.0.lock() = Content {

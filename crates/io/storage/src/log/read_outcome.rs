@@ -8,9 +8,10 @@ use types::Offset;
 pub struct ReadRequest {
     /// The first offset to read. The first batch may start below it.
     pub from: Offset,
-    /// The most bytes to return; `min_one_batch` is the exception.
+    /// The most bytes to return. With `min_one_batch`, the first batch may exceed this limit.
     pub max_bytes: usize,
-    /// Exclusive bound: the high watermark, the last stable offset or the log end. No batch that ends above is returned.
+    /// Exclusive bound: the high watermark, the last stable offset or the log end. A batch that ends above this offset
+    /// isn't returned.
     pub up_to: Offset,
     /// Returns the first batch even if it is larger than `max_bytes`.
     pub min_one_batch: bool,
@@ -21,11 +22,11 @@ pub struct ReadRequest {
 pub struct ReadOutcome {
     /// Each slice holds one or more batches. Batches from memory aren't copied.
     pub slices: Vec<Bytes>,
-    /// Bytes of all slices.
+    /// The total size of the slices, in bytes.
     pub size_bytes: usize,
-    /// The first batch's base offset. Without a batch: the requested offset.
+    /// The first batch's base offset, or the requested offset if no batch was read.
     pub base_offset: Offset,
-    /// The offset after the last batch. Without a batch: the requested offset.
+    /// The offset after the last batch, or the requested offset if no batch was read.
     pub next_offset: Offset,
     /// The offset at which to read again. It is set when compaction has left no record between the requested offset and
     /// the end of its segment. `Log::read` continues there by itself.

@@ -1,14 +1,15 @@
-//! Finds the log end after a start, from the segment files.
+//! Recovers the log end from the segment files at startup.
 //!
 //! ```text
 //! | loaded as it is | scanned: CRC, order, epochs | removed             |
 //!    recovery point ^                     log end ^ first damaged batch
 //! ```
-//! - REC-1: everything below the recovery point is loaded as it is. Everything above is read, and the log ends before the first batch that
-//!   is damaged or out of order. Only the batches themselves count as evidence.
-//! - REC-2: past the recovery point each segment must start where the one before ends. Offsets that are missing between two segments were
-//!   lost in a power cut, so all later segments are removed. Compaction leaves gaps: it must stay below the recovery point.
-//! - REC-3: the cost is in bytes past the recovery point, not in bytes stored.
+//! - REC-1: everything below the recovery point is loaded as it is. Everything above is read, and the log ends before
+//!   the first batch that is damaged or out of order. Only the batches decide where the log ends.
+//! - REC-2: past the recovery point each segment must start where the one before ends. Offsets that are missing between
+//!   two segments were lost in a power cut, so all later segments are removed. Compaction leaves gaps too, so it must
+//!   stay below the recovery point.
+//! - REC-3: recovery time depends on the bytes past the recovery point, not on the size of the log.
 //! - REC-4: after a failed sync, bytes may be in the page cache only, and later syncs don't write them. Recovery writes
 //!   them again, so that the next flush syncs them like a new append.
 
@@ -61,8 +62,8 @@ impl Log {
         self.load_from(bases, first, trusted, derive_epochs, Check::Everything, input)
     }
 
-    /// Loads the segments below index `first` as closed, and scans the others. Returns false for a damaged log. `Check::Everything` has
-    /// then truncated it before the damage.
+    /// Loads the segments below index `first` as closed, and scans the others. Returns false if the log is damaged.
+    /// With `Check::Everything`, the log is also truncated before the damage.
     fn load_from(
         &mut self,
         bases: &[Offset],
@@ -121,7 +122,8 @@ impl Log {
     fn close_scanned(&mut self) -> Result<(), LogError> {
         let active = self.segments.active_mut();
         match active.write_indexes(self.files.fs()) {
-            // A start must succeed on a full disk. Without index entries, reads scan the segment.
+            // Ignore temporary errors, because startup must succeed on a full disk. Without index entries, reads scan
+            // the segment.
             Err(error) if error.is_passing() => {}
             written => written?,
         }
@@ -131,8 +133,8 @@ impl Log {
         Ok(())
     }
 
-    /// Scans the active segment from the last valid index entry on. Returns false when its end is damaged. `Check::Everything` truncates
-    /// the file there.
+    /// Scans the active segment from the last valid index entry on. Returns false when its end is damaged.
+    /// `Check::Everything` truncates the file there.
     fn scan_active(&mut self, check: Check) -> Result<bool, LogError> {
         let active = self.segments.active_mut();
         let file = active.file(self.files.fs())?;
@@ -227,7 +229,7 @@ impl Log {
         Ok(())
     }
 
-    /// Derives epochs from the part of the active segment that its scan skips.
+    /// Rebuilds the leader epochs from the beginning of the active segment, which the recovery scan skips.
     fn derive_head_epochs(&mut self) -> Result<(), LogError> {
         let active = self.segments.active();
         let (file, path) = (active.file(self.files.fs())?, active.path().to_owned());
@@ -252,8 +254,8 @@ fn for_each_epoch(
     Ok(())
 }
 
-/// A damaged batch below the recovery point (bit rot) must not keep the partition from opening. The scan of its segment ends there, with a
-/// warning. Consumers that read the batch get the error.
+/// Turns a `Corrupt` error into a warning and ends the scan of that segment. A damaged batch below the recovery point
+/// (bit rot) must not keep the partition from opening. Consumers that read the batch still get the error.
 pub(super) fn skip_corrupt<T>(result: Result<Option<T>, LogError>) -> Result<Option<T>, LogError> {
     match result {
         Err(LogError::Corrupt { path, position, reason }) => {

@@ -1,14 +1,16 @@
-//! Moves a log to another log directory while it is in use (KIP-113). It is copied in the background, and then continues in the copy,
-//! which Kafka calls the future replica.
+//! Moves a log to another log directory while it is in use (KIP-113). The log is copied in the background, and then
+//! switches to the copy. Kafka calls the copy the future replica.
 //!
 //! ```text
 //! copy to `-future` directory | writers wait: copy the rest, sync | mark the old log | rename the copy | continue there
 //! ```
-//! - MOVE-1: a copy is valid as long as the log was neither truncated nor compacted. After that it starts again.
-//! - MOVE-2: the copy gets the partition's name only when all its bytes and names are durable. Until then it has a `-future` name, and
-//!   the next start removes it.
-//! - MOVE-3: before the copy gets the name, the old log gets a durable mark. A start that finds two logs of a partition uses the one
-//!   without the mark. It uses a marked log only when every log directory is readable and none has another log of the partition.
+//! - MOVE-1: a copy is valid as long as the log was neither truncated nor compacted. After a truncation or compaction,
+//!   copying starts over.
+//! - MOVE-2: the copy gets the partition's name only when all its bytes and names are durable. Until then it has a
+//!   `-future` name, and the next startup removes it.
+//! - MOVE-3: before the copy is renamed, a durable marker file is written in the old log. If startup finds two logs of
+//!   a partition, it uses the one without the marker. It uses a marked log only if every log directory is readable and
+//!   none has another log of the partition.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -27,7 +29,7 @@ use crate::log::{Log, SegmentInfo, partition_metadata};
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
 
-/// Bytes of one read and write.
+/// The size of each read and write while copying.
 const PIECE_BYTES: usize = 256 * 1024;
 
 /// The segments and epochs of a log at one moment, for [`LogCopy::copy`].
@@ -56,7 +58,7 @@ pub struct LogCopy {
     version: ContentVersion,
     /// Copied bytes of each segment's `.log`.
     copied: BTreeMap<Offset, u64>,
-    /// Closed segments that are copied with their indexes, and synced.
+    /// The closed segments that are completely copied and synced, including their indexes.
     complete: BTreeSet<Offset>,
 }
 
@@ -74,7 +76,7 @@ impl Log {
     /// Writes indexes and producer states, as a clean shutdown does, but without a sync. The files are then complete.
     ///
     /// # Errors
-    /// `Storage`, also where there is no room; `Poisoned`.
+    /// `Storage` if a write fails, including on a full disk. `Poisoned` if an earlier write or sync failed.
     pub fn write_derived(&mut self) -> Result<(), LogError> {
         self.check_not_poisoned()?;
         let written = self.segments.active_mut().write_indexes(self.files.fs());
@@ -85,10 +87,11 @@ impl Log {
         }
     }
 
-    /// Begins a copy in `directory`, which is created. It isn't a partition's log yet (MOVE-2).
+    /// Creates `directory` and begins a copy of this log in it. The copy doesn't count as the partition's log yet
+    /// (MOVE-2).
     ///
     /// # Errors
-    /// `Storage`, of the copy's disk.
+    /// `Storage` if the copy's directory can't be created.
     pub fn begin_copy(&self, file_system: Arc<dyn FileSystem>, directory: PathBuf) -> Result<LogCopy, LogError> {
         file_system.create_dir_all(&directory).during("create", &directory)?;
         Ok(LogCopy {
@@ -117,7 +120,7 @@ impl LogCopy {
     /// `content`.
     ///
     /// # Errors
-    /// `Storage`, of either disk: see its path.
+    /// `Storage` if reading the log or writing the copy fails. The error's path shows which disk failed.
     pub fn copy(&mut self, content: &LogContent, bytes: u64) -> Result<(u64, u64), LogError> {
         if content.version != self.version {
             self.restart(content.version)?;
@@ -139,7 +142,7 @@ impl LogCopy {
             if there < end {
                 budget = budget.saturating_sub(end.saturating_sub(there));
                 if !self.copy_log(segment.base_offset, there, end)? {
-                    // Retention has removed the segment meanwhile. The next `content` lacks it.
+                    // Retention has removed the segment since `content` was taken. The next `content` won't list it.
                     self.remove_copied(segment.base_offset)?;
                     continue;
                 }
@@ -166,14 +169,14 @@ impl LogCopy {
         unfinished.map(|segment| segment.base_offset)
     }
 
-    /// Copied bytes.
+    /// The number of segment bytes copied so far.
     #[must_use]
     pub fn copied_bytes(&self) -> u64 {
         self.copied.values().sum()
     }
 
-    /// Copies the rest of the log and makes all of it durable (MOVE-2). Call [`Log::write_derived`] before, and keep writers out of the
-    /// log. Afterwards the copy's directory may get the partition's name.
+    /// Copies the rest of the log and makes all of it durable (MOVE-2). Call [`Log::write_derived`] first, and pause
+    /// appends to the log. Afterwards the copy's directory may get the partition's name.
     ///
     /// # Errors
     /// As [`LogCopy::copy`].
@@ -211,19 +214,19 @@ impl LogCopy {
         content.version == self.version && left.sum::<u64>() <= bytes
     }
 
-    /// Durably marks the old log as moved, so that a start prefers the copy (MOVE-3).
+    /// Durably marks the old log as moved, so that startup prefers the copy (MOVE-3).
     ///
     /// # Errors
-    /// `Storage`, of the old log's disk.
+    /// `Storage` if the marker can't be written in the old log's directory.
     pub fn leave(&self) -> Result<(), LogError> {
         let mark = self.from.directory().join(LEFT);
         write_file_atomically(self.from.fs(), &mark, b"").during("write", &mark)
     }
 
-    /// Removes the mark of [`LogCopy::leave`]: the log stays where it is.
+    /// Removes the marker that [`LogCopy::leave`] wrote, so that the log stays in its old directory.
     ///
     /// # Errors
-    /// `Storage`, of the old log's disk.
+    /// `Storage` if the marker can't be durably removed from the old log's directory.
     pub fn stay(&self) -> Result<(), LogError> {
         self.from.remove(&self.from.directory().join(LEFT))?;
         self.from.sync_names()
@@ -244,7 +247,7 @@ impl LogCopy {
     /// Removes the copy.
     ///
     /// # Errors
-    /// `Storage`.
+    /// `Storage` if the copy's directory can't be removed.
     pub fn abandon(self) -> Result<(), LogError> {
         let directory = self.to.directory();
         ignore_not_found(self.to.fs().remove_dir_all(directory)).during("remove", directory)

@@ -1,7 +1,8 @@
 //! Deletes the oldest segments: by `retention.ms`, by `retention.bytes`, or because they are below the log start.
 //!
 //! - RET-1: only whole segments below the high watermark are deleted, oldest first. An empty active segment stays.
-//! - RET-2: files are renamed under the lock, which is cheap and hides them from the next start. A task outside the lock removes them.
+//! - RET-2: a segment's files are renamed under the log's lock. That is fast, and keeps the next startup from loading
+//!   them. A task outside the lock removes them.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -14,7 +15,8 @@ use crate::log::Log;
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
 
-/// Removes renamed files. Run it after [`DeletionTask::delay`], outside the log's lock, or leave it to the next start.
+/// A task that removes the `.deleted` files of segments. Run it after [`DeletionTask::delay`], outside the log's lock.
+/// If it never runs, the next startup removes the files.
 #[derive(Debug)]
 #[must_use = "the space is freed when it runs"]
 pub struct DeletionTask {
@@ -30,20 +32,21 @@ impl DeletionTask {
         self.files.directory()
     }
 
-    /// How long to wait first (`file.delete.delay.ms`): reads that were prepared before may still open the files.
+    /// How long to wait before running the task (`file.delete.delay.ms`). Reads that were prepared earlier may still
+    /// open the files.
     #[must_use]
     pub fn delay(&self) -> Duration {
         self.delay
     }
 
-    /// Removes the files. Their new names are synced first: otherwise a power cut could bring back some files of a segment without the
-    /// others.
+    /// Removes the files. The renames are synced first. Otherwise a power cut could bring back some files of a segment
+    /// without the others.
     ///
     /// # Errors
-    /// `Storage`. Files that are gone already are no error.
+    /// `Storage` if the directory can't be synced, or a file can't be removed. A missing file isn't an error.
     pub fn run(self) -> Result<(), LogError> {
         match self.files.sync_names() {
-            // The whole partition was removed meanwhile.
+            // The partition's whole directory has been removed since this task was created.
             Err(LogError::Storage { source, .. }) if source.kind() == ErrorKind::NotFound => return Ok(()),
             synced => synced?,
         }
@@ -64,22 +67,23 @@ pub struct Retired {
 }
 
 impl Log {
-    /// Deletes the segments that exceed `retention.ms` or `retention.bytes`, or are below the log start. It reads no file. A segment of
-    /// unknown age is kept, so run [`Log::ages_for_retention`] before.
+    /// Deletes the segments that exceed `retention.ms` or `retention.bytes`, or are below the log start. It reads no
+    /// file. A segment of unknown age is kept, so run [`Log::ages_for_retention`] first.
     ///
     /// # Errors
-    /// `Storage`, `Poisoned`.
+    /// `Storage` if rolling the active segment or renaming a file fails. `Poisoned` if an earlier write or sync failed.
     pub fn delete_retired_segments(&mut self, now: TimestampMs, high_watermark: Offset) -> Result<Retired, LogError> {
         self.check_not_poisoned()?;
         let count = self.retired_count(now, high_watermark);
         self.delete_oldest(count, now)
     }
 
-    /// Raises the log start (DeleteRecords), and deletes the segments below it. The caller makes sure that `offset` isn't above the high
-    /// watermark, and checkpoints the log start.
+    /// Raises the log start (DeleteRecords), and deletes the segments below it. The caller makes sure that `offset`
+    /// isn't above the high watermark, and checkpoints the log start.
     ///
     /// # Errors
-    /// `OffsetOutOfRange` above the log end; `Storage`, `Poisoned`.
+    /// `OffsetOutOfRange` if `offset` is above the log end. `Storage` if a file can't be renamed. `Poisoned` if an
+    /// earlier write or sync failed.
     pub fn advance_log_start(&mut self, offset: Offset, now: TimestampMs) -> Result<Retired, LogError> {
         self.check_not_poisoned()?;
         if offset <= self.log_start_offset {
@@ -141,8 +145,8 @@ impl Log {
         })
     }
 
-    /// Renames the segments' files to `.deleted`, in the given order (RET-2). The `.log` goes first, because a start
-    /// removes indexes without a `.log`.
+    /// Renames the segments' files to `.deleted`, in the given order (RET-2). The `.log` is renamed first, because
+    /// startup removes any indexes that a crash leaves without a `.log`.
     pub(super) fn retire_files(&mut self, segments: &[Offset]) -> Result<Option<DeletionTask>, LogError> {
         let mut renamed = Vec::new();
         for base_offset in segments {

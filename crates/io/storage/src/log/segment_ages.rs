@@ -1,4 +1,5 @@
-//! The ages of closed segments. They are read from the disk outside the log's lock, before retention or compaction decides under it.
+//! The ages of closed segments. They are read from the disk outside the log's lock, so that retention and compaction
+//! need no disk read while they hold the lock.
 
 use types::TimestampMs;
 
@@ -21,14 +22,15 @@ pub struct AgeCheck {
 }
 
 impl AgeCheck {
-    /// Reads the ages. The segments remember the result.
+    /// Reads the segments' ages from the disk, and caches them in the segments.
     ///
     /// # Errors
-    /// `Storage`, `Corrupt`.
+    /// `Storage` if a segment or its indexes can't be read.
     pub fn run(self) -> Result<(), LogError> {
         let learned = self.learn();
         match learned {
-            // Retention or compaction has removed a segment meanwhile. The next round reads the rest.
+            // Retention or compaction has removed a segment since this task was created. The next check reads the
+            // remaining segments.
             Err(error) if ClosedSegment::is_gone(&error) => Ok(()),
             learned => learned,
         }

@@ -13,12 +13,12 @@ use crate::file_system::File;
 use crate::log_files::LogFiles;
 use crate::segment::{ActiveSegment, ClosedSegment};
 
-/// Size and place of one segment, for metrics and tools.
+/// The base offset and size of one segment, for metrics and tools.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SegmentInfo {
     /// The segment's base offset. No record in the segment has a lower offset.
     pub base_offset: Offset,
-    /// Bytes of its `.log`.
+    /// The size of the segment's `.log` file, in bytes.
     pub size_bytes: u64,
     /// Whether it is the active segment.
     pub active: bool,
@@ -60,7 +60,7 @@ impl Segments {
             .map_or(self.active.base_offset, |first| first.base_offset)
     }
 
-    /// The end of the closed segment at this index.
+    /// The end offset (exclusive) of the closed segment at this index.
     pub(crate) fn end_of_closed(&self, at: usize) -> Offset {
         self.closed
             .get(at + 1)
@@ -81,7 +81,7 @@ impl Segments {
         self.closed_bytes + self.active.size_bytes
     }
 
-    /// Adds or removes closed segments.
+    /// Applies `change` to the closed segments, and recomputes their total size.
     fn change_closed<T>(&mut self, change: impl FnOnce(&mut Vec<ClosedSegment>) -> T) -> T {
         let result = change(&mut self.closed);
         self.closed_bytes = self.closed.iter().map(|segment| segment.size_bytes).sum();
@@ -117,8 +117,8 @@ impl Segments {
         self.change_closed(|all| *all = closed);
     }
 
-    /// Removes the segments that begin above `offset` and returns their base offsets, newest first. When the active segment is among
-    /// them, the caller has to replace it.
+    /// Removes the segments that begin above `offset` and returns their base offsets, newest first. When the active
+    /// segment is among them, the caller has to replace it.
     pub(crate) fn remove_above(&mut self, offset: Offset) -> Vec<Offset> {
         if offset >= self.active.base_offset {
             return Vec::new();
@@ -138,7 +138,7 @@ impl Segments {
         std::iter::once(self.active.base_offset).chain(closed).collect()
     }
 
-    /// Removes the newest closed segment: it is about to be active again.
+    /// Removes the newest closed segment, so that a truncation can make it the active segment again.
     pub(crate) fn pop_closed(&mut self) -> Option<ClosedSegment> {
         self.change_closed(Vec::pop)
     }

@@ -4,13 +4,14 @@
 //! | files only ...  | tail: in files and in memory |
 //!    start of the tail ^                     log end ^
 //! ```
-//! - TAIL-1: the tail is contiguous, and ends at the log end. Its bytes are limited.
-//! - TAIL-2: while the tails of all logs exceed their common budget, each append drops batches of its own log. With thousands of busy
-//!   partitions, reads come from files.
+//! - TAIL-1: the tail is contiguous, and ends at the log end. Its size is limited.
+//! - TAIL-2: while the tails of all logs exceed their common budget, each append drops batches of its own log. So with
+//!   thousands of busy partitions, reads fall back to the segment files.
 //! - TAIL-3: batches that aren't sent to every follower yet stay longer. Otherwise a few large batches would force the
 //!   leader to read from files for its followers.
 //!
-//! A batch keeps the whole buffer that it was cut from, which may be much larger. So the owner releases the tails of idle logs.
+//! A cached batch is a slice that keeps its whole buffer alive, and that buffer may be much larger. So the owner
+//! releases the tails of idle logs.
 
 use std::collections::VecDeque;
 

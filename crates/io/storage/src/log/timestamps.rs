@@ -1,7 +1,8 @@
 //! Finds offsets by timestamp, for ListOffsets (KIP-79, KIP-734).
 //!
-//! A look-up copies the list of segments under the log's lock, and searches them outside it. The time index leads to a position before the
-//! batch, and the record is found by decoding that one batch.
+//! A look-up copies the list of segments under the log's lock, and searches them outside it. The time index gives a
+//! position before the matching batch. The search scans headers from there, and decodes the matching batch to find the
+//! record.
 //!
 //! TIME-1: some batches were stored with a MaxTimestamp that is lower than their newest record's timestamp. The search
 //! uses the first record's timestamp for such a batch. It also decodes the last such batch before a match. So the
@@ -50,7 +51,7 @@ struct FoundRecord {
 }
 
 impl Log {
-    /// Prepares a look-up. Cheap, reads no file.
+    /// Prepares a search by timestamp, without reading any file.
     pub fn time_lookup(&self) -> TimeLookup {
         let active = self.segments.active();
         TimeLookup {
@@ -97,13 +98,15 @@ impl TimeLookup {
     /// The timestamp and offset of the first record whose timestamp is at least `timestamp`. Blocks on the disk.
     ///
     /// # Errors
-    /// `Storage`, `Corrupt`, `InvalidBatch` when the batch doesn't decode.
+    /// `Storage` if the disk fails. `Corrupt` if a segment is damaged. `InvalidBatch` if the matching batch can't be
+    /// decoded.
     pub fn find(&self, timestamp: TimestampMs) -> Result<Option<(TimestampMs, Offset)>, LogError> {
         let found = self.search(timestamp)?;
         Ok(found.map(|found| (found.timestamp, found.offset)))
     }
 
-    /// The largest timestamp in the log, and its first offset. `None` when no record has a timestamp. Blocks on the disk.
+    /// The largest timestamp in the log, and its first offset. `None` when no record has a timestamp. Blocks on the
+    /// disk.
     ///
     /// # Errors
     /// As [`TimeLookup::find`].
@@ -132,7 +135,8 @@ impl TimeLookup {
         Ok(Some(largest))
     }
 
-    /// The largest timestamp in headers. The newest segment is searched first, so that older ones seldom have to be read.
+    /// The largest timestamp in any batch header. The newest segment is searched first, so that older ones seldom have
+    /// to be read.
     fn largest(&self) -> Result<Option<TimestampMs>, LogError> {
         let mut largest = self.active.largest.map(|(timestamp, _)| timestamp);
         for segment in self.closed.iter().rev() {
@@ -149,7 +153,7 @@ impl TimeLookup {
         Ok(largest)
     }
 
-    /// As [`Self::largest`], without batches that have no records. Reads all headers.
+    /// Like [`Self::largest`], but ignores batches that have no records. Reads all headers.
     fn largest_of_records(&self) -> Result<Option<TimestampMs>, LogError> {
         let closed = self
             .closed
@@ -285,7 +289,8 @@ fn before(timestamp: TimestampMs) -> i64 {
     timestamp.0.saturating_sub(1)
 }
 
-/// `None` when retention has removed the segment meanwhile: its records aren't in the log.
+/// Turns the error for a missing segment file into `None`. Retention has removed that segment during the search, so its
+/// records are no longer in the log.
 fn unless_gone<T>(result: Result<T, LogError>) -> Result<Option<T>, LogError> {
     match result {
         Err(error) if ClosedSegment::is_gone(&error) => Ok(None),

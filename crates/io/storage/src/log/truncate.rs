@@ -1,13 +1,15 @@
-//! Truncates the log: a follower removes records that its leader doesn't have, or starts over at the leader's log start.
+//! Truncates the log: a follower removes records that its leader doesn't have, or starts over at the leader's log
+//! start.
 //!
 //! ```text
 //! | kept ...... | removed .......................... |
 //!               ^ offset: the new log end            ^ old log end
 //! ```
-//! - TRUNC-1: after a crash at any moment the log opens as the new one, or as a prefix of the old one. So segments are removed newest
-//!   first.
-//! - TRUNC-2: file length, epochs and names are synced before the call returns, because offsets below the old recovery point may be written
-//!   again. For the same reason the owner has to checkpoint a lowered recovery point before the next append.
+//! - TRUNC-1: after a crash at any moment the log opens as the new one, or as a prefix of the old one. So segments are
+//!   removed newest first.
+//! - TRUNC-2: file length, epochs and names are synced before the call returns, because offsets below the old recovery
+//!   point may be written again. For the same reason the owner has to checkpoint a lowered recovery point before the
+//!   next append.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -35,15 +37,16 @@ pub struct TruncateOutcome {
     pub log_end_offset: Offset,
     /// Whether the recovery point was lowered: write its checkpoint before the next append.
     pub recovery_point_lowered: bool,
-    /// Removes the files of removed segments. `None` when there are none.
+    /// The task that deletes the files of the removed segments. `None` if no segment was removed.
     pub deletion: Option<DeletionTask>,
 }
 
 impl Log {
-    /// Removes the records at `offset` and above. At or above the log end there are none.
+    /// Removes the records at `offset` and above. Removes no records if `offset` is at or above the log end.
     ///
     /// # Errors
-    /// `Storage`, `Poisoned`; `Corrupt` when a batch before the new log end is damaged.
+    /// `Storage` if a file can't be changed or synced. `Poisoned` if an earlier write or sync failed. `Corrupt` if a
+    /// batch before the new log end is damaged.
     pub fn truncate_to(&mut self, offset: Offset, now: TimestampMs) -> Result<TruncateOutcome, LogError> {
         self.check_not_poisoned()?;
         if offset >= self.log_end_offset {
@@ -82,7 +85,8 @@ impl Log {
                 (segment.base_offset, segment.created, segment.last_append)
             });
         if !removed.is_empty() {
-            // Sync before the file is truncated. Otherwise a power cut could restore removed segments behind it.
+            // Sync before the file is truncated. Otherwise a power cut could restore the removed segments after the
+            // truncated one.
             self.files.sync_names()?;
         }
         let log_end_offset = self.cut_segment(base_offset, offset)?;
@@ -107,7 +111,7 @@ impl Log {
         })
     }
 
-    /// Cuts the file before the first batch that ends at `offset` or above. Returns the new log end.
+    /// Truncates the segment's file before the first batch that ends at `offset` or above. Returns the new log end.
     fn cut_segment(&mut self, base_offset: Offset, offset: Offset) -> Result<Offset, LogError> {
         let path = self.files.path(base_offset, LOG);
         let file = self
@@ -117,7 +121,8 @@ impl Log {
             .during("open", &path)?;
         let length = file.len().during("stat", &path)?;
         let mut scan = SegmentScan::new(Arc::clone(&file), path.clone(), 0, length, base_offset).sequential();
-        // The log ends with the last kept batch, also when `offset` is in a gap after it: a restart would find the same log end.
+        // The log ends with the last kept batch, even if `offset` is in a gap after that batch. A restart would find
+        // the same log end.
         let (mut position, mut log_end_offset) = (0, base_offset);
         loop {
             match scan.next_header() {
@@ -145,7 +150,7 @@ impl Log {
         let active = self.segments.active_mut();
         if base_offset == active.base_offset {
             match active.write_indexes(self.files.fs()) {
-                // Without index entries, reads scan the segment.
+                // Ignore temporary errors, such as a full disk. Without index entries, reads scan the segment.
                 Err(error) if error.is_passing() => {}
                 written => written?,
             }
@@ -172,7 +177,7 @@ impl Log {
     fn write_epochs_durably(&mut self, epochs_written: &mut u64) -> Result<(), LogError> {
         let path = self.directory().join(LEADER_EPOCH_CHECKPOINT);
         match write_file_atomically(self.files.fs(), &path, self.epochs.encode().as_bytes()) {
-            // A full disk is harmless here. The old file still lists the removed epochs, but a start drops epochs above
+            // A full disk is harmless here. The old file still lists the removed epochs, but startup drops epochs above
             // the lowered recovery point. The next flush writes the file before it raises that point.
             Err(error) if is_full(&error) => {}
             written => {
@@ -186,7 +191,7 @@ impl Log {
     /// Removes all records. The log continues at `offset`.
     ///
     /// # Errors
-    /// `Storage`, `Poisoned`.
+    /// `Storage` if a file can't be changed or synced. `Poisoned` if an earlier write or sync failed.
     pub fn truncate_fully_and_start_at(
         &mut self,
         offset: Offset,
@@ -232,11 +237,12 @@ impl Log {
         self.directory().join(PENDING_TRUNCATION)
     }
 
-    /// Creates a marker that makes the next open sync the log first.
+    /// Creates the marker file `truncation.pending`. If the marker exists when the log is opened, the log is synced
+    /// first.
     ///
-    /// When a process is killed during a truncation, readers see a shorter file, but a power cut may still undo that. Without the sync,
-    /// appended batches could end up next to batches that were truncated. The marker itself needs no sync: a power cut that loses it has
-    /// also lost everything else that wasn't durable.
+    /// When a process is killed during a truncation, readers see a shorter file, but a power cut may still undo that.
+    /// Without the sync, appended batches could end up next to batches that were truncated. The marker itself needs no
+    /// sync: a power cut that loses it has also lost everything else that wasn't durable.
     fn note_pending_truncation(&self) -> Result<(), LogError> {
         let path = self.pending_truncation();
         let created = self.files.fs().open(&path, OpenMode::CREATE);
@@ -252,7 +258,8 @@ impl Log {
         self.files.fs().exists(&path).during("stat", &path)
     }
 
-    /// Syncs a log that was shortened while it was opened: no power cut may bring the removed batches back next to new ones.
+    /// Syncs a log that recovery or an interrupted truncation has shortened. Otherwise a power cut could bring the
+    /// removed batches back next to new ones.
     pub(super) fn make_cut_durable(&mut self) -> Result<(), LogError> {
         let active = self.segments.active();
         let file = active.file(self.files.fs())?;

@@ -1,7 +1,8 @@
 //! `.txnindex`: the aborted transactions whose markers are in the segment, in Kafka's 34-byte entries.
 //!
-//! A fetch response lists those that overlap its records, for `read_committed` consumers. Few segments have any, so the file is created
-//! with the first entry. An append writes nothing here: the next flush or roll does. Past the recovery point recovery rebuilds the file.
+//! A fetch response lists those that overlap its records, for `read_committed` consumers. Few segments have any, so the
+//! file is created with the first entry. New entries are written by the next flush or roll, not by the append. Recovery
+//! rebuilds the entries past the recovery point.
 
 use std::path::Path;
 
@@ -87,7 +88,7 @@ pub(crate) fn write(
     }
 }
 
-/// Writes an entry at the end of a file that has only valid ones.
+/// Appends an entry to a `.txnindex`. All entries that the file already has must be valid.
 pub(crate) fn append(file_system: &dyn FileSystem, path: &Path, entry: AbortedTransaction) -> Result<(), LogError> {
     let file = file_system.open(path, OpenMode::CREATE).during("open", path)?;
     file.write_all_at(&entry.encode(), file.len().during("stat", path)?)

@@ -3,7 +3,7 @@
 //! - SEG-1: `size_bytes` is the end of the last whole batch. Bytes of a failed write may follow; they are never read.
 //! - SEG-2: an index entry points at the start of a batch, and has that batch's last offset.
 //!
-//! Appends, recovery and truncation call it. It knows nothing of other segments.
+//! Appends, recovery and truncation use this module. It doesn't depend on the log's other segments.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
@@ -24,7 +24,7 @@ use crate::segment::segment_times::{SegmentTimes, Tail};
 use crate::segment::sparse_index::SparseIndex;
 use crate::segment::{ClosedSegment, IndexEntry, OffsetEntry, TimeEntry};
 
-/// The batches of an append, as far as [`ActiveSegment::should_roll`] depends on them.
+/// The properties of an append that [`ActiveSegment::should_roll`] needs.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RollLimits {
     pub(crate) bytes: u64,
@@ -49,7 +49,8 @@ pub(crate) struct ActiveSegment {
     max_timestamp: Option<MaxTimestamp>,
     /// Whether some batch has a record that is newer than its header's MaxTimestamp.
     understates: bool,
-    /// As `max_timestamp`, without the empty batches that compaction leaves. Kafka's tools check the time index against it.
+    /// Like `max_timestamp`, but ignores the empty batches that compaction leaves. Kafka's tools check the time index
+    /// against it.
     max_record_timestamp: Option<MaxTimestamp>,
     bytes_since_index_entry: u64,
     pub(crate) offset_index: SparseIndex<OffsetEntry>,
@@ -61,8 +62,8 @@ pub(crate) struct ActiveSegment {
 }
 
 impl ActiveSegment {
-    /// Creates a segment with an empty `.log`. Its indexes get files with their first entries. Files that an earlier process has left under
-    /// these names are removed.
+    /// Creates a segment with an empty `.log`. Its index files are created when their first entries are written. Files
+    /// that an earlier process has left under these names are removed.
     pub(crate) fn create(files: &LogFiles, base_offset: Offset, now: TimestampMs) -> Result<Self, LogError> {
         for suffix in [INDEX, TIME_INDEX, TXN_INDEX] {
             files.remove(&files.path(base_offset, suffix))?;
@@ -93,7 +94,8 @@ impl ActiveSegment {
         Self::named(base_offset, created, |suffix| files.path(base_offset, suffix))
     }
 
-    /// Creates the output of a compaction, under `.cleaned` names: a start removes such files.
+    /// Creates the output segment of a compaction. Its files have `.cleaned` names, so startup removes them after a
+    /// crash.
     pub(crate) fn create_cleaned(
         files: &LogFiles,
         base_offset: Offset,
@@ -213,7 +215,7 @@ impl ActiveSegment {
         }
     }
 
-    /// Closes the file until the next call of [`Self::file`]. Everything must be synced.
+    /// Closes the file until the next call of [`Self::file`]. All writes to the file must already be synced.
     pub(crate) fn release_file(&mut self) {
         self.file.take();
     }
@@ -333,8 +335,8 @@ impl ActiveSegment {
             || !self.reaches(next.last_offset)
     }
 
-    /// This segment's share of `segment.jitter.ms`, derived from its path. Partitions that were created together don't all roll together,
-    /// and the share survives a restart.
+    /// This segment's jitter, up to `segment.jitter.ms`. It keeps partitions that were created together from rolling
+    /// together. It is derived from the segment's path, so a restart doesn't change it.
     fn roll_jitter_ms(&self, config: &LogConfig) -> i64 {
         let most = u64::try_from(config.segment_jitter_ms.min(config.segment_ms)).unwrap_or(0);
         if most == 0 {

@@ -12,7 +12,8 @@ use crate::segment::segment_times::{SegmentTimes, Tail};
 /// The largest timestamp of a segment and the last offset of the batch that has it.
 pub(crate) type MaxTimestamp = (TimestampMs, Offset);
 
-/// A closed segment, a hundred bytes in memory. Clones share the timestamps that were read from the disk.
+/// A closed segment. It takes about a hundred bytes of memory. Clones share the timestamps that were read from the
+/// disk.
 #[derive(Debug, Clone)]
 pub(crate) struct ClosedSegment {
     pub(crate) base_offset: Offset,
@@ -40,9 +41,11 @@ impl ClosedSegment {
         }
     }
 
-    /// Whether every record is older than `time`. `None` when that depends on timestamps that [`Self::learn_age`] has to read first.
+    /// Whether every record is older than `time`. `None` when that depends on timestamps that [`Self::learn_age`] has
+    /// to read first.
     ///
-    /// The last append counts instead of the timestamps when no batch has any, or a header's MaxTimestamp is too low.
+    /// The time of the last append is used instead if no batch has a timestamp, or if a header's MaxTimestamp is too
+    /// low.
     pub(crate) fn is_older(&self, time: TimestampMs) -> Option<bool> {
         match self.times.indexed()? {
             Some((largest, _)) if largest >= time => Some(false),
@@ -55,7 +58,8 @@ impl ClosedSegment {
         }
     }
 
-    /// As [`Self::is_older`], for callers without the log's lock. Reads one index entry, and seldom the headers after it.
+    /// Like [`Self::is_older`], but reads missing timestamps from the disk, so call it outside the log's lock. It reads
+    /// the last time index entry, and only rarely the batch headers after it.
     pub(crate) fn learn_age(&self, files: &LogFiles, time: TimestampMs) -> Result<bool, LogError> {
         self.largest_indexed(files)?;
         if let Some(known) = self.is_older(time) {
@@ -75,7 +79,8 @@ impl ClosedSegment {
         self.times.read_tail(files, self.base_offset, self.size_bytes)
     }
 
-    /// The first batch's timestamp. `max.compaction.lag.ms` counts from it. `None` until [`Self::learn_first_timestamp`] has read it.
+    /// The first batch's timestamp. `max.compaction.lag.ms` counts from it. `None` until
+    /// [`Self::learn_first_timestamp`] has read it.
     pub(crate) fn first_timestamp(&self) -> Option<TimestampMs> {
         let stamped = self.times.first()?;
         Some(stamped.unwrap_or(self.created.min(self.last_append)))
@@ -85,7 +90,8 @@ impl ClosedSegment {
         self.times.read_first(files, self.base_offset, self.size_bytes)
     }
 
-    /// Whether the error means that the segment's file is gone: retention and compaction go on while a look-up runs.
+    /// Whether the error means that the segment's file is gone. Retention or compaction can remove it while a look-up
+    /// runs.
     pub(crate) fn is_gone(error: &LogError) -> bool {
         matches!(error, LogError::Storage { source, .. } if source.kind() == std::io::ErrorKind::NotFound)
     }

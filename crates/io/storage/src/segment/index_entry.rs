@@ -1,11 +1,11 @@
-//! The two kinds of index entries, in Kafka's bytes.
+//! The two kinds of index entries, in Kafka's on-disk format.
 //!
 //! - Offset index, 8 bytes: the last offset of a batch, relative to the segment, and the position of the batch.
 //! - Time index, 12 bytes: the largest timestamp so far, and the relative last offset of its batch.
 //!
 //! Keys rise strictly in both, for binary search. An entry is a hint: readers check that its batch is there.
 
-/// An entry, as the file and the search use it.
+/// An index entry that can be stored in an index file and found by binary search.
 pub(crate) trait IndexEntry: Copy + std::fmt::Debug {
     /// Bytes of one entry on disk.
     const BYTES: usize;

@@ -1,7 +1,7 @@
 //! Iterates over the batches of a segment file, by headers alone or with their bytes.
 //!
-//! It reads the file in chunks, and skips the bytes that it doesn't need. A batch that is longer than the rest of the segment is corrupt,
-//! so a damaged length can't make a buffer larger than the file.
+//! It reads the file in chunks, and skips the bytes that it doesn't need. A batch that is longer than the rest of the
+//! segment is corrupt, so a damaged length can't make a buffer larger than the file.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -101,10 +101,10 @@ impl SegmentScan {
         Ok(Some(Located { position, header }))
     }
 
-    /// The header of the next batch, its CRC checked.
+    /// Returns the header of the next batch, after checking the batch's CRC.
     ///
     /// # Errors
-    /// As [`Self::next_header`]; `Corrupt` on a wrong CRC, too.
+    /// The errors of [`Self::next_header`], and `Corrupt` if the CRC is wrong.
     pub(crate) fn next_checked(&mut self) -> Result<Option<Located>, LogError> {
         let expected = self.expected;
         let Some(located) = self.next_header()? else {

@@ -1,7 +1,8 @@
 //! The timestamps of a closed segment. They are read from the disk on demand, never under the log's lock.
 //!
-//! Kafka's `LogSegment.largestTimestamp` trusts the time index. Klamm also reads the newest headers where the answer depends on them. Some
-//! batches were stored with an unset MaxTimestamp: they have no entry in the time index, or the entry of an older batch.
+//! Kafka's `LogSegment.largestTimestamp` trusts the time index. Klamm also reads the newest batch headers when the
+//! result depends on them, because some batches were stored without a MaxTimestamp. The time index has no entry for
+//! such a batch, or only that of an older batch.
 
 use std::sync::{Arc, OnceLock};
 
@@ -26,7 +27,7 @@ pub(crate) struct SegmentTimes {
 /// The timestamps of the batches after a segment's last index entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Tail {
-    /// The last offset of the first batch after the last index entry.
+    /// The offset in the last offset index entry, or the segment's base offset if there is no entry.
     pub(crate) from: Offset,
     /// The largest MaxTimestamp of the batches after the last index entry.
     pub(crate) largest: Option<MaxTimestamp>,
@@ -119,7 +120,7 @@ impl SegmentTimes {
 }
 
 impl Tail {
-    /// Adds a batch.
+    /// Updates the largest timestamp and `understates` from one batch header.
     pub(crate) fn note(&mut self, header: &records::BatchHeader) {
         let timestamp = header.largest_timestamp();
         if timestamp.0 >= 0 && self.largest.is_none_or(|(known, _)| timestamp > known) {

@@ -1,7 +1,7 @@
-//! An index of the active segment, with its newest entries in memory, and the search in any index file.
+//! The indexes of the active segment, which keep their newest entries in memory. Also the binary search in index files.
 //!
-//! Entries are written in groups, and no acknowledgement waits for their sync. After an unclean shutdown recovery rebuilds
-//! the index past the recovery point.
+//! Entries are written in groups, and no acknowledgement waits for their sync. After an unclean shutdown recovery
+//! rebuilds the index past the recovery point.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -39,8 +39,8 @@ impl<E: IndexEntry> SparseIndex<E> {
         self.path = path;
     }
 
-    /// Opens an index file with its leading entries, up to the first one that doesn't rise or that `keep` refuses. The file is truncated
-    /// there.
+    /// Opens an index file and loads its entries. It truncates the file at the first entry whose key doesn't rise, or
+    /// that `keep` rejects.
     pub(crate) fn reopen(
         file_system: &dyn FileSystem,
         path: PathBuf,
@@ -100,7 +100,8 @@ impl<E: IndexEntry> SparseIndex<E> {
         self.last = Some(entry);
         if self.pending.len() >= MAX_PENDING {
             return match self.write_pending(file_system) {
-                // A temporary error doesn't fail the batch. The entries stay in memory, and the next write overwrites a torn one.
+                // A temporary error doesn't fail the batch. The entries stay in memory, and the next write overwrites a
+                // torn one.
                 Err(error) if error.is_passing() => Ok(()),
                 written => written,
             };
@@ -127,7 +128,8 @@ impl<E: IndexEntry> SparseIndex<E> {
         Ok(())
     }
 
-    /// The last entry in memory with a key of at most `key`. When `None`, it is among the file's first `written` entries, if anywhere.
+    /// The last entry in memory with a key of at most `key`. If this returns `None`, search the file's first `written`
+    /// entries.
     pub(crate) fn lookup_pending(&self, key: i64) -> Option<E> {
         let above = self.pending.partition_point(|entry| entry.key() <= key);
         self.pending.get(above.checked_sub(1)?).copied()
@@ -147,8 +149,8 @@ impl<E: IndexEntry> SparseIndex<E> {
     }
 }
 
-/// The last entry with a key of at most `key` among the first `entries` of an index file, or among all for `None`. A missing file has none.
-/// The caller checks that the entry's batch is there.
+/// Finds the last entry with a key of at most `key` in an index file. If `entries` is set, only that many leading
+/// entries are searched. A missing file has no entries. The caller checks that the entry's batch is there.
 pub(crate) fn lookup_file<E: IndexEntry>(
     file_system: &dyn FileSystem,
     path: &Path,

@@ -8,10 +8,10 @@ use types::TimestampMs;
 use crate::file_system::{FileSystem, OpenMode};
 use crate::{create_dir_durably, read_file, write_file_atomically};
 
-/// Runs the suite below `root`, which is created.
+/// Runs the conformance suite in a new directory under `root`.
 ///
 /// # Panics
-/// With the broken rule, when the implementation doesn't conform.
+/// If the implementation breaks a rule. The message names the rule.
 #[expect(clippy::expect_used, reason = "a conformance suite fails by panicking")]
 pub fn file_system_conformance(fs: &dyn FileSystem, root: &Path) {
     let root = root.join("suite/deep");

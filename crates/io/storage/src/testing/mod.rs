@@ -1,6 +1,7 @@
 //! A disk in memory whose power can be cut, and the conformance suite for every [`FileSystem`](crate::FileSystem).
 //!
-//! The module is public because the simulator runs whole brokers on this disk. The same calls and seeds give the same bytes.
+//! The module is public because the simulator runs whole brokers on this disk. The same calls and seeds give the same
+//! bytes.
 
 mod conformance;
 mod memory;

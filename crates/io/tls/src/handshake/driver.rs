@@ -55,7 +55,8 @@ impl Side for UnbufferedClientConnection {
     }
 }
 
-/// A handshake. rustls gets one record at a time, so that the records after the handshake remain for the stream.
+/// A running TLS handshake. rustls gets one TLS record at a time, so that the records after the handshake remain for
+/// the stream.
 pub(crate) struct Handshake<S> {
     side: S,
     received: Vec<u8>,

@@ -1,4 +1,4 @@
-//! Reads the ClientHello, which shows whether the peer is a node.
+//! Reads the ClientHello, which shows whether the peer is another Klamm node or a Kafka client.
 
 use rustls::server::Acceptor;
 use tokio::net::TcpStream;

@@ -1,4 +1,4 @@
-//! Reads and refusals on the socket of an unfinished handshake.
+//! Socket I/O during a handshake: reads the peer's bytes, and sends an alert to refuse the peer.
 
 use std::time::Duration;
 

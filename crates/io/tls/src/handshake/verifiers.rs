@@ -1,4 +1,4 @@
-//! Answers the questions of rustls about the peer's certificate.
+//! The verifiers that rustls calls to check the peer's certificate.
 //!
 //! Each handshake has its own verifier. It keeps the reason for a refusal, while rustls sends the matching alert.
 
@@ -107,7 +107,7 @@ impl ClientCertVerifier for ClientVerifier {
         });
         match result {
             Err(distrust) if self.client_auth() != ClientAuth::None => Err(distrust.alert.into()),
-            // Without client authentication, an untrusted node continues as an anonymous client.
+            // With `ssl.client.auth=none`, a node with an untrusted certificate continues as an anonymous client.
             _ => Ok(ClientCertVerified::assertion()),
         }
     }

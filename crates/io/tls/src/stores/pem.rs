@@ -1,4 +1,4 @@
-//! PEM as Kafka reads it. Line breaks mean nothing, because properties and environment variables lose them.
+//! PEM as Kafka reads it. Line breaks are ignored, because properties and environment variables lose them.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -1,4 +1,4 @@
-//! PKCS12 files of keytool and openssl.
+//! Reads PKCS12 files, as keytool and openssl write them.
 
 use p12_keystore::error::Error;
 use p12_keystore::{CertificateBag, Pkcs12Archive};
@@ -80,8 +80,8 @@ fn without_mac(bytes: &[u8]) -> Option<Vec<u8>> {
     Some(der(SEQUENCE, &[VERSION_3, &der(SEQUENCE, &[content.data])]))
 }
 
-/// Decrypts a PKCS#8 key with a cipher of PKCS12, such as PBE-SHA1-3DES, which is common in PEM files for Kafka.
-/// The library has these ciphers only for whole files, so this wraps the key in one.
+/// Decrypts a PKCS#8 key with a cipher of PKCS12, such as PBE-SHA1-3DES, which is common in PEM files for Kafka. The
+/// PKCS12 library offers these ciphers only for whole files, so the key is wrapped in a minimal PKCS12 file.
 pub(super) fn decrypt_key(encrypted_key_info: &[u8], password: &str) -> Option<Vec<u8>> {
     let typed = |oid: &[u8], value: &[u8]| der(SEQUENCE, &[oid, &der(EXPLICIT, &[value])]);
     let list_of = |item: &[u8]| typed(DATA_OID, &der(OCTET_STRING, &[&der(SEQUENCE, &[item])]));

@@ -1,4 +1,4 @@
-//! The bytes of a store, and their format.
+//! Reads the bytes of a keystore or truststore, and detects their format.
 
 use std::fmt::Display;
 use std::fs::File;
@@ -11,7 +11,8 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use super::{jks, pem, pkcs12};
 use crate::TlsError;
 
-/// The largest store file. All public authorities together have about 200 KiB.
+/// The size limit for a keystore or truststore file. The certificates of all public authorities together take about 200
+/// KiB.
 const MAX_FILE_BYTES: u64 = 8 << 20;
 
 /// A private key with the certificates that belong to it.
@@ -34,7 +35,8 @@ impl<'a> Sources<'a> {
         })
     }
 
-    /// A hash of the stores' content, to detect changes. Modification times won't do, because a copy can preserve them.
+    /// A hash of the stores' content, to detect changes. Modification times aren't reliable for this, because a copy
+    /// can preserve them.
     pub(crate) fn fingerprint(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
         for source in [&self.keystore, &self.truststore].into_iter().flatten() {
@@ -101,7 +103,8 @@ impl<'a> Source<'a> {
         keys.map_err(|problem| self.error(problem))
     }
 
-    /// As in Java, the certificate of a key in JKS or PKCS12 is trusted, but the rest of its chain isn't.
+    /// Returns the trusted certificates of a truststore. As in Java, the certificate of a private key in JKS or PKCS12
+    /// is trusted, but the rest of its chain isn't.
     pub(crate) fn trusted_certificates(&self) -> Result<Vec<CertificateDer<'static>>, TlsError> {
         let certificates = match self.format()? {
             Format::Jks => jks::trusted_certificates(&self.bytes, self.password),

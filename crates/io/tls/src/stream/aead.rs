@@ -1,4 +1,4 @@
-//! Encrypts with the library that is faster on this processor.
+//! Encrypts TLS records with aws-lc or ring, whichever is faster on this processor.
 //!
 //! aws-lc uses the vector AES instructions only together with AVX-512. ring also uses them with AVX2, which is all
 //! that AMD's Zen 3 and many of Intel's desktop processors have. Remove ring when aws-lc does the same.

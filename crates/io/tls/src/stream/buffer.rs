@@ -4,7 +4,7 @@ use std::cell::RefCell;
 
 use super::record::MAX_RECORD;
 
-/// The most that one system call reads or writes: 16 records, which fit into a core's cache.
+/// The most that one system call reads or writes: 16 TLS records, which fit into a core's cache.
 pub(super) const CAPACITY: usize = 16 * MAX_RECORD;
 const SPARES_PER_THREAD: usize = 4;
 

@@ -17,8 +17,9 @@ use super::writer::Writer;
 
 /// A TCP connection with or without TLS.
 ///
-/// With TLS, **flush after the last write**: a write keeps the records that a full socket doesn't take.
-/// A close without close_notify is an ordinary end, because Kafka's frames and HTTP/2 have their own lengths.
+/// With TLS, **flush after the last write**: if the socket is full, a write leaves encrypted data in a buffer. A close
+/// without close_notify counts as a normal end of the stream. That is safe, because Kafka's frames and HTTP/2 carry
+/// their own lengths.
 pub struct Stream {
     tcp: TcpStream,
     pub(super) tls: Option<Box<Tls>>,

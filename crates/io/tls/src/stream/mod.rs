@@ -1,8 +1,8 @@
 //! A connection after its handshake.
 //!
-//! rustls 0.23 allocates once and copies twice for each record, in each direction. So the stream takes the keys from
-//! [`rustls::kernel`] and frames the records itself. rustls still derives all keys.
-//! Large reads and writes copy the data at most once, and share one system call among 16 records.
+//! rustls 0.23 allocates once and copies twice for each TLS record, in each direction. So the stream takes the keys
+//! from [`rustls::kernel`] and frames the records itself. rustls still derives all keys. Large reads and writes copy
+//! the data at most once, and share one system call among 16 records.
 
 mod aead;
 mod buffer;

@@ -27,10 +27,11 @@ enum End {
     Violation(&'static str),
 }
 
-/// Decrypts records.
+/// Decrypts the TLS records that a connection receives.
 pub(super) struct Reader {
     cipher: Cipher,
-    /// Holds `plaintext` decrypted bytes, then `trailer` bytes of the same record, then encrypted records.
+    /// The received bytes. The first `plaintext` bytes are decrypted data, and the next `trailer` bytes end that TLS
+    /// record. The rest is still encrypted.
     buffer: Buffer,
     plaintext: usize,
     trailer: usize,
@@ -188,7 +189,7 @@ impl Reader {
     }
 
     /// Resets the count of received TLS records without data, after this side has written. A peer that only receives
-    /// may need more key updates the more data it gets.
+    /// data may send any number of key updates during a long transfer.
     pub(super) fn note_write(&mut self) {
         self.records_without_data = 0;
     }

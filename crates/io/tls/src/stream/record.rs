@@ -33,7 +33,7 @@ pub(super) struct Cipher {
     iv: [u8; NONCE],
     sequence: u64,
     pub(super) is_tls13: bool,
-    /// How many bytes at the end of the nonce a record carries. Only AES-GCM in TLS 1.2 has some.
+    /// How many bytes from the end of the nonce are sent in each record. It is 0 except for AES-GCM in TLS 1.2.
     explicit_nonce: usize,
 }
 
@@ -58,7 +58,7 @@ impl Cipher {
         })
     }
 
-    /// Appends a record with at most [`MAX_PLAINTEXT`] bytes.
+    /// Encrypts at most [`MAX_PLAINTEXT`] bytes as one TLS record, and appends it to `out`.
     pub(super) fn seal(&mut self, kind: ContentType, plaintext: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
         let (sequence, nonce) = self
             .next_nonce()
@@ -76,8 +76,8 @@ impl Cipher {
         sealed.ok_or_else(|| io::Error::other("can't encrypt a TLS record"))
     }
 
-    /// Decrypts a whole record in place, and returns its type and the position of its content.
-    /// `None` if the record is malformed, changed, or not the next one.
+    /// Decrypts a whole record in place, and returns its type and the position of its content. `None` if the record is
+    /// malformed, tampered with, or out of sequence.
     pub(super) fn open(&mut self, record: &mut [u8]) -> Option<(ContentType, Range<usize>)> {
         let (sequence, mut nonce) = self.next_nonce()?;
         let (&mut received, body) = record.split_first_chunk_mut::<HEADER>()?;

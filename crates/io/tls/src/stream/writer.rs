@@ -24,7 +24,7 @@ thread_local! {
     static JOINED: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Encrypts records.
+/// Encrypts the TLS records that a connection sends.
 pub(super) struct Writer {
     cipher: Cipher,
     /// Records that the socket hasn't taken yet.

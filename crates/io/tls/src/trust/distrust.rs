@@ -11,7 +11,7 @@ pub(crate) struct Distrust {
 }
 
 impl From<String> for Distrust {
-    /// The peer gets the general alert `bad_certificate`.
+    /// Creates a refusal for which the peer gets the generic TLS alert `bad_certificate`.
     fn from(reason: String) -> Self {
         Self {
             alert: CertificateError::BadEncoding,

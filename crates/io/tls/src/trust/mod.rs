@@ -1,7 +1,8 @@
 //! Decides whether a peer's certificate is trusted, by Java's rules.
 //!
-//! webpki builds the path first. It refuses certificates that are common in private clusters: X.509 version 1, and a
-//! CA certificate as the leaf. `path` handles these, and finds the reason for a refusal.
+//! webpki is tried first to build the certificate path. But it refuses certificates that are common in private
+//! clusters: X.509 version 1, and a CA certificate as the leaf. `path` handles these, and finds the reason for a
+//! refusal.
 
 mod distrust;
 mod host;

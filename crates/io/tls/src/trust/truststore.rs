@@ -13,7 +13,7 @@ use crate::certificate::Certificate;
 use crate::distinguished_name::canonical;
 use crate::stores::Source;
 
-/// Java's `jdk.tls.maxCertificateChainLength`.
+/// The most certificates in a peer's chain, as in Java's `jdk.tls.maxCertificateChainLength`.
 const MAX_CHAIN: usize = 10;
 /// The size limit for the trusted subjects that a server sends to clients. Java refuses handshake messages above 32
 /// KiB.
@@ -76,8 +76,8 @@ impl Truststore {
         Ok(())
     }
 
-    /// The trusted subjects that a server sends, so that a client can select its certificate. Empty means any
-    /// certificate.
+    /// The trusted subjects that a server sends, so that a client can select its certificate. An empty list lets the
+    /// client send any certificate.
     pub(crate) fn hints(&self) -> &[DistinguishedName] {
         &self.hints
     }

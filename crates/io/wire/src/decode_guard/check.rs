@@ -4,22 +4,22 @@ use thiserror::Error;
 
 use super::{schemas, walk};
 
-/// The most structures, strings and numbers in the arrays of one request.
+/// The maximum number of array elements (structures, strings and numbers) in one request.
 ///
-/// Each takes some hundred bytes at most when it is decoded. So a request needs some 200 MB at worst, and only if it
-/// has several megabytes itself. The largest ordinary requests name each partition of a broker once.
+/// A decoded element takes at most a few hundred bytes. So a request needs about 200 MB at worst, and only if it is
+/// several megabytes long. The largest ordinary requests name each partition of a broker once.
 pub const DECODED_ELEMENTS_MAX: usize = 1 << 20;
 
 /// Limits the bytes that a handler may spend on repeating a name, such as a topic's for each partition (DECODE-3). Each
 /// string counts with its length times the number of array elements below it.
 ///
-/// It allows [`DECODED_ELEMENTS_MAX`] partitions of topics with the longest valid name. Without it, a request of 4 MB
-/// could repeat a name of 32 KB a million times.
+/// The limit allows [`DECODED_ELEMENTS_MAX`] partitions of topics with the longest valid name. Without the limit, a 4
+/// MB request could make a handler copy a 32 KB name a million times.
 pub const REPEATED_BYTES_MAX: usize = 256 * DECODED_ELEMENTS_MAX;
 
-/// The most tagged fields of one request that its schema doesn't have. The codec stores them in a tree for each
-/// structure. The first field needs some 400 bytes of memory, but only two bytes in the request. Current clients send
-/// none.
+/// The maximum number of unknown tagged fields in one request. The codec stores them in a tree for each structure. A
+/// structure's first such field needs about 400 bytes of memory, but only two bytes in the request. Current clients
+/// send none.
 pub(super) const UNKNOWN_TAGGED_FIELDS_MAX: usize = 1 << 14;
 
 /// Why a request is refused before it is decoded.
@@ -28,7 +28,7 @@ pub(super) const UNKNOWN_TAGGED_FIELDS_MAX: usize = 1 << 14;
 pub struct GuardError {
     /// The invalid field, with Kafka's name in snake case.
     pub field: &'static str,
-    /// Its offset in the body, or in the frame for a header.
+    /// The position of the error in the body. For an error in the header, the position in the frame.
     pub offset: usize,
     /// The error.
     pub violation: Violation,
@@ -45,7 +45,7 @@ impl GuardError {
     }
 }
 
-/// The error in the bytes of a request.
+/// What is wrong with the bytes of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum Violation {
     /// The frame is shorter than any request header.
@@ -81,7 +81,7 @@ pub enum Violation {
     /// A field is null in a version that doesn't allow that.
     #[error("null is not allowed")]
     Null,
-    /// A string beyond 32767 bytes.
+    /// A string is longer than 32767 bytes.
     #[error("a string of {length_bytes} bytes is too long")]
     StringTooLong {
         /// The declared length.

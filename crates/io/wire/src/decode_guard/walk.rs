@@ -1,8 +1,9 @@
 //! Checks the bytes of a request against its schema, without any allocation.
 //!
-//! Every length and count is compared with the remaining bytes before it is used. A count must fit if each element has
-//! the smallest size that its schema allows (WIRE-1). A decoded element needs more memory than an encoded one. So the
-//! numbers of elements and of unknown tagged fields are limited for each request, too.
+//! Every length and count is compared with the remaining bytes before it is used. An array's declared elements must fit
+//! into the remaining bytes, each at the smallest size that its schema allows (WIRE-1). A decoded element needs more
+//! memory than an encoded one. So the numbers of elements and of unknown tagged fields are limited for each request,
+//! too.
 
 use super::schema::{Field, Kind, Schema};
 use super::{DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, UNKNOWN_TAGGED_FIELDS_MAX, Violation};
@@ -102,7 +103,7 @@ impl<'a> Cursor<'a> {
         Err(self.refuse(Violation::VarintTooLong))
     }
 
-    /// Checks a length; `None` means null.
+    /// Checks a length. Returns `None` for -1, which means null.
     fn non_negative(&self, length: i32) -> Result<Option<usize>, GuardError> {
         match usize::try_from(length) {
             Ok(length) => Ok(Some(length)),
@@ -124,7 +125,7 @@ impl<'a> Cursor<'a> {
         self.non_negative(length)
     }
 
-    /// The length of a string, up to Kafka's limit.
+    /// Reads the length of a string, and checks it against Kafka's limit. `None` means null.
     pub(super) fn string_length(&mut self, flexible: bool) -> Result<Option<usize>, GuardError> {
         let length = if flexible {
             self.compact_length()?
@@ -322,8 +323,8 @@ impl Walk {
         if self.flexible { 1 } else { 2 }
     }
 
-    /// The smallest size of a structure in this version. It is never 0, because any count would fit then. Each
-    /// structure in Kafka's arrays has at least one field.
+    /// The smallest encoded size of a structure in this version. It is at least 1, because a size of 0 would let any
+    /// array length pass the check. Each structure in Kafka's arrays has at least one field.
     fn structure_bytes_min(&self, fields: &'static [Field]) -> usize {
         let tagged_fields = usize::from(self.flexible);
         let present = fields

@@ -26,7 +26,8 @@ const INTERNAL_TABLES: &[&[ConfigKey]] = &[
     tiered::INTERNAL_KEYS,
 ];
 
-/// Keys of Kafka 3.x that 4.0 removed. The warning about such a key says that, instead of suggesting a similar key.
+/// Keys of Kafka 3.x that 4.0 removed. The warning for such a key says that it was removed, instead of suggesting a
+/// similar key.
 const REMOVED_KEYS: &[&str] = &[
     "control.plane.listener.name",
     "inter.broker.protocol.version",

@@ -1,6 +1,8 @@
-//! Changes of security settings at run time. Only the keystore and the truststore of one broker's listener take effect.
+//! Checks dynamic changes of security settings. Only changes to the keystore and truststore of one broker's listener
+//! take effect at run time.
 //!
-//! A change of another key is refused if the node has a listener with TLS or SASL. Otherwise it is stored with a warning.
+//! A change of another security key is refused if the node has a listener with TLS or SASL. Otherwise it is stored with
+//! a warning.
 
 use super::TlsConfig;
 use super::view::View;
@@ -39,14 +41,14 @@ pub(crate) fn is_security_key(key: &str) -> bool {
     is_among(SECURITY_KEYS, key)
 }
 
-/// Whether this is a security key that a node reads only at its start.
+/// Whether this is a security key that a node reads only at startup.
 #[must_use]
 pub fn needs_restart(key: &str) -> bool {
     is_security_key(key) && !is_among(STORE_KEYS, key)
 }
 
 impl TlsConfig {
-    /// The settings of a TLS listener, with the stores that were set at run time.
+    /// The settings of a TLS listener, including any keystore and truststore that were set at run time.
     ///
     /// # Errors
     /// Keys that contradict each other, or a missing keystore.

@@ -1,7 +1,7 @@
 //! Finds the login modules of a listener's mechanism or of a client, as Kafka's `JaasContext` does.
 //!
-//! The key wins. Without it, a listener uses the section `NAME.KafkaServer` or `KafkaServer` of Java's login file, and a client
-//! uses `KafkaClient`. The file is read only if it is needed.
+//! `sasl.jaas.config` takes precedence. Without it, a listener uses the section `NAME.KafkaServer` or `KafkaServer` of
+//! Java's login file, and a client uses `KafkaClient`. The file is read only if it is needed.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -81,7 +81,8 @@ impl Jaas {
         Ok(Some(Self { origin, modules }))
     }
 
-    /// The options of a mechanism's modules that begin with `start`. The first module with an option wins.
+    /// The options whose names begin with `start`, from this mechanism's login modules. If several modules have the
+    /// same option, the first module wins.
     pub(super) fn options(&self, mechanism: Mechanism, start: &str) -> BTreeMap<String, String> {
         let class = login_module(mechanism);
         let modules = self.modules.iter().rev().filter(|module| module.class == class);
@@ -89,7 +90,7 @@ impl Jaas {
         options.filter(|(name, _)| name.starts_with(start)).collect()
     }
 
-    /// Reports that a mechanism needs a module with these options.
+    /// Reports an error that says which login module and `options` the mechanism needs.
     pub(super) fn report_missing(&self, view: &mut View<'_, '_>, mechanism: Mechanism, options: &str) {
         let needs = format!(
             "{} needs `{} required {options};`",

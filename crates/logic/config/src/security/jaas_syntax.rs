@@ -6,7 +6,7 @@
 //! };
 //! ```
 //!
-//! An error has a position, and never a part of the text: after a misplaced quote, any word may be a password.
+//! Errors give a line and a column, but never quote the text. After a misplaced quote, any word may be a password.
 
 use std::collections::BTreeMap;
 
@@ -76,7 +76,7 @@ impl Parser<'_> {
         Ok(Module { class, options })
     }
 
-    /// Skips blanks and comments.
+    /// Skips whitespace and comments, and returns whether the input has ended.
     fn is_at_end(&mut self) -> Result<bool, String> {
         loop {
             self.rest = self
@@ -108,7 +108,8 @@ impl Parser<'_> {
         }
     }
 
-    /// A word, or a text in quotes. Java reads a word that begins with a digit as a number, and refuses it.
+    /// Reads a word or a quoted string. An unquoted word can't begin with a digit, because Java would read it as a
+    /// number and refuse it.
     fn word(&mut self, expected: &str) -> Result<String, String> {
         for quote in ['"', '\''] {
             if self.takes(quote)? {

@@ -6,7 +6,8 @@ use crate::sources::providers::ProviderSources;
 /// The package of Kafka's own security classes.
 pub(super) const PACKAGE: &str = "org.apache.kafka.common.security.";
 
-/// The variables from which Kafka's scripts and the JVM take options. A later one wins.
+/// The environment variables from which Kafka's scripts and the JVM take Java options. A variable later in this list
+/// overrides an earlier one.
 const VARIABLES: [&str; 7] = [
     "JAVA_TOOL_OPTIONS",
     "JDK_JAVA_OPTIONS",
@@ -17,7 +18,7 @@ const VARIABLES: [&str; 7] = [
     "EXTRA_ARGS",
 ];
 
-/// The value of `-Dname=value`.
+/// Looks up a Java system property, which `-Dname=value` sets in one of the `VARIABLES`.
 pub(super) fn system_property(sources: &dyn ProviderSources, name: &str) -> Option<String> {
     let (start, quotes) = (format!("-D{name}="), ['"', '\'']);
     VARIABLES.iter().rev().find_map(|variable| {

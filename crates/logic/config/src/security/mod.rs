@@ -1,6 +1,7 @@
 //! The settings of TLS, SASL and authorization, for a node and for a client.
 //!
-//! `node`, `client`, `tls` and `oauth` have the types. The `read_*` modules fill them through a `view` of the properties.
+//! `node`, `client`, `tls` and `oauth` have the types. The `read_*` modules fill them through a `view` of the
+//! properties.
 
 mod changes;
 mod client;

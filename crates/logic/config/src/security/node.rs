@@ -8,12 +8,12 @@ use sasl::{Mechanism, Secret};
 
 use super::{ClientSecurity, OAuthValidation, TlsConfig};
 
-/// The security settings of a node. The default has no protection.
+/// The security settings of a node. The default has no TLS, SASL or authorization.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SecurityConfig {
     /// The node's own listeners by name, except for PLAINTEXT ones.
     pub listeners: BTreeMap<String, ListenerSecurity>,
-    /// How this broker connects to the inter-broker listener of others.
+    /// How this broker connects to the inter-broker listener of other brokers.
     pub to_brokers: ClientSecurity,
     /// How this node connects to the first listener of `controller.listener.names`.
     pub to_controllers: ClientSecurity,
@@ -23,7 +23,8 @@ pub struct SecurityConfig {
     pub tokens: Option<TokenConfig>,
     /// `klamm.cluster.secret`, with which nodes prove to each other that they belong to the cluster.
     pub cluster_secret: Option<ClusterSecret>,
-    /// The SCRAM users of a new cluster, including those with which this node logs in. Each name and mechanism occurs once.
+    /// The SCRAM users of a new cluster, including those with which this node logs in. Each name and mechanism occurs
+    /// once.
     pub first_users: Vec<FirstUser>,
 }
 
@@ -40,7 +41,7 @@ pub struct ListenerSecurity {
     pub failure_delay: Duration,
 }
 
-/// A mechanism of a listener.
+/// A SASL mechanism that is enabled on a listener.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EnabledMechanism {
     /// What the client's credentials are checked against.
@@ -52,7 +53,7 @@ pub struct EnabledMechanism {
 /// What a client's credentials are checked against.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verifier {
-    /// The passwords in JAAS, by user.
+    /// The passwords from the JAAS configuration, by user name.
     Plain(BTreeMap<String, Secret>),
     /// The credentials in the cluster's metadata.
     Scram(ScramMechanism),
@@ -86,7 +87,7 @@ pub struct AuthorizerConfig {
 pub struct TokenConfig {
     /// The key from which the HMAC of each delegation token is computed.
     pub secret_key: Secret,
-    /// How long a token can be renewed.
+    /// The maximum lifetime of a token, including all renewals.
     pub max_lifetime: Duration,
     /// How long a token is valid without a renewal.
     pub expiry_time: Duration,
@@ -99,7 +100,7 @@ pub struct TokenConfig {
 pub struct ClusterSecret {
     /// The password.
     pub secret: Secret,
-    /// Whether a node that can't prove the secret is refused.
+    /// Whether a peer is refused as a node unless it proves that it knows the secret.
     pub is_required: bool,
 }
 

@@ -20,7 +20,7 @@ pub enum OAuthValidation {
 /// The identity provider's keys, and the claims that a token needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JwksConfig {
-    /// The keys' URL: http, https or file.
+    /// The URL of the identity provider's signing keys (JWKS): http, https or file.
     pub url: Setting<String>,
     /// The TLS settings for an https URL. They come from the login module's `ssl.*` options.
     pub tls: TlsConfig,
@@ -34,7 +34,7 @@ pub struct JwksConfig {
     pub subject_claim: String,
     /// The claim with the scope.
     pub scope_claim: String,
-    /// How far the identity provider's clock may differ.
+    /// The allowed difference between the identity provider's clock and this node's.
     pub clock_skew: Duration,
 }
 

@@ -1,4 +1,4 @@
-//! Reads the security keys of a client, with the names of Java's client or of librdkafka.
+//! Reads a client's security settings. It accepts the key names of both Kafka's Java client and librdkafka.
 
 use super::view::View;
 use super::{ClientSecurity, SaslLogin, TlsConfig};
@@ -11,7 +11,7 @@ use crate::sources::properties::Properties;
 use crate::sources::providers::{NoSources, ProviderSources};
 use crate::without_effect::is_default;
 
-/// The supported keys that a broker doesn't have.
+/// The supported security keys that only clients have, and brokers don't.
 const CLIENT_KEYS: &[&str] = &[
     "sasl.mechanism",
     "sasl.mechanisms",
@@ -30,7 +30,7 @@ const CLIENT_KEYS: &[&str] = &[
     "ssl.key.pem",
 ];
 
-/// Keys of librdkafka with the only value that is supported.
+/// librdkafka keys for which Klamm supports only one value, each with that value.
 const FIXED: [(&str, &str); 3] = [
     ("enable.ssl.certificate.verification", "true"),
     ("enable.sasl.oauthbearer.unsecure.jwt", "false"),
@@ -55,8 +55,8 @@ impl ClientSecurity {
 
     /// Reads a client's properties. Tools pass `admin::client_properties::Machine` as `sources`, which provides:
     ///
-    /// - the section `KafkaClient` of the file in `KAFKA_OPTS=-Djava.security.auth.login.config=FILE`, if `sasl.jaas.config`
-    ///   isn't set
+    /// - the section `KafkaClient` of the file in `KAFKA_OPTS=-Djava.security.auth.login.config=FILE`, if
+    ///   `sasl.jaas.config` isn't set
     /// - the files in librdkafka's `ssl.key.location` and `ssl.certificate.location`
     ///
     /// # Errors
@@ -104,8 +104,8 @@ impl ClientSecurity {
     }
 }
 
-/// Reports the security keys that weren't read. An unknown key is an error, because it may ask for a protection, as
-/// `ssl.crl.location` does.
+/// Reports the security keys that weren't read. An unknown key is an error, because ignoring it could drop a protection
+/// that the user asked for, such as `ssl.crl.location`.
 fn check_unused(view: &mut View<'_, '_>, is_plaintext: bool) {
     let mut idle = Vec::new();
     for (key, value) in view

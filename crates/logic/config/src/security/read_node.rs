@@ -65,7 +65,8 @@ impl SecurityConfig {
         mechanism_key: &str,
     ) -> ClientSecurity {
         let client = ClientSecurity::read(&mut view.of_listener(listener), protocol, mechanism_key);
-        // The check is skipped after an earlier error, because an enabled mechanism may then be missing from the list.
+        // Check that the listener enables the mechanism with which this node logs in. Skip this after an earlier error,
+        // because the list of enabled mechanisms may then be incomplete.
         if let (Some(login), Some(own)) = (&client.sasl, self.listeners.get(listener))
             && view.reader.errors.is_empty()
             && own

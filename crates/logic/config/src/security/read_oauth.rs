@@ -34,8 +34,8 @@ impl OAuthValidation {
         if let Some(url) = url(view, JWKS_URL) {
             return Some(Self::Jwks(Box::new(jwks(view, jaas, url))));
         }
-        // An unsecured claim in JAAS doesn't prove that unsigned tokens are wanted. Set-ups with signed tokens often
-        // have one, because Kafka needs a login on each listener.
+        // An `unsecuredLoginStringClaim_` option in JAAS doesn't prove that the operator wants unsigned tokens. Setups
+        // with signed tokens often have one, because Kafka needs a login on each listener.
         let wants_signatures = handler.is_some_and(|class| !class.contains("Unsecured"))
             || validator.is_some()
             || view.given(AUDIENCE).or(view.given(ISSUER)).is_some();
@@ -186,7 +186,7 @@ fn url<'a>(view: &mut View<'_, 'a>, key: &str) -> Option<Setting<&'a str>> {
         .iter()
         .any(|scheme| url.value.starts_with(scheme))
     {
-        // The error doesn't show the URL, because its user and query may hold secrets.
+        // The error doesn't show the URL, because its user info and query string may hold secrets.
         view.invalid_secret(&url.key, "expected a URL that begins with https://, http:// or file:");
     } else if !is_allowed {
         view.invalid_secret(

@@ -12,7 +12,7 @@ use crate::value;
 
 const SUPPORTED: &str = "SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER";
 
-/// Kafka's own classes in `sasl.server.callback.handler.class`.
+/// Kafka's built-in classes that Klamm accepts in `sasl.server.callback.handler.class`.
 const SERVER_HANDLERS: &[&str] = &[
     "authenticator.SaslServerCallbackHandler",
     "plain.internals.PlainServerCallbackHandler",
@@ -149,7 +149,8 @@ fn credentials(view: &mut View<'_, '_>, jaas: &Jaas, mechanism: Mechanism) -> Op
         }
         return Some((user.value.to_owned(), password?));
     }
-    // In Java, the modules of PLAIN and SCRAM can replace each other.
+    // Prefer this mechanism's login module, but accept the credentials of any other. In Java, the modules of PLAIN and
+    // SCRAM are interchangeable.
     let class = login_module(mechanism);
     let own = jaas.modules.iter().filter(|module| module.class == class);
     let found = own.chain(&jaas.modules).find_map(|module| {

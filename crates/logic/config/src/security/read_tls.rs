@@ -121,15 +121,15 @@ fn keystore(view: &mut View<'_, '_>) -> Option<Setting<Store>> {
 fn truststore(view: &mut View<'_, '_>) -> Option<Setting<Store>> {
     let inline = pem(view, "ssl.truststore.certificates", "ssl.ca.pem");
     let location = view.given("ssl.truststore.location");
-    // The value `probe` isn't a path. It tells librdkafka to use the system's authorities.
+    // The value `probe` isn't a path. It tells librdkafka to use the system's CA certificates.
     let location = location.or_else(|| view.of_client("ssl.ca.location").filter(|given| given.value != "probe"));
     store(view, inline, location, "ssl.truststore.password")
 }
 
 /// Reports the options in `KAFKA_OPTS` that restrict Java's TLS, and that Klamm can't apply.
 fn check_java_options(view: &mut View<'_, '_>, config: &TlsConfig) {
-    // Without `ssl.truststore.*`, Kafka trusts only the file in this Java property. Klamm would trust the system's
-    // authorities instead, so the property is refused.
+    // Without `ssl.truststore.*`, Kafka trusts only the file in this Java property. Klamm would trust the system's CA
+    // certificates instead, so the property is refused.
     let key = "javax.net.ssl.trustStore";
     if let Some(path) = system_property(view.sources, key).filter(|_| config.truststore.is_none()) {
         let expected = "Klamm doesn't read Java's default truststore: name the file in ssl.truststore.location";

@@ -1,4 +1,5 @@
-//! Warnings about a node's security: keys without effect, gaps that Kafka allows, and logins that other nodes will refuse.
+//! Warnings about a node's security: keys without effect, insecure settings that Kafka allows, and logins that other
+//! nodes will refuse.
 
 use std::collections::BTreeMap;
 
@@ -124,8 +125,8 @@ fn warn_of_connection(reader: &mut Reader<'_>, config: &SecurityConfig, name: &s
     }
 }
 
-/// Warns if other nodes' authorizers may refuse this node's principal. Between controllers it must be a super user,
-/// because controllers must elect a leader before they can read ACLs.
+/// Warns if other nodes' authorizers may refuse this node's principal. On connections between controllers, the
+/// principal must be a super user, because controllers can't read ACLs until they have elected a leader.
 fn warn_of_principal(
     reader: &mut Reader<'_>,
     config: &SecurityConfig,

@@ -32,7 +32,8 @@ pub enum Store {
         /// The store's password.
         password: Option<Secret>,
     },
-    /// PEM in the settings, perhaps without line breaks. A keystore has the key, followed by the chain.
+    /// PEM text given directly in the configuration, possibly without line breaks. For a keystore, it is the private
+    /// key followed by the certificate chain.
     Pem(Secret),
 }
 
@@ -48,20 +49,21 @@ pub enum ClientAuth {
     Required,
 }
 
-/// The `ssl.*` settings. The default is a client that trusts the system's authorities.
+/// The `ssl.*` settings. The default is a client that trusts the system's CA certificates.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TlsConfig {
     /// This side's private key and certificate chain.
     pub keystore: Option<Setting<Store>>,
     /// `ssl.key.password`. Without it, the keystore's password applies.
     pub key_password: Option<Secret>,
-    /// The trusted certificates. `None`: the system's authorities.
+    /// The trusted certificates. With `None`, the system's CA certificates are trusted.
     pub truststore: Option<Setting<Store>>,
-    /// `ssl.enabled.protocols`, with Java's names. Empty: all supported ones.
+    /// `ssl.enabled.protocols`, with Java's names. An empty list enables all supported protocols.
     pub protocols: Setting<Vec<String>>,
-    /// `ssl.cipher.suites`, with Java's names. Empty: all supported ones.
+    /// `ssl.cipher.suites`, with Java's names. An empty list enables all supported cipher suites.
     pub cipher_suites: Setting<Vec<String>>,
-    /// Whether a server's certificate needn't name its host, because `ssl.endpoint.identification.algorithm` is empty.
+    /// Whether host name verification of the server's certificate is off, because
+    /// `ssl.endpoint.identification.algorithm` is empty.
     pub skips_host_check: bool,
     /// Whether a listener asks clients for certificates.
     pub client_auth: ClientAuth,

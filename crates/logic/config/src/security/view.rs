@@ -1,6 +1,7 @@
 //! The settings as one listener, one mechanism or a client sees them.
 //!
-//! `listener.name.NAME.MECHANISM.KEY` wins over `listener.name.NAME.KEY`, which wins over `KEY`. An empty value wins, too.
+//! `listener.name.NAME.MECHANISM.KEY` overrides `listener.name.NAME.KEY`, which overrides `KEY`. This holds even if the
+//! more specific key has an empty value.
 
 use sasl::{Mechanism, Secret};
 
@@ -96,7 +97,7 @@ impl<'r, 'a> View<'r, 'a> {
         self.given(key).map(|setting| Secret::new(setting.value))
     }
 
-    /// The entries of a list key. The list is empty if the key isn't set, because its default doesn't apply here.
+    /// The entries of a list-valued key. If the key isn't set, the list is empty: the key's default isn't applied.
     pub(super) fn list(&mut self, key: &str) -> Setting<Vec<String>> {
         let given = self.given(key).unwrap_or_default();
         given.map(|text| value::list(text).into_iter().map(str::to_owned).collect())
@@ -112,7 +113,7 @@ impl<'r, 'a> View<'r, 'a> {
         self.reader.invalid(&setting.key, setting.value, expected);
     }
 
-    /// Reports an error without the key's value.
+    /// Reports an invalid value without showing it, because it may be a secret.
     pub(super) fn invalid_secret(&mut self, key: &str, expected: impl Into<String>) {
         self.reader.invalid(key, value::HIDDEN, expected);
     }

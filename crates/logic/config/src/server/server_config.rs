@@ -1,7 +1,7 @@
 //! A node's configuration, typed and checked as a whole.
 //!
-//! The binary reads it once at start, and each component gets its own struct. Settings that can change at run time are
-//! metadata records, layered over `BrokerDefaults`. All errors are reported together.
+//! The binary reads it once at startup, and each component gets its own struct. Settings that can change at run time
+//! are metadata records, layered over `BrokerDefaults`. All errors are reported together.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::sources::properties::Properties;
 use crate::sources::providers::{NoSources, ProviderSources};
 use crate::{tight_limits, without_effect};
 
-/// The replica selector that prefers the consumer's rack. Besides it and the default, no class can be loaded.
+/// The replica selector that prefers the consumer's rack. Klamm supports only this selector and the default one.
 pub(super) const RACK_AWARE_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 /// The default replica selector.
 pub(super) const LEADER_SELECTOR: &str = "org.apache.kafka.common.replica.LeaderSelector";
@@ -48,9 +48,9 @@ pub struct SessionConfig {
 /// Limits of connections and requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NetworkConfig {
-    /// `SO_SNDBUF`; `None` leaves it to the kernel.
+    /// `SO_SNDBUF` of client connections. With `None`, the kernel chooses the size.
     pub socket_send_buffer_bytes: Option<u32>,
-    /// `SO_RCVBUF`; `None` leaves it to the kernel.
+    /// `SO_RCVBUF` of client connections. With `None`, the kernel chooses the size.
     pub socket_receive_buffer_bytes: Option<u32>,
     /// The largest request that is accepted. At least 1.
     pub socket_request_max_bytes: u32,
@@ -77,7 +77,7 @@ pub struct LogConfig {
     pub log_start_offset_checkpoint_interval: Duration,
     /// How often the high watermarks are checkpointed.
     pub high_watermark_checkpoint_interval: Duration,
-    /// The partitions of one directory that are recovered in parallel. At least 1.
+    /// How many partitions of one log directory are recovered in parallel. At least 1.
     pub recovery_threads_per_data_dir: u32,
     /// The state of an idempotent producer is removed after this time without a write.
     pub producer_id_expiration: Duration,
@@ -154,7 +154,7 @@ pub struct ServerConfig {
     pub listeners: Listeners,
     /// TLS, SASL and authorization.
     pub security: SecurityConfig,
-    /// The voters of the metadata quorum, or the servers to find them.
+    /// The initial voters of the metadata quorum, or the bootstrap servers through which the node finds them.
     pub quorum: QuorumConfig,
     /// The session with the active controller.
     pub sessions: SessionConfig,
@@ -198,10 +198,11 @@ impl ServerConfig {
         Ok((config?, warnings))
     }
 
-    /// Like [`Self::from_properties`], with Java's options in `KAFKA_OPTS` and the JAAS file that they name.
+    /// Like [`Self::from_properties`], but also reads the Java options in `KAFKA_OPTS` and the JAAS file that they
+    /// name.
     ///
-    /// The warnings are returned even if there are errors. If a required key is missing, one of them may name its
-    /// misspelt form.
+    /// The warnings are returned even if there are errors. A warning about an unknown key may reveal that a missing
+    /// required key is only misspelt.
     pub fn with_sources(
         properties: &Properties,
         sources: &dyn ProviderSources,
@@ -211,10 +212,11 @@ impl ServerConfig {
         reader.finish(config)
     }
 
-    /// Leaves `security` empty, so the result must not start a node. For tools that run without the node's JAAS file.
+    /// Reads a node's properties without the security settings, for tools that run without the node's JAAS file.
+    /// `security` stays empty, so never start a node with the result.
     ///
     /// # Errors
-    /// All errors of the other settings.
+    /// All errors in the settings that aren't about security.
     pub fn without_security(properties: &Properties) -> Result<Self, ConfigErrors> {
         let (config, reader) = Self::check(properties);
         reader.finish(config).0

@@ -6,7 +6,7 @@ use crate::nearest::nearest;
 use crate::reader::Reader;
 use crate::without_effect::OF_ONE_LISTENER;
 
-/// Groups of keys for the same setting. In each group, the first key that is set counts, as in Kafka.
+/// Groups of keys for the same setting. In each group, the first key that is set takes effect, as in Kafka.
 const SYNONYMS: &[&[&str]] = &[
     &["log.dirs", "log.dir"],
     &["log.retention.ms", "log.retention.minutes", "log.retention.hours"],
@@ -69,8 +69,8 @@ impl ServerConfig {
         }
     }
 
-    /// Checks the port of this node's entry in `controller.quorum.voters`, which is advertised for the first controller
-    /// listener. If it belongs to a listener with another security protocol, other nodes can't connect.
+    /// Checks the port of this node's entry in `controller.quorum.voters`. Other nodes connect to it with the security
+    /// protocol of the first controller listener. That fails if the port belongs to a listener with another protocol.
     fn check_voter_port(&self, reader: &mut Reader<'_>) {
         let own = &self.listeners.controller;
         let first = own
@@ -122,7 +122,7 @@ impl ServerConfig {
         }
     }
 
-    /// Warns if the logs are in the default directory. That is a temporary directory, which many systems empty.
+    /// Warns if the logs are in the default directory. It is under `/tmp`, which many systems clear.
     fn warn_of_default_directory(&self, reader: &mut Reader<'_>) {
         let is_used = self.roles.broker || reader.given("metadata.log.dir").is_none();
         let is_given = ["log.dirs", "log.dir"].iter().any(|key| reader.given(key).is_some());
@@ -191,8 +191,8 @@ fn warn_of_overruled(reader: &mut Reader<'_>) {
     }
 }
 
-/// Checks the retention time. The key with the finest unit counts. `log.retention.ms` is already checked by its row in
-/// the table.
+/// Refuses a retention time of 0. Only the configured key with the smallest unit is checked, because it overrides the
+/// others. The validator of `log.retention.ms` has already checked that key.
 fn check_retention(reader: &mut Reader<'_>) {
     let given = ["log.retention.ms", "log.retention.minutes", "log.retention.hours"];
     let Some(key) = given.into_iter().find(|key| reader.given(key).is_some()) else {

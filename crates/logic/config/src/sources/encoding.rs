@@ -23,7 +23,7 @@ pub enum EncodingError {
     /// UTF-16 without a byte-order mark, so the byte order is unknown.
     #[error("the file looks like UTF-16 without a byte-order mark: save it as UTF-8")]
     Utf16WithoutMark,
-    /// A byte-order mark of UTF-16 before bytes that aren't UTF-16.
+    /// The file begins with a UTF-16 byte-order mark, but the rest isn't valid UTF-16.
     #[error("the file begins with the byte-order mark of UTF-16, and the rest isn't UTF-16: save it as UTF-8")]
     BrokenUtf16,
 }
@@ -31,7 +31,7 @@ pub enum EncodingError {
 /// Decodes JSON, CSV and similar files: UTF-8, or UTF-16 with a byte-order mark.
 ///
 /// # Errors
-/// Any other encoding. A guess could change names unnoticed.
+/// The bytes have any other encoding. Guessing the encoding could silently change names in the file.
 pub fn decode_text(bytes: &[u8]) -> Result<String, EncodingError> {
     match marked(bytes)? {
         Marked::Decoded(text) => Ok(text),
@@ -69,17 +69,19 @@ pub fn without_utf8_mark(bytes: &[u8]) -> &[u8] {
     bytes.strip_prefix(UTF8_MARK).unwrap_or(bytes)
 }
 
-/// Whether a line is the first one of UTF-16 text. It ends before the byte 0x0a, and `next` is the byte after that.
+/// Whether `line` is the first line of UTF-16 text. `line` holds the bytes before the first 0x0a, and `next` is the
+/// byte after that 0x0a.
 ///
-/// A line feed has two bytes in UTF-16, so this cut splits it. The byte-order mark alone proves nothing, because a
-/// record may begin with the same bytes. Without a mark, the line must be text with at least one Latin character.
+/// A line feed has two bytes in UTF-16, so a zero byte must be next to the 0x0a. The byte-order mark alone proves
+/// nothing, because a binary record may begin with the same bytes. Without a mark, the line must be text with at least
+/// one Latin character.
 #[must_use]
 pub fn is_first_line_of_utf16(line: &[u8], next: Option<u8>) -> bool {
     if line.len().is_multiple_of(2) {
         let is_text = line.starts_with(UTF16_LITTLE_MARK) || is_latin_utf16(line, u16::from_le_bytes);
         return is_text && next == Some(0);
     }
-    // The line ends with the first byte of the line feed.
+    // In big-endian UTF-16, the line ends with the zero byte of the line feed.
     let Some((0, text)) = line.split_last() else {
         return false;
     };

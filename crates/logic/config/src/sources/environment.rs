@@ -78,7 +78,8 @@ pub(crate) fn key_of(variable: &str) -> Option<String> {
     Some(key)
 }
 
-/// Appends the characters for a run of underscores, as Kafka's images do: `-` for each three, then `_` or `.`.
+/// Appends the separators for a run of underscores, as Kafka's images do. Every three underscores become `-`. A
+/// remaining two become `_`, and a remaining one becomes `.`.
 fn push_separators(key: &mut String, underscores: usize) {
     for _ in 0..underscores / 3 {
         key.push('-');

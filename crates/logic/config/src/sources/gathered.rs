@@ -44,7 +44,7 @@ impl GatheredProperties {
         }
     }
 
-    /// Adds what the environment's variables set.
+    /// Adds the properties that environment variables set.
     pub fn add_environment(&mut self, variables: impl IntoIterator<Item = (String, String)>) {
         for (name, value) in variables {
             if let Some(key) = key_of(&name) {
@@ -88,7 +88,7 @@ impl GatheredProperties {
         self.places.get(key).map(String::as_str)
     }
 
-    /// Extends a message about a key with the place that sets the key, such as `server.properties:12`.
+    /// Prefixes a message about a key with the place that sets the key, such as `server.properties:12`.
     #[must_use]
     pub fn locate(&self, key: &str, message: impl Display) -> String {
         match self.place_of(key) {

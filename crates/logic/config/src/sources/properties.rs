@@ -11,7 +11,7 @@ use crate::broker_keys::broker_key;
 use crate::error::{ConfigError, shown_key};
 use crate::value::HIDDEN;
 
-/// Keys and values in text, ordered by key.
+/// Configuration keys with their unparsed values, ordered by key.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Properties {
     entries: BTreeMap<String, String>,
@@ -128,8 +128,8 @@ fn is_blank(letter: char) -> bool {
 fn logical_lines(text: &str) -> Vec<(usize, String)> {
     let mut lines = Vec::new();
     let mut open: Option<(usize, String)> = None;
-    // `\r` alone ends a line, too. `\r\n` must be replaced before the split, because its empty second line would end a
-    // continued line.
+    // `\r` alone ends a line, too. Replace CRLF before the split. Otherwise it would produce an extra empty line, which
+    // would end a continued line too early.
     let text = text.replace("\r\n", "\n");
     for (at, natural) in text.split(['\n', '\r']).enumerate() {
         let line = natural.trim_start_matches(is_blank);

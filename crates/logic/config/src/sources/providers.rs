@@ -21,12 +21,12 @@ const PACKAGE: &str = "org.apache.kafka.common.config.provider.";
 pub trait ProviderSources {
     /// A variable of the process's environment.
     fn variable(&self, name: &str) -> Option<String>;
-    /// The path without symbolic links and dots, or `None` if it doesn't exist.
+    /// The canonical path, with symbolic links, `.` and `..` resolved. `None` if the path doesn't exist.
     fn real_path(&self, path: &Path) -> Option<PathBuf>;
     /// The text of a file.
     ///
     /// # Errors
-    /// Why it can't be read, without the path.
+    /// The file can't be read. The error gives the reason, but not the path.
     fn text(&self, path: &Path) -> Result<String, String>;
 }
 
@@ -122,8 +122,8 @@ enum Unresolved {
     Fails(String),
 }
 
-/// Replaces the variables in a value, and returns the reasons for those that remain. An error has the variable and the
-/// reason.
+/// Replaces the variables in a value. Returns the new value, and a warning for each variable that stays unresolved. An
+/// error holds the failing variable and the reason.
 ///
 /// The rest of the value may be a secret, so no message contains it.
 fn replace(
@@ -178,7 +178,7 @@ impl<'a> Providers<'a> {
         let mut by_name = BTreeMap::new();
         for name in value::list(properties.get(PROVIDERS).unwrap_or_default()) {
             let key = format!("{PROVIDERS}.{name}.class");
-            // Kafka ignores a name without a class, too. Its variables aren't replaced, which causes a warning.
+            // Like Kafka, skip a provider that has no class. Its variables aren't replaced, which causes a warning.
             let Some(class) = properties.get(&key).map(str::trim) else {
                 continue;
             };
@@ -292,7 +292,8 @@ impl AllowedPaths {
         Ok(Self(Some(allowed)))
     }
 
-    /// Checks a path against `allowed.paths`, and returns the path to read. A symbolic link can't lead out of them.
+    /// Checks a path against `allowed.paths`, and returns the path to read. Symbolic links are resolved first, so a
+    /// link can't escape the allowed paths.
     fn check(&self, path: &str, sources: &dyn ProviderSources) -> Result<PathBuf, Unresolved> {
         if path.is_empty() {
             return Err(Unresolved::Warns(

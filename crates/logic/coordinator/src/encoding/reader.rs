@@ -146,7 +146,8 @@ impl<'a> Reader<'a> {
         Ok(Some(count))
     }
 
-    /// Reads the tagged fields at the end of a flexible structure, and passes each to `field`. Other versions have none.
+    /// Reads the tagged fields at the end of a flexible structure, and passes each to `field`. Reads nothing in a
+    /// non-flexible version.
     pub(crate) fn tags(&mut self, mut field: impl FnMut(u32, &mut Reader<'a>)) -> Result<(), RecordError> {
         if !self.flexible {
             return Ok(());

@@ -73,7 +73,7 @@ impl Writer {
         self.uvarint(u32::try_from(length).map_or(u32::MAX, |length| length.saturating_add(1)))
     }
 
-    /// The tagged fields at the end of a flexible structure, in ascending order.
+    /// Writes the tagged fields that end a flexible structure. `fields` must be sorted by tag.
     pub(crate) fn tags(self, fields: &[(u32, Bytes)]) -> Self {
         let mut writer = self.uvarint(u32::try_from(fields.len()).unwrap_or(u32::MAX));
         for (tag, field) in fields {
@@ -125,7 +125,7 @@ impl Writer {
         writer
     }
 
-    /// The length of an array.
+    /// Writes the length of an array.
     pub(crate) fn count(self, count: usize) -> Self {
         if self.flexible {
             self.compact_length(count)

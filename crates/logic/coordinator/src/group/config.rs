@@ -9,9 +9,9 @@ pub struct GroupConfig {
     pub min_session_timeout_ms: i32,
     /// `group.max.session.timeout.ms`
     pub max_session_timeout_ms: i32,
-    /// `group.initial.rebalance.delay.ms`: how long a new group waits for more members. 0 doesn't wait.
+    /// `group.initial.rebalance.delay.ms`: how long a new group waits for more members. 0 disables the delay.
     pub initial_rebalance_delay_ms: i32,
-    /// `group.max.size`: the limit of members in a classic group.
+    /// `group.max.size`: the maximum number of members in a classic group.
     pub max_size: i32,
     /// `offsets.retention.minutes`, in milliseconds (KIP-211).
     pub offsets_retention_ms: i64,
@@ -27,13 +27,13 @@ pub struct GroupConfig {
     pub consumer_heartbeat_interval_ms: i32,
     /// `group.consumer.assignment.interval.ms` (KIP-1263)
     pub consumer_assignment_interval_ms: i32,
-    /// `group.consumer.max.size`: the limit of members in a consumer group.
+    /// `group.consumer.max.size`: the maximum number of members in a consumer group.
     pub consumer_max_size: i32,
     /// `group.consumer.migration.policy`: whether classic groups with members may become consumer groups.
     pub consumer_upgrade: bool,
     /// `group.consumer.migration.policy`: whether consumer groups with members may become classic groups.
     pub consumer_downgrade: bool,
-    /// The first of `group.consumer.assignors`.
+    /// The assignor for groups whose members name none. It is the first entry of `group.consumer.assignors`.
     pub consumer_default_assignor: AssignorKind,
 }
 

@@ -1,9 +1,9 @@
-//! The table of the requests that a [`GroupShard`] decides, each with its response.
+//! The table of the requests that a [`GroupShard`] handles, each with its response type.
 //!
-//! To add one:
-//! - a file with the request, the response (a [`CoordinatorResponse`]) and the decision. It belongs in `shard/`, or in
-//!   its folder `classic/`, `consumer/` or `offsets/`;
-//! - its lines in that folder's `mod.rs` and in `shard/mod.rs`, and a row here;
+//! A new request needs:
+//! - a file with the request, the response (a [`CoordinatorResponse`]) and the method that handles it. The file belongs
+//!   in `shard/`, or in its folder `classic/`, `consumer/` or `offsets/`;
+//! - its declaration and exports in that folder's `mod.rs` and in `shard/mod.rs`, and a row in this table;
 //! - the API's handler in the broker. The broker's coordinator needs no change.
 
 use types::{ErrorCode, TimestampMs};
@@ -88,11 +88,12 @@ operations! {
     TxnOffsetCommit(request: OffsetCommitRequest) -> TxnOffsetCommitResponse {
         shard.txn_offset_commit(now, token, request, cluster)
     }
-    /// Waits for the transaction marker that the runtime appends with this request.
+    /// Ends a transaction. The runtime appends the marker for this request, and the response waits until the marker is
+    /// committed.
     CompleteTransaction(_request: ()) -> CompleteTransactionResponse {
         GroupEffects::read(token, CompleteTransactionResponse(Ok(())))
     }
-    /// OffsetFetch of one group.
+    /// OffsetFetch for one group.
     OffsetFetch(request: OffsetFetchRequest) -> OffsetFetchResponse {
         shard.offset_fetch(token, request)
     }
@@ -100,11 +101,11 @@ operations! {
     OffsetDelete(request: OffsetDeleteRequest) -> OffsetDeleteResponse {
         shard.offset_delete(token, request)
     }
-    /// DescribeGroups of one group.
+    /// DescribeGroups for one group.
     DescribeGroup(request: DescribeGroupRequest) -> DescribeGroupResponse {
         shard.describe_group(token, request)
     }
-    /// ListGroups of one shard.
+    /// ListGroups for the groups of one shard.
     ListGroups(request: ListGroupsRequest) -> ListGroupsResponse {
         shard.list_groups(token, &request)
     }
@@ -112,7 +113,7 @@ operations! {
     GroupProgress(_request: ()) -> GroupProgressResponse {
         shard.group_progress(token)
     }
-    /// DeleteGroups of one shard: the groups' ids.
+    /// DeleteGroups for the groups of one shard. The request is the list of group ids.
     DeleteGroups(groups: Vec<String>) -> DeleteGroupsResponse {
         shard.delete_groups(token, groups)
     }
@@ -120,7 +121,7 @@ operations! {
     ConsumerGroupHeartbeat(request: Box<ConsumerGroupHeartbeatRequest>) -> ConsumerGroupHeartbeatResponse {
         shard.consumer_group_heartbeat(now, token, &request, cluster)
     }
-    /// ConsumerGroupDescribe of one group.
+    /// ConsumerGroupDescribe for one group.
     ConsumerGroupDescribe(request: ConsumerGroupDescribeRequest) -> ConsumerGroupDescribeResponse {
         shard.consumer_group_describe(token, request)
     }

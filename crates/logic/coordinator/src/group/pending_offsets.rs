@@ -27,7 +27,8 @@ struct PendingOffset {
 pub(super) struct PendingOffsets {
     /// The pending offsets by group and partition, in log order. Empty maps and lists are removed.
     groups: BTreeMap<GroupId, BTreeMap<ReadPartition, Vec<PendingOffset>>>,
-    /// For each producer with an open transaction, its keys in `groups`. A marker finds the offsets without a search.
+    /// For each producer with an open transaction, its keys in `groups`. This index lets the replay of a marker find
+    /// the offsets without scanning all groups.
     producers: BTreeMap<ProducerId, BTreeSet<(GroupId, ReadPartition)>>,
 }
 
@@ -77,7 +78,7 @@ impl PendingOffsets {
         }
     }
 
-    /// Ends a transaction. Returns its partitions, each with its new committed offset if that changes.
+    /// Ends a transaction. Returns its groups and partitions, each with the offset that now becomes committed, if any.
     pub(super) fn complete(
         &mut self,
         producer: ProducerId,

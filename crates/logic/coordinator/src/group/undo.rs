@@ -5,10 +5,10 @@ use super::classic::{ClassicGroup, GroupId};
 /// The in-memory change to roll back if an operation's append fails.
 #[derive(Debug, Clone, Default)]
 pub enum Undo {
-    /// Nothing needs restoring. If memory has changed, a later record brings the log up to date.
+    /// Nothing needs restoring. If the in-memory state has changed, a later record brings the log up to date.
     #[default]
     Nothing,
-    /// The leader's assignment wasn't stored: its generation can't become stable.
+    /// The leader's assignment wasn't stored, so this generation can't become Stable.
     Assignment {
         /// The group.
         group_id: GroupId,

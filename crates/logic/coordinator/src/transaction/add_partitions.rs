@@ -1,11 +1,12 @@
-//! Adds partitions to a transaction, or verifies that it has them. The first partition begins the transaction.
+//! Adds partitions to a transaction, or verifies that they were added. Adding the first partition begins the
+//! transaction.
 
 use types::{ErrorCode, ProducerIdAndEpoch, TimestampMs, TopicPartition, TransactionVersion};
 
 use super::operations::Decision;
 use super::{TransactionMetadata, TransactionResponse, TransactionState};
 
-/// The request.
+/// A request to add partitions to a transaction, or to verify that they were added.
 #[derive(Debug, Clone)]
 pub struct AddPartitions {
     /// The producer.

@@ -26,7 +26,7 @@ pub struct ListTransactions {
     pub pattern: Option<Regex>,
 }
 
-/// One transactional id of a list.
+/// One entry of a ListTransactions response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TransactionListing {
     /// The transactional id.
@@ -41,7 +41,7 @@ impl ListTransactions {
     /// Compiles a pattern that must match a whole transactional id.
     ///
     /// # Errors
-    /// INVALID_REGULAR_EXPRESSION.
+    /// INVALID_REGULAR_EXPRESSION if the pattern is malformed, too long, or too large to compile.
     pub fn compile(pattern: &str) -> Result<Regex, ErrorCode> {
         if pattern.len() > PATTERN_TEXT_BYTES {
             return Err(ErrorCode::InvalidRegularExpression);

@@ -8,12 +8,12 @@ use super::metadata::LAST_EPOCH;
 use super::operations::Decision;
 use super::{TransactionMetadata, TransactionResponse};
 
-/// The request.
+/// An EndTxn request.
 #[derive(Debug, Clone, Copy)]
 pub struct EndTransaction {
     /// The producer.
     pub producer: ProducerIdAndEpoch,
-    /// False for an abort.
+    /// True to commit the transaction, false to abort it.
     pub commit: bool,
     /// The request's transaction version.
     pub version: TransactionVersion,
@@ -33,7 +33,8 @@ impl EndTransaction {
         present.check_owner(self.producer)?;
         let started = match (present.state, self.commit) {
             (Ongoing, _) => present.started,
-            // Clients of transaction version 2 (KIP-890) abort after any error, to get the next epoch.
+            // An abort is accepted even without an open transaction. With transaction version 2 (KIP-890), clients
+            // abort after any error to get the next epoch.
             (_, false) if is_v2 => now,
             (CompleteCommit, true) | (CompleteAbort, false) if !is_v2 => return Ok(done(present)),
             _ => return Err(ErrorCode::InvalidTxnState),
@@ -74,8 +75,8 @@ impl EndTransaction {
             }
             (CompleteCommit, true) | (CompleteAbort, false) => Ok(done(present)),
             (CompleteCommit, false) => Err(ErrorCode::InvalidTxnState),
-            // A commit after a timeout gets this error, too. INVALID_TXN_STATE would be fatal to the threads of Kafka
-            // Streams (KAFKA-20785).
+            // A commit of a transaction that has timed out also gets PRODUCER_FENCED. INVALID_TXN_STATE would be fatal
+            // to the threads of Kafka Streams (KAFKA-20785).
             _ => Err(ErrorCode::ProducerFenced),
         }
     }
@@ -86,7 +87,8 @@ fn done(present: &TransactionMetadata) -> Decision {
 }
 
 impl TransactionMetadata {
-    /// Whether the stored epoch is the next one after that of `earlier`, also across a change of the producer id.
+    /// Whether the stored producer epoch directly follows the epoch of `earlier`. Epoch 0 of a new producer id follows
+    /// the last epoch of the previous id.
     pub(super) fn follows(&self, earlier: ProducerIdAndEpoch) -> bool {
         let stored = self.producer;
         let rotated =

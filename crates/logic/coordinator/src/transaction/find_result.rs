@@ -6,20 +6,20 @@ use types::{ErrorCode, ProducerIdAndEpoch, TopicPartition, TransactionVersion};
 use super::TransactionState::{CompleteCommit, Ongoing, PrepareAbort, PrepareCommit};
 use super::{TransactionResponse, TransactionShard};
 
-/// The coordinator's knowledge of a transaction that is open in a partition.
+/// The coordinator's answer about a transaction that is still open in a partition's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TransactionResult {
     /// The transaction is ongoing, so the partition will get a marker.
     Undecided,
-    /// The transaction is committed, and no marker follows.
+    /// The transaction is committed, and the coordinator will send no further marker.
     Committed,
-    /// No marker follows. The transaction is aborted, or its result isn't stored any more.
+    /// The coordinator will send no further marker. The transaction is aborted, or its result isn't stored any more.
     Ended,
 }
 
 impl TransactionShard {
     /// Finds the outcome of a producer's transaction. It scans all transactional ids, because a partition knows only
-    /// the producer id. Only unclean elections lead here, so an index isn't worthwhile.
+    /// the producer id. It is only called after unclean elections, so an index isn't worthwhile.
     pub(super) fn find_result(&self, producer: ProducerIdAndEpoch, partition: &TopicPartition) -> TransactionResponse {
         let mut all = self.entries.values().map(|entry| &entry.metadata);
         let Some(present) = all
@@ -27,11 +27,12 @@ impl TransactionShard {
         else {
             return TransactionResponse::Found(None);
         };
-        // Only transaction version 2 gives each transaction an epoch of its own.
+        // The epoch identifies the producer's last transaction only with transaction version 2, which gives each
+        // transaction its own epoch.
         let is_last = present.version == TransactionVersion::V2 && present.follows(producer);
         TransactionResponse::Found(Some(match present.state {
-            // Markers are still being written, so the leader must ask again later. It can't count on getting one,
-            // because the previous leader may have acknowledged the marker already.
+            // Markers are still being written, so the leader must ask again later. The leader can't rely on getting a
+            // marker, because the previous leader may have acknowledged the marker already.
             PrepareCommit | PrepareAbort => return TransactionResponse::Refused(ErrorCode::ConcurrentTransactions),
             Ongoing if present.producer == producer && present.partitions.contains(partition) => {
                 TransactionResult::Undecided

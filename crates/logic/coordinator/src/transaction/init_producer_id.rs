@@ -1,4 +1,4 @@
-//! InitProducerId: gives a transactional id to a producer, and fences its earlier instances.
+//! InitProducerId: makes a producer the owner of a transactional id, and fences the earlier producers with that id.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use super::operations::Decision;
 use super::shard::Entry;
 use super::{TransactionMetadata, TransactionState};
 
-/// The request.
+/// An InitProducerId request for a transactional id.
 #[derive(Debug, Clone, Copy)]
 pub struct InitProducerId {
     /// `transaction.timeout.ms`. The caller has checked its range.

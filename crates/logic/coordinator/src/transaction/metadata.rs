@@ -9,7 +9,7 @@ use types::{
 /// The highest producer epoch that a client gets. The one above it is reserved for markers (TXCO-5).
 pub(super) const LAST_EPOCH: ProducerEpoch = ProducerEpoch(i16::MAX - 1);
 
-/// The state of a transaction, with Kafka's numbers.
+/// The state of a transaction. The numbers are the codes that Kafka stores.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TransactionState {
     /// The producer has begun no transaction.
@@ -37,7 +37,7 @@ impl TransactionState {
         Self::CompleteAbort,
     ];
 
-    /// Kafka's name.
+    /// Kafka's name of the state.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -68,7 +68,7 @@ pub struct TransactionMetadata {
     pub producer: ProducerIdAndEpoch,
     /// The producer id that was replaced when its epochs were exhausted.
     pub previous_producer_id: Option<ProducerId>,
-    /// The producer id for the next transaction, if this transaction has exhausted the epochs.
+    /// The producer id for the next transaction, if this transaction has used the current id's last epoch.
     pub next_producer_id: Option<ProducerId>,
     /// `transaction.timeout.ms`.
     pub timeout_ms: i32,
@@ -76,11 +76,11 @@ pub struct TransactionMetadata {
     pub state: TransactionState,
     /// The partitions of the transaction.
     pub partitions: BTreeSet<TopicPartition>,
-    /// The time of this record.
+    /// When this record was written.
     pub updated: TimestampMs,
     /// When the last transaction began; -1 in the state Empty.
     pub started: TimestampMs,
-    /// The transaction version of the last change.
+    /// The transaction version (KIP-890) that was used for the last state change.
     pub version: TransactionVersion,
 }
 

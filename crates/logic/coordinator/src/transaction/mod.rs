@@ -5,10 +5,13 @@
 //! Ongoing          → Ongoing (more partitions) | Prepare* (EndTxn) | PrepareAbort (timeout, InitProducerId)
 //! Prepare*         → Complete* (every marker is written)
 //! ```
-//! - TXCO-1: every response, also a refusal, and every marker waits until the records before it are committed.
-//! - TXCO-2: a transaction is complete only when each of its partitions has a marker. A new coordinator sends all again.
-//! - TXCO-3: an abort that the producer didn't request raises its epoch.
-//! - TXCO-4: requests wait while markers are written, and are then decided in their order. Kafka makes clients poll.
+//! - TXCO-1: every response and every marker waits until all earlier records are committed. This includes error
+//!   responses.
+//! - TXCO-2: a transaction is complete only when each of its partitions has a marker. A new coordinator sends all
+//!   markers again.
+//! - TXCO-3: an abort that the producer didn't request raises the producer epoch.
+//! - TXCO-4: requests wait while markers are written, and are then decided in order of arrival. Kafka makes clients
+//!   retry instead.
 //! - TXCO-5: no client gets the epoch 32767. It is kept for the markers of a producer id's last transaction.
 
 mod add_partitions;

@@ -19,9 +19,9 @@ pub enum TransactionRequest {
     MarkerWritten(Arc<MarkerJob>, TopicPartition),
     /// A leader asks about a transaction that is open in its partition after an unclean election.
     FindResult(ProducerIdAndEpoch, TopicPartition),
-    /// DescribeTransactions of one transactional id.
+    /// DescribeTransactions for one transactional id.
     Describe(String),
-    /// ListTransactions of one shard.
+    /// ListTransactions for the transactional ids of one shard.
     List(ListTransactions),
 }
 
@@ -30,7 +30,7 @@ pub enum TransactionRequest {
 pub struct ProducerRequest {
     /// The transactional id.
     pub transactional_id: Arc<str>,
-    /// What is requested.
+    /// The requested operation.
     pub operation: ProducerOperation,
     /// A fresh producer id. The caller sets it when it retries after [`TransactionResponse::NeedsProducerId`].
     pub unused_producer_id: Option<ProducerId>,
@@ -44,9 +44,11 @@ pub struct ProducerRequest {
 pub enum ProducerOperation {
     /// InitProducerId.
     Init(InitProducerId),
-    /// AddPartitionsToTxn, AddOffsetsToTxn, and a partition's first batch with transaction version 2.
+    /// Adds partitions for AddPartitionsToTxn and AddOffsetsToTxn. With transaction version 2, a leader requests this
+    /// for a transaction's first batch in its partition.
     Add(AddPartitions),
-    /// Checks that the partitions were added, before their first batch with transaction version 1.
+    /// Checks that the partitions were added. With transaction version 1, a leader requests this before it appends a
+    /// transaction's first batch.
     Verify(AddPartitions),
     /// EndTxn.
     End(EndTransaction),
@@ -57,7 +59,7 @@ pub enum ProducerOperation {
 pub enum TransactionResponse {
     /// The request succeeded. The producer continues with this id and epoch.
     Done(ProducerIdAndEpoch),
-    /// The partitions of a verification that aren't in the transaction.
+    /// The result of a verification: the requested partitions that aren't in the transaction.
     Missing(Vec<TopicPartition>),
     /// Nothing was done. The caller repeats the request with an unused producer id.
     NeedsProducerId,
@@ -80,7 +82,7 @@ impl CoordinatorResponse for TransactionResponse {
 /// The decision on a [`ProducerOperation`] that isn't refused.
 #[derive(Debug)]
 pub(super) enum Decision {
-    /// Nothing changes.
+    /// The state doesn't change, and this response is sent.
     Respond(TransactionResponse),
     /// The new state is written. The response has the producer id and epoch for the next transaction.
     Write(TransactionMetadata),

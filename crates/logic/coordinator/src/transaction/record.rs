@@ -34,7 +34,8 @@ pub(super) fn record(transactional_id: &str, value: Option<Bytes>) -> Coordinato
 }
 
 impl TransactionMetadata {
-    /// Encodes the value. At `transaction.version` 0 it has version 0, unless it needs tagged fields.
+    /// Encodes the value. It is written as v0 if `transaction.version` is 0 and no tagged field is needed, and as v1
+    /// otherwise.
     pub(super) fn encode(&self, feature_level: u16) -> Bytes {
         let id = |tag, id: Option<ProducerId>| id.map(|id| (tag, Writer::structure().i64(id.0).finish()));
         let is_v2 = self.version == TransactionVersion::V2;
@@ -97,7 +98,7 @@ impl TransactionMetadata {
     /// Like [`Self::decode`], but keeps a previous producer id that equals the current one, as Kafka stores it.
     ///
     /// # Errors
-    /// As [`Self::decode`].
+    /// The value is damaged, or has an unknown version.
     pub fn decode_as_stored(value: &[u8]) -> Result<Self, RecordError> {
         let mut reader = Reader::new(value);
         reader.flexible = match reader.i16()? {

@@ -15,7 +15,7 @@ use crate::{
 
 /// The longest time that a request waits for markers to be written (TXCO-4). It is far below clients' request timeout.
 const WAIT_MS: i64 = 2_000;
-/// The most waiting requests for one transactional id. A producer has at most one for each broker.
+/// The limit for waiting requests per transactional id. A producer causes at most one such request per broker.
 const WAITING_MAX: usize = 1_024;
 /// The shard's timers pause this long after a refused append.
 const APPEND_RETRY_MS: i64 = 50;
@@ -61,7 +61,7 @@ pub(super) struct Entry {
 }
 
 impl Entry {
-    /// Whether an operation waits behind markers and earlier requests (TXCO-4).
+    /// Whether an operation must wait until the markers are written and earlier requests are decided (TXCO-4).
     fn delays(&self, operation: &ProducerOperation) -> bool {
         match operation {
             // A verification never waits. If it did, it could admit a late batch into the next transaction.
@@ -136,7 +136,8 @@ impl TransactionShard {
         }
     }
 
-    /// Decides a request, or lets it wait behind markers and earlier requests (TXCO-4).
+    /// Decides a request, or queues it until the markers are written and earlier requests are decided (TXCO-4).
+    /// The request gets CONCURRENT_TRANSACTIONS if the queue is full, or after `WAIT_MS` in the queue.
     fn admit(&mut self, token: ReplyToken, request: ProducerRequest, step: &mut Step) {
         let id = Arc::clone(&request.transactional_id);
         let waiting = Waiting {
@@ -207,7 +208,7 @@ impl CoordinatorShard for TransactionShard {
     type Response = TransactionResponse;
     type Undo = ();
     type Cluster = dyn TransactionCluster;
-    /// A deleted topic needs no record: its markers count as written.
+    /// Deleting a topic needs no record here, because markers for its partitions count as written.
     type Topic = ();
 
     fn replay(&mut self, key: &[u8], value: Option<&[u8]>, offset: Offset) -> Result<(), RecordError> {

@@ -1,6 +1,8 @@
-//! The shard's own work: it completes transactions, decides waiting requests, aborts at timeouts and removes unused ids.
+//! The timers of a transaction shard. They complete transactions, decide waiting requests, abort transactions that time
+//! out, and remove expired transactional ids.
 //!
-//! Each transactional id has at most one timer, so a timeout is exact to the millisecond.
+//! Each transactional id has at most one timer. It is set to the id's next deadline, so a timeout is exact to the
+//! millisecond.
 
 use std::sync::Arc;
 
@@ -16,7 +18,7 @@ const AT_ONCE: TimestampMs = TimestampMs(0);
 const IDS_A_TICK: usize = 128;
 
 impl TransactionShard {
-    /// Sets the timer of an id, after any change of its entry.
+    /// Sets the timer of a transactional id. Call it after every change of the id's entry.
     pub(super) fn schedule(&mut self, id: &Arc<str>) {
         let Some(entry) = self.entries.get_mut(id) else { return };
         let due = entry.next_work(self.config.id_expiration_ms);
@@ -75,7 +77,7 @@ impl Entry {
         } else if metadata.state.is_prepared() || !self.waiting.is_empty() {
             Some(AT_ONCE)
         } else if metadata.state == TransactionState::Ongoing {
-            // The highest timeout stands for a two-phase commit, which never times out (KIP-939).
+            // A timeout of `i32::MAX` stands for a two-phase commit, which never times out (KIP-939).
             (metadata.timeout_ms < i32::MAX).then(|| metadata.started.plus_ms(metadata.timeout_ms.into()))
         } else {
             Some(metadata.updated.plus_ms(id_expiration_ms))

@@ -1,6 +1,6 @@
 //! Committed offsets never go back (GRP-1).
 //!
-//! An acknowledged commit is a lower limit for the offsets of all operations that begin later. These operations are
+//! An acknowledged commit is a lower bound for the offsets of all operations that begin later. These operations are
 //! commits, fetches of the committed offset, and the first read of a member after an assignment. A commit that is still
 //! in progress doesn't count yet.
 
@@ -10,7 +10,7 @@ use crate::state::GroupPartition;
 use crate::violations::Property;
 
 impl GroupPartition {
-    /// The highest offset with a commit that was acknowledged at or before `us`.
+    /// The highest offset whose commit was acknowledged at or before `us`.
     fn committed_before(&self, us: u64) -> u64 {
         let after = self.commits.partition_point(|(at, _)| *at <= us);
         after

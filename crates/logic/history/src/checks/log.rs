@@ -15,7 +15,7 @@ struct LogRecord {
     sequence: u64,
 }
 
-/// Walks through each partition's final log once, and then checks that it has every acknowledged record.
+/// Walks through each partition's final log once, and then checks that the log contains every acknowledged record.
 pub(crate) fn check(ledger: &Ledger, violations: &mut Violations) {
     for (number, partition) in ledger.partitions.iter().enumerate() {
         let mut found = vec![Bits::default(); partition.lanes.len()];

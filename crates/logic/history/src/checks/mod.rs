@@ -1,5 +1,5 @@
-//! The properties, one in each file. `log` has ACK-1 to ACK-4, because a single pass over the final log checks all
-//! four.
+//! The checks of a history, with one file per property. `log` has ACK-1 to ACK-4, because a single pass over the final
+//! log checks all four.
 
 pub(crate) mod ack_4;
 pub(crate) mod grp_1;

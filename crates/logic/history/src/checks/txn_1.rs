@@ -1,10 +1,10 @@
-//! A transaction is all or nothing, over its partitions and its offsets (TXN-1).
+//! A transaction is atomic across its partitions and its consumer offsets (TXN-1).
 
 use crate::transactions::{TransactionId, Transactions};
 use crate::violations::{Property, Violations};
 
-/// Compares each transaction with the final log. Also compares the offsets that a copy job fetched with the offsets of
-/// its last committed transaction.
+/// Compares each transaction with the final log. For a copy job (consume, transform, produce), also compares the
+/// fetched offsets with those of its last committed transaction.
 pub(crate) fn check(state: &Transactions, violations: &mut Violations) {
     if !state.committed.is_complete() {
         return;

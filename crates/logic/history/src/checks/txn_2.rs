@@ -3,8 +3,8 @@
 use crate::transactions::{Decision, RecordId, Transactions};
 use crate::violations::{Property, Violations};
 
-/// Checks a record that a read_committed consumer received. The record's producer must have requested the commit
-/// before.
+/// Checks a record that a read_committed consumer received. The record's producer must already have requested the
+/// commit.
 pub(crate) fn on_read(state: &Transactions, record: RecordId, violations: &mut Violations) {
     let transaction = state.all.get(&record.transaction);
     let sent = transaction.filter(|transaction| transaction.records.contains(&record));

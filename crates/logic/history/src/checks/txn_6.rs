@@ -1,12 +1,13 @@
 //! All replicas give read_committed the same records (TXN-6).
 //!
-//! Clients read from the leaders during the run, and the final reader reads from the leaders at its end. So after a
-//! failover, comparing their records compares different replicas.
+//! Clients read from the leaders during the run, and the final reader reads from the leaders at the end of the run. So
+//! after a failover, comparing their records compares different replicas.
 
 use crate::transactions::Transactions;
 use crate::violations::{Property, Violations};
 
-/// Checks that each read returned the first record at or after the consumer's position in the final log.
+/// Compares each read with the final log. The consumer must have received the log's first record at or after its
+/// position.
 pub(crate) fn check(state: &Transactions, violations: &mut Violations) {
     if !state.committed.is_complete() {
         return;

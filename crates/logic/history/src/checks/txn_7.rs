@@ -1,14 +1,15 @@
 //! No transactions read from each other in a cycle (TXN-7).
 //!
-//! This is Adya's G1c with write-read edges only. Cycles with write-write edges are normal in Kafka, because the writes
-//! of transactions interleave.
+//! This is the anomaly G1c (circular information flow) of Adya's isolation model, with write-read dependencies only.
+//! Cycles with write-write edges are normal in Kafka, because the writes of transactions interleave.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::transactions::{TransactionId, Transactions};
 use crate::violations::{Property, Violations};
 
-/// Searches depth first in the graph of which transaction read from which. An edge into the current path is a cycle.
+/// Searches depth-first for cycles in the graph whose edges lead from a reading transaction to the writing one. An edge
+/// back into the current path closes a cycle.
 pub(crate) fn check(state: &Transactions, violations: &mut Violations) {
     // The search removes each edge that it follows.
     let mut edges: BTreeMap<TransactionId, BTreeSet<TransactionId>> = BTreeMap::new();

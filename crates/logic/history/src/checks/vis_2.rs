@@ -1,4 +1,5 @@
-//! A record that was read once stays (VIS-2). All later readers, and the final reader, find it at the same offset.
+//! Once a record has been read, it stays in the log (VIS-2). All later readers, and the final reader, find it at the
+//! same offset.
 
 use crate::event::ReaderKind;
 use crate::ledger::Ledger;

@@ -1,7 +1,8 @@
 //! The operations of transactional clients.
 //!
-//! A client is a transactional id. A writer sends new records. A copy job copies the writers' records, and commits its
-//! offsets in the same transaction. Partitions are those of the transactions' own topic.
+//! Each client has one transactional id, and is either a writer or a copy job. A writer sends new records. A copy job
+//! copies the writers' records, and commits its offsets in the same transaction. Partition numbers refer to the
+//! separate topic that transactions use.
 
 use std::fmt;
 
@@ -27,7 +28,7 @@ impl fmt::Display for TransactionId {
 pub struct RecordId {
     /// The transaction.
     pub transaction: TransactionId,
-    /// The number of records that the transaction has sent before.
+    /// The number of records that the transaction sent before this one.
     pub index: u32,
     /// The partition.
     pub partition: u32,

@@ -68,7 +68,7 @@ pub(crate) struct Transactions {
     pub(crate) uncommitted: FinalLog,
     /// The last transaction of each client.
     latest: BTreeMap<u16, TransactionId>,
-    /// The transactions that living instances are working on.
+    /// The transactions that haven't ended or failed, and whose client hasn't been killed.
     running: BTreeSet<TransactionId>,
     highest_read: BTreeMap<u32, u64>,
 }

@@ -10,7 +10,7 @@ use crate::proto::{AllocateProducerIdsRequest, AllocateProducerIdsResponse, Prod
 /// The number of ids in a block, as in Kafka.
 pub const PRODUCER_ID_BLOCK_SIZE: i32 = 1000;
 
-/// Decides on the next block.
+/// Allocates the next block of producer ids to the requesting broker.
 ///
 /// # Errors
 /// The broker has registered again with a newer epoch, or no ids are left.

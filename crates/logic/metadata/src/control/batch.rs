@@ -1,12 +1,12 @@
 //! Decides many requests as one batch of records. Each decision sees the records before it.
 //!
-//! A refused or invalid request never affects the others. The controller's writer calls this. It commits the records as
-//! one Raft entry, and then sends the responses.
+//! A refused or invalid request never affects the others. The controller's metadata writer calls this module. The
+//! writer commits the records as one Raft entry, and then sends the responses.
 //!
 //! BATCH-1: one request may need several entries, for example to fence a broker with 100,000 partitions. They are
 //! committed in sequence, without other records between them. If the controller dies before the last one, the image is
-//! still valid (see [`Decision`]). The next controller finds the broker unfenced and without a session, and decides
-//! again.
+//! still valid (see [`Decision`]). In the example, the next controller finds the broker unfenced and without a session,
+//! and fences it.
 //!
 //! BATCH-2: a topic and its partitions must appear together, and so must the ACLs or credentials of one request. They
 //! are in one entry, or the request is refused, as in Kafka.
@@ -25,8 +25,8 @@ use crate::record::{MAX_BATCH_BYTES, MAX_ENTRY_BYTES, encoded_len, split_records
 #[must_use]
 #[derive(Debug, Clone)]
 pub struct BatchDecision {
-    /// The records of all decided requests. Encoded, they have at most [`MAX_BATCH_BYTES`], unless the first request
-    /// alone needs more: see [`BatchDecision::entries`].
+    /// The records of all decided requests. Their encoded size is at most [`MAX_BATCH_BYTES`], unless the first request
+    /// alone needs more. [`BatchDecision::entries`] handles that case.
     pub records: Vec<MetadataRecord>,
     /// Whether all records must be in one entry (BATCH-2).
     whole: bool,
@@ -64,7 +64,7 @@ fn is_whole_or_nothing(request: &ControlRequest) -> bool {
     )
 }
 
-/// Checks that a decision needs no Raft entry that is too large to decode. Most decisions can be split over several
+/// Refuses a decision that would need a Raft entry too large to decode. Most decisions can be split over several
 /// entries, but some must fit into one (BATCH-2).
 fn check_fits(request: &ControlRequest, decision: &Decision<Response>, bytes: usize) -> Result<(), ApiError> {
     let largest = if bytes <= MAX_ENTRY_BYTES || is_whole_or_nothing(request) {
@@ -131,7 +131,8 @@ pub fn decide_batch(
                     take_back(&batch.image_after, &account, context);
                     break;
                 }
-                // Only a batch of a single request can exceed the size.
+                // A request above `MAX_BATCH_BYTES` only gets here as the first of its batch. If it must not be split,
+                // the batch becomes one entry.
                 batch.whole |= own_bytes > MAX_BATCH_BYTES && is_whole_or_nothing(request);
                 if let Some(request) = &request.request {
                     let reports = report_changes(request, &decision.records, &batch.image_after, &after);
@@ -153,7 +154,7 @@ pub fn decide_batch(
     batch
 }
 
-/// Takes back the quota charge of a request that isn't carried out.
+/// Refunds the mutation quota that was charged for a request that isn't carried out.
 fn take_back(image: &MetadataImage, account: &MutationAccount, context: &mut ControlContext<'_>) {
     if let Some(client) = &account.client {
         context.mutations.take_back(image, client, account.partitions);

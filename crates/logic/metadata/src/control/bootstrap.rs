@@ -1,4 +1,4 @@
-//! The first records of a new cluster: its id, its level and its first users.
+//! The first records of a new cluster: its id, its format level and its first users.
 
 use types::ErrorCode;
 
@@ -10,12 +10,12 @@ use crate::proto::{BootstrapRequest, BootstrapResponse, ClusterIdentity, Cluster
 /// Decides on the first records of a cluster. If the cluster already has an id, it keeps it.
 ///
 /// The node's `min.insync.replicas` becomes the dynamic default of all brokers, as in Kafka with KIP-966. If each node
-/// used its own file, leader and controller could have different values. The leader could then advance the high
-/// watermark while the controller still considers a replica eligible. That replica could become leader without records
-/// that consumers have seen.
+/// used the value from its own properties file, leader and controller could have different values. The leader could
+/// then advance the high watermark while the controller still considers a replica eligible. That replica could become
+/// leader without records that consumers have seen.
 ///
 /// # Errors
-/// An empty cluster id.
+/// INVALID_REQUEST if the cluster id is empty.
 pub fn bootstrap(
     image: &MetadataImage,
     request: &BootstrapRequest,

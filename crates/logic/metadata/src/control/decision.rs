@@ -1,4 +1,5 @@
-//! The result of a decision, and its inputs besides the image and the request.
+//! The result of a controller's decision, and the context that a decision needs besides the metadata image and the
+//! request.
 
 use std::fmt;
 
@@ -10,10 +11,11 @@ use crate::control::topics::mutation_quota::{MutationAccount, MutationMeter, Quo
 use crate::image::MetadataImage;
 use crate::proto::MetadataRecord;
 
-/// The records and the response for a request. Nothing has changed yet.
+/// The records and the response for a request. The records aren't committed or applied yet.
 ///
-/// The response may only be sent after the records are committed. Any prefix of the records leaves a valid image. So a
-/// broker loses its leaderships before it is fenced or replaced, and gets new ones only after it is unfenced.
+/// The response may only be sent after the records are committed. Any prefix of the records must leave a valid metadata
+/// image. For that reason, a broker loses its leaderships before it is fenced or replaced, and gets new ones only after
+/// it is unfenced.
 #[must_use]
 #[derive(Debug, Clone, PartialEq)]
 pub struct Decision<R> {
@@ -45,7 +47,7 @@ impl<R> Decision<R> {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{code}: {message}")]
 pub struct ApiError {
-    /// Kafka's code.
+    /// Kafka's error code.
     pub code: ErrorCode,
     /// The message.
     pub message: String,
@@ -71,7 +73,7 @@ pub struct ControlDefaults {
     pub min_insync_replicas: usize,
     /// `unclean.leader.election.enable`.
     pub unclean_leader_election_enable: bool,
-    /// The highest average number of replicas on each broker. Requests that exceed it are refused.
+    /// The limit for the average number of replicas per broker. Requests that would exceed it are refused.
     pub max_replicas_per_broker: usize,
 }
 

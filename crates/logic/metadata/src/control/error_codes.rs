@@ -1,4 +1,4 @@
-//! Kafka's codes for the errors of all decisions.
+//! Maps the errors of the controller's decisions to Kafka's error codes.
 //!
 //! Each match is exhaustive, so that a new error can't be answered with a wrong code.
 
@@ -20,7 +20,7 @@ use crate::control::topics::placement::PlacementError;
 use crate::control::topics::topic_rules::BudgetError;
 
 impl AlterConfigsError {
-    /// Kafka's code.
+    /// Kafka's error code for this error.
     #[must_use]
     pub fn code(&self) -> ErrorCode {
         match self {
@@ -33,7 +33,7 @@ impl AlterConfigsError {
 }
 
 impl AlterPartitionError {
-    /// Kafka's code.
+    /// Kafka's error code for this error.
     #[must_use]
     pub fn code(&self) -> ErrorCode {
         match self {
@@ -50,7 +50,7 @@ impl AlterPartitionError {
 }
 
 impl ReassignmentError {
-    /// Kafka's code.
+    /// Kafka's error code for this error.
     #[must_use]
     pub fn code(self) -> ErrorCode {
         match self {
@@ -71,7 +71,7 @@ impl From<AssignmentError> for ApiError {
 }
 
 impl CreatePartitionsError {
-    /// Kafka's code.
+    /// Kafka's error code for this error.
     #[must_use]
     pub fn code(&self) -> ErrorCode {
         match self {
@@ -88,7 +88,7 @@ impl CreatePartitionsError {
 }
 
 impl CreateTopicError {
-    /// Kafka's code.
+    /// Kafka's error code for this error.
     #[must_use]
     pub fn code(&self) -> ErrorCode {
         match self {
@@ -119,7 +119,7 @@ impl From<BrokerEpochError> for ApiError {
 }
 
 impl DeleteTopicError {
-    /// Kafka's code.
+    /// Kafka's error code for this error.
     #[must_use]
     pub fn code(self) -> ErrorCode {
         match self {
@@ -132,7 +132,7 @@ impl DeleteTopicError {
 }
 
 impl ElectLeadersError {
-    /// Kafka's code.
+    /// Kafka's error code for this error.
     #[must_use]
     pub fn code(self) -> ErrorCode {
         match self {

@@ -1,8 +1,8 @@
-//! The decisions of the active controller, each in its own file. They don't change the image.
+//! The decisions of the active controller, each in its own file. A decision never changes the metadata image directly.
 //!
 //! A decision reads the image (with the records of the batch so far), the request and the context. It returns records
-//! and a response. The writer combines many decisions into one batch ([`decide_batch`]) and commits it. All nodes replay
-//! the records, and then the writer sends the responses.
+//! and a response. The controller's metadata writer combines many decisions into one batch ([`decide_batch`]) and
+//! commits it. All nodes replay the records, and then the writer sends the responses.
 
 mod allocate_producer_ids;
 mod batch;

@@ -1,4 +1,4 @@
-//! Finishes an upgrade: raises the cluster's level if every node supports the new one (LEVEL-2).
+//! Finishes an upgrade: raises the cluster's format level if every node supports the new one (LEVEL-2).
 
 use crate::image::MetadataImage;
 use crate::levels::{Level, Release};
@@ -30,7 +30,7 @@ pub(super) fn raise_level(
             Some(_) => {}
         }
     }
-    // A fenced broker counts, because it may come back.
+    // Fenced brokers are checked, too, because they may come back.
     for broker in image.brokers() {
         let release = Release::from_features(&broker.features);
         if release.newest < level {

@@ -85,7 +85,7 @@ requests! {
 /// Decides one request of any kind.
 ///
 /// # Errors
-/// The whole request is refused.
+/// The request type is unknown, or its decision refuses the request as a whole.
 pub fn decide_one(
     image: &MetadataImage,
     request: &ControlRequest,

@@ -1,4 +1,5 @@
-//! Changes the levels of Kafka's features (KIP-584), and that of the cluster. A request succeeds or fails as a whole.
+//! Changes the levels of Kafka's features (KIP-584), and Klamm's own format level. A request succeeds or fails as a
+//! whole.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +12,7 @@ use crate::image::MetadataImage;
 use crate::levels::LEVEL_FEATURE;
 use crate::proto::{FeatureLevel, FeatureUpdate, UpdateFeaturesRequest, UpdateFeaturesResponse, UpgradeType};
 
-/// Decides on new levels. With `validate_only` there are no records, but the same response.
+/// Handles UpdateFeatures. With `validate_only`, the response is the same, but no records are produced.
 ///
 /// # Errors
 /// `INVALID_UPDATE_VERSION` for the first invalid update.

@@ -51,7 +51,7 @@ pub struct BrokerListener {
 pub struct BrokerRegistration {
     /// The broker.
     pub id: BrokerId,
-    /// The metadata offset at which this incarnation was registered.
+    /// The broker epoch: the offset in the metadata log at which the broker's current process registered.
     pub epoch: BrokerEpoch,
     /// The id of the broker's process. Each start has a new one.
     pub incarnation_id: Uuid,
@@ -59,21 +59,21 @@ pub struct BrokerRegistration {
     pub listeners: Vec<BrokerListener>,
     /// `broker.rack`.
     pub rack: Option<String>,
-    /// Its log directories.
+    /// The ids of the broker's log directories.
     pub directories: Vec<DirectoryId>,
     /// Whether the broker has no session, or hasn't caught up with the metadata. A fenced broker can't lead or join an
     /// ISR.
     pub fenced: bool,
-    /// Whether the broker moves its leaderships to other brokers before it stops.
+    /// Whether the broker is handing its partitions' leadership to other brokers before it stops.
     pub in_controlled_shutdown: bool,
-    /// The features that it supports.
+    /// The features that the broker supports.
     pub features: Vec<proto::SupportedFeature>,
     /// Replicas in offline log directories. They can't lead or join an ISR.
     pub offline_replicas: BTreeSet<TopicIdPartition>,
     /// Replicas in full log directories. They can be read, but accept no records until there is room again.
     pub full_replicas: BTreeSet<TopicIdPartition>,
-    /// Whether its inter-broker address refuses connections. Such a broker only leads partitions that no other replica
-    /// can lead (META-10).
+    /// Whether the broker's inter-broker address refuses connections. Such a broker only leads partitions that no other
+    /// replica can lead (META-10).
     pub unreachable: bool,
 }
 
@@ -95,7 +95,7 @@ impl BrokerRegistration {
     /// Parses the record of a registration.
     ///
     /// # Errors
-    /// An id without 16 bytes, or a listener with an invalid port or protocol.
+    /// An id isn't 16 bytes long, or a listener has an invalid port or protocol.
     pub fn from_record(record: &proto::RegisterBroker) -> Result<Self, ReplayError> {
         let listeners = record
             .listeners
@@ -141,7 +141,7 @@ impl BrokerRegistration {
     /// Applies a committed change.
     ///
     /// # Errors
-    /// An id without 16 bytes. Nothing has changed then.
+    /// An id in the record isn't 16 bytes long. The registration stays unchanged.
     pub(super) fn apply(&mut self, change: &proto::BrokerChange) -> Result<(), ReplayError> {
         let offline = replicas_from(&change.offline_replicas)?;
         let full = replicas_from(&change.full_replicas)?;

@@ -16,7 +16,7 @@ pub enum ConfigResource {
     Topic(TopicName),
     /// One broker.
     Broker(BrokerId),
-    /// All brokers without a value of their own.
+    /// The cluster-wide defaults, which apply to every broker that doesn't override them.
     DefaultBroker,
     /// A consumer or share group.
     Group(String),
@@ -25,7 +25,7 @@ pub enum ConfigResource {
 }
 
 impl ConfigResource {
-    /// Converts Kafka's type and name; `None` for an unknown type or an invalid broker id.
+    /// Converts Kafka's resource type and name. Returns `None` for an unknown type or an invalid broker id.
     #[must_use]
     pub fn from_wire(resource_type: ConfigResourceType, name: &str) -> Option<Self> {
         match resource_type {

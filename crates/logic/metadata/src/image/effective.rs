@@ -1,7 +1,7 @@
-//! The effective values of the topic settings that decisions need.
+//! The effective values of the topic settings that the controller's decisions depend on.
 //!
-//! The topic's own value comes first, then the dynamic default of all brokers, then the static default of the caller.
-//! The dynamic value of a single broker doesn't count, because a decision can't depend on which broker leads.
+//! The topic's own value takes precedence, then the cluster-wide dynamic default, then the caller's static default. A
+//! single broker's dynamic value is ignored, because a decision must not depend on which broker is the leader.
 
 use types::TopicName;
 
@@ -15,7 +15,7 @@ const UNCLEAN_LEADER_ELECTION: &str = "unclean.leader.election.enable";
 impl MetadataImage {
     /// The topic's `min.insync.replicas`. `static_default` is the node's own value.
     ///
-    /// It can be higher than the number of replicas. As in Kafka, callers use the smaller of both.
+    /// The result can exceed the number of replicas. As in Kafka, callers then use the number of replicas.
     #[must_use]
     pub fn min_insync_replicas(&self, topic: &TopicName, static_default: usize) -> usize {
         self.effective(topic, MIN_INSYNC_REPLICAS)

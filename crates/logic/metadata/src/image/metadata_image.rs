@@ -65,7 +65,7 @@ impl MetadataImage {
     /// false although nothing differs, but never true if something does.
     #[must_use]
     pub fn has_same_topics(&self, other: &Self) -> bool {
-        // Partitions are never removed without their topic.
+        // A topic never loses partitions, so the same topics with the same total count have the same partitions.
         self.names.ptr_eq(&other.names) && self.partition_count == other.partition_count
     }
 
@@ -126,8 +126,9 @@ impl MetadataImage {
         self.brokers.values().any(|broker| !broker.full_replicas.is_empty())
     }
 
-    /// Whether a full log directory keeps the replica from joining the ISR. False for a current member. Also false if
-    /// all members are full, because the partition then gets no new records (META-11).
+    /// Whether a full log directory keeps the replica from joining the ISR. Returns false if the replica is already a
+    /// member. Also returns false if all members' directories are full, because the partition then gets no new records
+    /// (META-11).
     #[must_use]
     pub fn is_too_full_to_join(&self, id: TopicIdPartition, broker: BrokerId) -> bool {
         let takes_writes = |partition: &Arc<PartitionRegistration>| {
@@ -137,7 +138,7 @@ impl MetadataImage {
     }
 
     /// The broker epoch with which a leader can propose the replica for the ISR (KIP-841). `None` if the broker isn't
-    /// active, the replica's log directory is offline, or the replica has no room to join.
+    /// active, or the replica's log directory is offline or too full for it to join.
     #[must_use]
     pub fn eligible_for_isr(&self, id: TopicIdPartition, broker: BrokerId) -> Option<BrokerEpoch> {
         let registration = self.brokers.get(&broker)?;
@@ -146,8 +147,8 @@ impl MetadataImage {
         is_eligible.then_some(registration.epoch)
     }
 
-    /// Whether all replicas of the broker are in full log directories. This is an estimate, because removed replicas
-    /// count until the broker reports them.
+    /// Whether all replicas of the broker are in full log directories. This is an estimate, because a removed replica
+    /// stays marked as full until the broker's next report.
     #[must_use]
     pub fn is_broker_full(&self, id: BrokerId) -> bool {
         let replicas = self.replicas_of.get(&id).map_or(0, OrdSet::len);
@@ -252,7 +253,7 @@ impl MetadataImage {
         self.config(&ConfigResource::Topic(name.clone()))
     }
 
-    /// The dynamic configuration of one broker, or with `None` of all brokers.
+    /// The dynamic configuration of one broker. With `None`, returns the cluster-wide defaults.
     #[must_use]
     pub fn broker_config(&self, broker: Option<BrokerId>) -> &ConfigMap {
         self.config(&broker.map_or(ConfigResource::DefaultBroker, ConfigResource::Broker))

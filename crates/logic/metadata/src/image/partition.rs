@@ -1,7 +1,7 @@
 //! The committed state of a partition: replicas, ISR, ELR, leader and epochs.
 //!
-//! META-2: every change raises `partition_epoch` by one, and every new leadership raises `leader_epoch` by one. Replay
-//! refuses all other changes, so a decision on an older state never applies.
+//! META-2: every change raises `partition_epoch` by one, and every leader change raises `leader_epoch` by one. Replay
+//! refuses a record with any other epochs, so a decision that was based on an outdated state is never applied.
 
 use types::{BrokerId, LeaderEpoch, PartitionEpoch, TopicIdPartition};
 
@@ -39,18 +39,18 @@ pub struct PartitionRegistration {
     pub adding: Vec<BrokerId>,
     /// Replicas that a reassignment removes when the added ones are in sync.
     pub removing: Vec<BrokerId>,
-    /// Whether the leader has recovered.
+    /// Whether the leader has recovered from an unclean election.
     pub recovery: LeaderRecovery,
 }
 
 impl PartitionRegistration {
-    /// Whether the partition hasn't changed since its creation. The restart of a replica's broker is a change, too.
+    /// Whether the partition hasn't changed since its creation. A restart of any replica's broker counts as a change.
     #[must_use]
     pub fn is_new(&self) -> bool {
         self.leader_epoch == LeaderEpoch(0) && self.partition_epoch == PartitionEpoch(0)
     }
 
-    /// A new partition, led by the first of its ISR.
+    /// A new partition. The first ISR member is its leader.
     #[must_use]
     pub fn new(replicas: Vec<BrokerId>, isr: Vec<BrokerId>) -> Self {
         Self {
@@ -131,7 +131,8 @@ impl PartitionRegistration {
     /// Applies a change.
     ///
     /// # Errors
-    /// The epochs don't follow the current ones, or the new leader isn't a replica. Nothing has changed then.
+    /// The record's epochs don't follow the current ones, or the new leader isn't a replica. The partition stays
+    /// unchanged.
     pub(crate) fn apply(&mut self, change: &proto::PartitionChange) -> Result<(), ReplayError> {
         if self.partition_epoch.next() != PartitionEpoch(change.partition_epoch) {
             return Err(ReplayError::PartitionEpoch {

@@ -13,7 +13,7 @@ pub const CLIENT_ID: &str = "client-id";
 /// The entity type for IP addresses.
 pub const IP: &str = "ip";
 
-/// The name in an entity.
+/// The user, client id or IP address that a quota entity names.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum EntityName {
     /// All users, clients or addresses without a quota of their own.
@@ -22,7 +22,7 @@ pub enum EntityName {
     Named(String),
 }
 
-/// The entity of a quota. It has at least one type, and `ip` can't be combined with another.
+/// The clients that a quota applies to. At least one field is set, and `ip` can't be combined with the others.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct QuotaEntity {
     /// The user.
@@ -55,7 +55,8 @@ impl QuotaValue {
 pub type QuotaMap = BTreeMap<String, QuotaValue>;
 
 impl QuotaEntity {
-    /// Converts the parts of an entity; `None` for no part, a duplicate one, or an unknown type.
+    /// Builds an entity from its parts. Returns `None` if there are no parts, or if a part's type is repeated or
+    /// unknown.
     #[must_use]
     pub fn from_parts(parts: &[QuotaEntityPart]) -> Option<Self> {
         let mut entity = Self::default();
@@ -74,7 +75,7 @@ impl QuotaEntity {
         (!parts.is_empty()).then_some(entity)
     }
 
-    /// The type and name of each part. `None` is the name of the default.
+    /// The type and name of each part. A name of `None` stands for the default entity of that type.
     pub fn parts(&self) -> impl Iterator<Item = (&'static str, Option<&str>)> {
         let parts = [(USER, &self.user), (CLIENT_ID, &self.client_id), (IP, &self.ip)];
         parts.into_iter().filter_map(|(kind, name)| {

@@ -1,7 +1,7 @@
 //! Replay is the only way to change an image.
 //!
-//! Committed records always apply. If one doesn't, the images of the nodes would differ, so the shell must stop. A
-//! record that fails changes nothing.
+//! Every committed record must apply. If one fails, the node must stop, because its image would differ from those of
+//! other nodes. A record that fails leaves the image unchanged.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ impl MetadataImage {
     /// Applies the next record of the log.
     ///
     /// # Errors
-    /// The record doesn't fit the image, which is a broken invariant. Nothing has changed then.
+    /// The record is inconsistent with the image, which means that an invariant is broken. The image stays unchanged.
     pub fn replay(&mut self, record: &MetadataRecord) -> Result<(), ReplayError> {
         self.apply(record)?;
         self.offset = MetadataOffset(self.offset.0.saturating_add(1));
@@ -172,7 +172,7 @@ impl MetadataImage {
             .get_mut(&topic_id)
             .ok_or(ReplayError::UnknownTopic(topic_id))?;
         let at = usize::try_from(record.index).map_err(|_| ReplayError::UnknownPartition(id))?;
-        // The change is made on a copy, so that a refused record leaves the partition unchanged and shared.
+        // Change a copy, so that the image keeps the original partition if the record is refused.
         let mut changed = topic
             .partitions
             .get(at)
@@ -256,7 +256,7 @@ impl MetadataImage {
 
     fn apply_feature_level(&mut self, record: &proto::FeatureLevel) -> Result<(), ReplayError> {
         let level = u16::try_from(record.level).map_err(|_| ReplayError::InvalidFeatureLevel(record.level))?;
-        // Level 0 is stored, too. It means disabled, while a feature without a stored level has its default.
+        // Store level 0, too. It disables the feature, whereas a feature without a stored level uses its default.
         self.features.insert(record.name.clone(), level);
         Ok(())
     }

@@ -1,8 +1,8 @@
 //! Which records and fields may be written at which level.
 //!
-//! An older node stops at an unknown record. It drops an unknown field silently, and its image then differs. So new
-//! records and fields are written only from their level on. `schema_tests` checks this function against the levels in
-//! the `.proto` file.
+//! A node of an older release stops when it reads an unknown record. It silently drops an unknown field, so its image
+//! would differ from the others. New records and fields are therefore written only once the cluster has reached their
+//! level. `schema_tests` checks `allowed_at` against the levels in the `.proto` file.
 
 use crate::levels::Level;
 use crate::proto::MetadataRecord;
@@ -16,7 +16,8 @@ impl MetadataRecord {
     }
 }
 
-/// The lowest level for a record. For a field of a later level, add a match arm that checks whether the field is set.
+/// The lowest level at which this record may be written. When you add a field in a later level, add a match arm that
+/// checks whether the field is set.
 fn since(record: &Record) -> Level {
     match record {
         Record::ClusterLevel(_) => Level(2),

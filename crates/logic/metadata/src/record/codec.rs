@@ -12,8 +12,8 @@ use crate::proto::{MetadataBatch, MetadataRecord};
 /// The size at which batches are split: 1 MiB of encoded records.
 pub const MAX_BATCH_BYTES: usize = 1 << 20;
 
-/// The largest size of a batch. Records that can't be split may exceed [`MAX_BATCH_BYTES`]. A larger batch is refused
-/// before it is decoded.
+/// The hard limit for a batch, which is checked before decoding. It is above [`MAX_BATCH_BYTES`], because a single
+/// record can't be split and may exceed that size.
 pub const MAX_ENTRY_BYTES: usize = 4 * MAX_BATCH_BYTES;
 
 /// Why a batch can't be decoded.
@@ -56,11 +56,11 @@ pub fn decode_batch(bytes: Bytes) -> Result<MetadataBatch, DecodeError> {
 #[must_use]
 pub fn encoded_len(record: &MetadataRecord) -> usize {
     let len = record.encoded_len();
-    // The tag of the field, and its length as a varint.
+    // One byte for the protobuf tag, then the length as a varint, then the record.
     1 + prost::length_delimiter_len(len) + len
 }
 
-/// Splits records into runs of at most `max_bytes`, encoded. A larger record is a run of its own.
+/// Splits records into runs of at most `max_bytes` encoded bytes. A record above that size gets a run of its own.
 ///
 /// The runs can be committed one by one, because any prefix of a decision's records leaves a valid image.
 #[must_use]

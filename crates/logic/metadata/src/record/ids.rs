@@ -6,16 +6,16 @@ use types::{PartitionIndex, TopicId, TopicIdPartition, Uuid};
 use super::ReplayError;
 use crate::proto;
 
-/// The name of the metadata log in Kafka's protocol. No topic may have it.
+/// The name of the metadata log in Kafka's protocol. No topic may have this name.
 pub const CLUSTER_METADATA_TOPIC: &str = "__cluster_metadata";
 
-/// The 16 bytes of a UUID, as in records.
+/// Converts a UUID to the 16 bytes that records store.
 #[must_use]
 pub fn uuid_bytes(id: Uuid) -> Bytes {
     Bytes::copy_from_slice(id.as_bytes())
 }
 
-/// Converts the bytes of a UUID.
+/// Reads a UUID from the bytes in a record.
 ///
 /// # Errors
 /// There aren't exactly 16 bytes.
@@ -23,7 +23,7 @@ pub fn uuid_from(bytes: &[u8]) -> Result<Uuid, ReplayError> {
     Uuid::from_slice(bytes).map_err(|_| ReplayError::InvalidUuid(bytes.len()))
 }
 
-/// Converts the two fields with which a record names a partition.
+/// Builds a `TopicIdPartition` from a record's topic id and partition index.
 pub(crate) fn partition_from(topic_id: &[u8], index: i32) -> Result<TopicIdPartition, ReplayError> {
     Ok(TopicIdPartition {
         topic_id: TopicId(uuid_from(topic_id)?),

@@ -3,7 +3,8 @@
 use thiserror::Error;
 use types::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicId, TopicIdPartition};
 
-/// A record that can't be applied to the metadata image. Committed records always apply, so the node must stop.
+/// A record that can't be applied to the metadata image. Every committed record must apply, so this error stops the
+/// node.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ReplayError {
     /// A record without content. It is damaged, or its kind is from a newer version.
@@ -81,7 +82,7 @@ pub enum ReplayError {
         /// The next id in the record.
         record: i64,
     },
-    /// A quota entity without a type, with a duplicate one, or with an unknown one.
+    /// A quota entity has no parts, or a part's type is repeated or unknown.
     #[error("invalid quota entity")]
     InvalidQuotaEntity,
     /// An ACL with an unknown code.
@@ -93,7 +94,7 @@ pub enum ReplayError {
     /// A feature level out of Kafka's range.
     #[error("feature level {0} is out of range")]
     InvalidFeatureLevel(i32),
-    /// The cluster's level is one of a later release.
+    /// The record raises the cluster to a level that only a later release supports.
     #[error(transparent)]
     Level(#[from] crate::levels::LevelMismatch),
 }

@@ -59,13 +59,14 @@ pub enum SequenceError {
         /// The newest producer epoch in the log.
         current: ProducerEpoch,
     },
-    /// A batch without a transaction, while the producer's transaction is open. `INVALID_TXN_STATE`.
+    /// A non-transactional batch arrived while the producer's transaction is open. `INVALID_TXN_STATE`.
     #[error("expected transactional write from producer {producer_id}")]
     InvalidTxnState {
         /// The producer.
         producer_id: ProducerId,
     },
-    /// The batch's transaction has ended, or one of an older producer epoch is still open. `INVALID_TXN_STATE`.
+    /// The batch's transaction has ended, or a transaction of an older producer epoch is still open.
+    /// `INVALID_TXN_STATE`.
     #[error("the batch of producer {producer_id} is not part of an ongoing transaction")]
     NotInTransaction {
         /// The producer.
@@ -93,11 +94,11 @@ pub enum SequenceError {
 const NOTHING_YET: i32 = -1;
 
 impl ProducerStates {
-    /// Checks a data batch before it is appended. A batch without a sequence comes from a group coordinator, and only its epoch is
-    /// checked. For markers see [`ProducerStates::check_marker`].
+    /// Checks a data batch before it is appended. A batch without a sequence comes from a group coordinator, and only
+    /// its epoch is checked. For markers see [`ProducerStates::check_marker`].
     ///
-    /// `_now` has no influence. As in Kafka, a producer is known until [`ProducerStates::expire`] removes it. So a clock that jumps
-    /// can't turn a retry into a second append.
+    /// `_now` is unused on purpose. As in Kafka, a producer stays known until [`ProducerStates::expire`] removes it. So
+    /// a clock jump can't cause a retried batch to be appended twice.
     ///
     /// # Errors
     /// See [`SequenceError`].
@@ -142,11 +143,12 @@ impl ProducerStates {
         Ok(SequenceCheck::Append)
     }
 
-    /// Checks a transaction marker before it is appended. `transaction_version` is the coordinator's. With versions 0 and 1 a marker
-    /// has the transaction's epoch, with version 2 the next one. A repeated marker is appended again and changes nothing.
+    /// Checks a transaction marker before it is appended. `transaction_version` is the version that the coordinator
+    /// used. With versions 0 and 1, the marker has the transaction's producer epoch. With version 2, it has the next
+    /// epoch. A repeated marker is appended again and changes nothing.
     ///
     /// # Errors
-    /// An old producer epoch, or a fenced coordinator.
+    /// The marker has an outdated producer epoch, or comes from a fenced coordinator.
     pub fn check_marker(
         &self,
         header: &BatchHeader,
@@ -165,7 +167,8 @@ impl ProducerStates {
             && same_epoch
             && entry.current_txn_first_offset.is_some()
         {
-            // The marker belongs to the previous transaction, and would end the current one.
+            // With version 2, a marker has a higher epoch than its transaction. So this marker belongs to the previous
+            // transaction, and must not end the current one.
             return Err(invalid_epoch(entry, header.producer_epoch));
         }
         if marker.coordinator_epoch < entry.coordinator_epoch {

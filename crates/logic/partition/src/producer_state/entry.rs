@@ -3,8 +3,8 @@
 use records::{BatchHeader, NO_SEQUENCE, NO_TIMESTAMP};
 use types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
 
-/// Batches kept per producer. Idempotent clients have at most five in flight (`max.in.flight.requests.per.connection`), so a retry
-/// is always for one of them.
+/// Batches kept per producer. Idempotent clients have at most five in flight (`max.in.flight.requests.per.connection`),
+/// so a retry is always for one of them.
 pub const BATCHES_RETAINED: usize = 5;
 
 /// An appended batch of a producer.
@@ -61,7 +61,7 @@ impl BatchMetadata {
         if self.last_sequence < 0 {
             return NO_SEQUENCE;
         }
-        // After i32::MAX comes 0, so this is the difference modulo 2^31.
+        // Sequences wrap from `i32::MAX` to 0, so subtract modulo 2^31.
         ((i64::from(self.last_sequence) - i64::from(self.offset_delta)) & i64::from(i32::MAX)) as i32
     }
 

@@ -7,9 +7,10 @@
 //! ```
 //! -1 stands for none.
 //!
-//! Kafka writes one entry per producer, with its last batch. After a restart, it refuses the retries of up to four earlier batches as
-//! out of order. Klamm writes an entry for each kept batch of a producer, oldest first. Kafka reads such a file, too: the last entry of
-//! a producer replaces the others, and is the one that Kafka would have written.
+//! Kafka writes one entry per producer, with its last batch. So after a restart, Kafka refuses retries of up to four
+//! earlier batches as out of order. Klamm writes an entry for each retained batch of a producer, oldest first. Kafka
+//! can still read such a file. It keeps only each producer's last entry, which is the one that Kafka would have
+//! written.
 
 use records::NO_SEQUENCE;
 use thiserror::Error;
@@ -23,7 +24,8 @@ const COUNT_AT: usize = 6;
 const ENTRIES_AT: usize = 10;
 const ENTRY_BYTES: usize = 46;
 
-/// The reason for refusing a snapshot file. The caller deletes the file. It then loads an older one, or replays the whole log.
+/// The reason for refusing a snapshot file. The caller deletes the file. It then loads an older one, or replays the
+/// whole log.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum SnapshotError {
     /// The length doesn't match the number of entries.

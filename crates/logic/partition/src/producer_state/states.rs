@@ -7,9 +7,9 @@ use types::{Offset, ProducerId, TimestampMs};
 
 use super::{BatchMetadata, ProducerEntry};
 
-/// Default for the maximum number of producers per partition, which take about 20 MB. Clients that create a producer for every message
-/// would otherwise fill the broker's memory. Above the limit, the producer that has been idle for longest is removed. It can still
-/// write, but a retry of its last batches is appended again.
+/// The default limit on producers per partition. That many take about 20 MB. Without a limit, clients that create a
+/// producer for every message would fill the broker's memory. Above the limit, the producer that has been idle for
+/// longest is removed. It can still write, but a retry of one of its last batches would be appended twice.
 pub const MAX_PRODUCERS: usize = 100_000;
 
 /// A transaction that a marker has ended, for the transaction index and the last stable offset.
@@ -28,8 +28,8 @@ pub struct CompletedTransaction {
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Known {
     entry: ProducerEntry,
-    /// The time of the producer's last batch by this replica's clock, from which its expiration counts. Kafka uses the record
-    /// timestamps instead, so a producer that copies old records expires while it writes.
+    /// When the producer last wrote a batch, by this replica's clock. Expiration counts from this time. Kafka uses the
+    /// record timestamps instead, so in Kafka a producer that copies old records can expire while it is writing.
     seen: TimestampMs,
 }
 
@@ -37,7 +37,8 @@ struct Known {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProducerStates {
     producers: BTreeMap<ProducerId, Known>,
-    /// Producers without an open transaction, by the time of their last batch. The first one expires or is removed first.
+    /// Producers without an open transaction, by the time of their last batch. The first one expires or is removed
+    /// first.
     idle: BTreeSet<(TimestampMs, ProducerId)>,
     /// Open transactions, by first offset.
     open: BTreeMap<Offset, ProducerId>,
@@ -94,9 +95,9 @@ impl ProducerStates {
         self.producers.is_empty()
     }
 
-    /// First offset of the earliest open transaction. The last stable offset doesn't pass it. Transactions whose
-    /// markers are above the high watermark also hold it back. [`ProducerStates::on_marker`] returns these, and the
-    /// caller keeps them.
+    /// First offset of the earliest open transaction. The last stable offset can't advance beyond it. Ended
+    /// transactions whose markers are above the high watermark also hold the last stable offset back.
+    /// [`ProducerStates::on_marker`] returns those, and the caller tracks them.
     #[must_use]
     pub fn first_undecided_offset(&self) -> Option<Offset> {
         self.open.first_key_value().map(|(&offset, _)| offset)
@@ -109,8 +110,8 @@ impl ProducerStates {
         Some((*first_offset, self.producers.get(producer_id)?.seen))
     }
 
-    /// First offset of the earliest open transaction of another producer than `producer_id`. The transaction index needs it as the last
-    /// stable offset at a marker.
+    /// First offset of the earliest open transaction of any producer except `producer_id`. The transaction index needs
+    /// it to record the last stable offset after that producer's marker.
     #[must_use]
     pub fn first_undecided_offset_of_others(&self, producer_id: ProducerId) -> Option<Offset> {
         self.open
@@ -119,8 +120,9 @@ impl ProducerStates {
             .map(|(&offset, _)| offset)
     }
 
-    /// Updates the state with a data batch in the log. `header` has the offsets that the leader assigned. Control batches and batches
-    /// without a producer id change nothing. `now` is the time by this replica's clock, also during recovery.
+    /// Updates the state with a data batch in the log. `header` has the offsets that the leader assigned. Control
+    /// batches and batches without a producer id change nothing. `now` is the time by this replica's clock, also during
+    /// recovery.
     pub fn on_append(&mut self, header: &BatchHeader, now: TimestampMs) {
         if !header.has_producer_id() || header.is_control() {
             return;
@@ -140,8 +142,8 @@ impl ProducerStates {
         });
     }
 
-    /// Updates the state with a transaction marker in the log. Returns the transaction that it has ended, or `None` if the transaction
-    /// has no records in this partition.
+    /// Updates the state with a transaction marker in the log. Returns the transaction that it has ended, or `None` if
+    /// the transaction has no records in this partition.
     pub fn on_marker(
         &mut self,
         header: &BatchHeader,
@@ -169,15 +171,15 @@ impl ProducerStates {
         })
     }
 
-    /// Whether the state of an unknown producer may have been removed (PID-5). Producer ids increase. So an id that was allocated after
-    /// the last removal belongs to a producer that hasn't written to this partition.
+    /// Whether the state of an unknown producer may have been removed (PID-5). Producer ids increase. So an id that was
+    /// allocated after the last removal belongs to a producer that hasn't written to this partition.
     #[must_use]
     pub fn may_have_forgotten(&self, producer_id: ProducerId) -> bool {
         producer_id < self.forgotten_below
     }
 
-    /// Notes that producers with ids below `next` may have written to this partition without being known here. That is the case after a
-    /// restart, and if this replica's log doesn't start at the partition's first record.
+    /// Records that unknown producers with ids below `next` may have written to this partition before. That is possible
+    /// after a restart, or if this replica's log doesn't start at the partition's first record.
     pub fn may_have_forgotten_below(&mut self, next: ProducerId) {
         self.forgotten_below = self.forgotten_below.max(next);
     }
@@ -189,8 +191,8 @@ impl ProducerStates {
         self.open.clear();
     }
 
-    /// Adds the entries of a snapshot, and replaces those of the same producers. Their expiration counts from `now`, so that no producer
-    /// expires because the broker was down.
+    /// Adds the entries of a snapshot, and replaces those of the same producers. Their expiration counts from `now`, so
+    /// that no producer expires because the broker was down.
     pub fn load(&mut self, entries: Vec<ProducerEntry>, now: TimestampMs) {
         for loaded in entries {
             if loaded.producer_id.0 >= 0 {
@@ -199,8 +201,8 @@ impl ProducerStates {
         }
     }
 
-    /// Removes producers without a batch for `expiration_ms` (`producer.id.expiration.ms`), except those with an open transaction.
-    /// Returns their number.
+    /// Removes producers that have written nothing for `expiration_ms` (`producer.id.expiration.ms`), except those with
+    /// an open transaction. Returns how many were removed.
     pub fn expire(&mut self, now: TimestampMs, expiration_ms: i64) -> usize {
         let mut expired = 0;
         while let Some(&(seen, producer_id)) = self.idle.first() {

@@ -21,7 +21,7 @@ pub struct ScramClient {
 #[derive(Debug)]
 pub struct ExpectedSignature(Secret);
 
-/// A client's password. It remembers its last salted form, so that many connections need only one slow derivation.
+/// A client's password. It caches the last salted password, so that many connections need only one slow key derivation.
 pub struct ScramPassword {
     password: Secret,
     salted_with: Option<(ScramMechanism, Vec<u8>, u32)>,
@@ -56,7 +56,8 @@ impl fmt::Debug for ScramPassword {
 }
 
 impl ScramClient {
-    /// Begins a login. With `is_token`, `user` is the id of a delegation token. `nonce` must be random, printable and without a comma.
+    /// Begins a login. With `is_token`, `user` is the id of a delegation token. `nonce` must be random, printable and
+    /// without a comma.
     #[must_use]
     pub fn new(mechanism: ScramMechanism, user: &str, is_token: bool, nonce: &str) -> Self {
         let extension = if is_token { ",tokenauth=true" } else { "" };
@@ -73,7 +74,8 @@ impl ScramClient {
         format!("{}{}", gs2::HEADER, self.bare)
     }
 
-    /// Answers the server's first message with the client's proof. A new salt makes this take some milliseconds.
+    /// Answers the server's first message with the client's proof. With a new salt, the key derivation takes a few
+    /// milliseconds.
     ///
     /// # Errors
     /// The message is malformed, or its number of iterations isn't allowed.

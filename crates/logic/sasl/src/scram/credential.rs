@@ -60,7 +60,7 @@ impl ScramMechanism {
         }
     }
 
-    /// The salted password. It is slow on purpose, and takes some milliseconds.
+    /// Derives the salted password with PBKDF2. This is slow on purpose, and takes a few milliseconds.
     #[must_use]
     pub fn salted_password(self, password: &Secret, salt: &[u8], iterations: u32) -> Vec<u8> {
         let password = password.expose().as_bytes();

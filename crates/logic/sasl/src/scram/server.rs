@@ -87,7 +87,7 @@ impl Challenge<'_> {
         let proof = Attributes::of(proof).bytes("p=")?;
         let mut attributes = Attributes::of(without_proof);
         attributes.text("c=")?;
-        // Only the end of the nonce is compared, because librdkafka before 2.6.1 puts its own nonce in front once more.
+        // Compare only the end of the nonce, because librdkafka before 2.6.1 prepends the client nonce a second time.
         if !attributes.text("r=")?.ends_with(&self.nonce) {
             return Err(SaslError::Malformed(
                 "the nonce doesn't match the one that the server sent",

@@ -49,7 +49,7 @@ impl Deliveries {
 
 impl ClientContext for Deliveries {
     fn log(&self, _level: RDKafkaLogLevel, _facility: &str, _message: &str) {
-        // Errors of the client are ignored, because each failed record gets a delivery report with its error.
+        // librdkafka's log lines are ignored, because each failed record gets a delivery report with its error.
     }
 
     fn error(&self, error: KafkaError, reason: &str) {
@@ -71,12 +71,12 @@ impl ProducerContext<NoCustomPartitioner> for Deliveries {
                         message.partition(),
                         message.offset()
                     );
-                    // A closed standard output must not stop the count.
+                    // Ignore write errors, so that counting continues if standard output is closed.
                     let _ = write_line(&line);
                 }
             }
             Err((error, _)) => {
-                // Only the first five errors are printed, because more equal lines don't help.
+                // Print only the first five errors, because later ones tend to repeat them.
                 if self.failed.fetch_add(1, Ordering::Relaxed) < 5 {
                     note(&format!("a record was not delivered: {error}"));
                 }

@@ -1,7 +1,7 @@
 //! Buffers consumed records for standard output, with the last offset of each partition.
 //!
-//! PRINT-1: an offset is stored, and so can be committed, only after the records before it were written. Otherwise a
-//! group would skip records that were lost with a closed pipe.
+//! PRINT-1: an offset is stored for the next commit only after the records before it were written to standard output.
+//! Otherwise the group would skip records that were lost when the pipe closed.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -34,7 +34,7 @@ impl Printed {
         &mut self.bytes
     }
 
-    /// Notes the offset of a record that was added to the buffer. Offsets are needed only in a group.
+    /// Counts a record that was added to the buffer. Its offset is remembered only if the consumer is in a group.
     pub fn add(&mut self, record: &BorrowedMessage<'_>, in_group: bool) {
         self.records += 1;
         if in_group {

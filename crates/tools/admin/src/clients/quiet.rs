@@ -7,7 +7,8 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 
 use super::unreachable_note::UnreachableNote;
 
-/// librdkafka requires a `group.id` even without a group. A consumer with this one never joins or commits.
+/// A placeholder `group.id`, because librdkafka requires one even without a group. A consumer with this id never joins
+/// the group or commits offsets.
 pub const NO_GROUP: &str = "klamm-consume-without-group";
 
 /// Whether ACLs deny access to the consumer's group. A consumer with [`NO_GROUP`] can get this error too, because

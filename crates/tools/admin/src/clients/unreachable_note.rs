@@ -1,4 +1,4 @@
-//! One message while librdkafka can't reach any broker.
+//! Tells the user, once, that librdkafka can't reach any broker.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

@@ -30,11 +30,11 @@ pub struct ConfigEntry {
     pub value: Option<String>,
     /// Kafka's name for the source of the value.
     pub source: &'static str,
-    /// Whether it can be set only in the broker's properties file.
+    /// Whether the configuration can be set only in the broker's properties file.
     pub read_only: bool,
     /// Whether brokers never return the value.
     pub sensitive: bool,
-    /// All values that are set for it, in order of precedence.
+    /// The configuration's values from all sources, in order of precedence.
     pub synonyms: Vec<ConfigSynonym>,
 }
 
@@ -94,7 +94,7 @@ fn source_name(code: i8) -> &'static str {
 /// many resources.
 pub async fn describe_each(brokers: &mut Brokers, resources: &[ConfigResource]) -> Result<Vec<Vec<ConfigEntry>>> {
     let mut described = BTreeMap::new();
-    // Configurations of one broker are known only to that broker, so they take a request of their own.
+    // Only a broker itself knows its own configuration, so each broker gets a separate request.
     for part in resources.chunk_by(|one, other| one.broker() == other.broker()) {
         for part in part.chunks(RESOURCES_AT_ONCE) {
             let asked = part.iter().map(|resource| {

@@ -67,13 +67,13 @@ impl ConfigResource {
         &self.name
     }
 
-    /// The broker that must get the request, because only that broker knows its properties file.
+    /// For a broker resource, the broker that must get the request. Only that broker knows its own properties file.
     pub fn broker(&self) -> Option<i32> {
         let is_broker = self.code == ResourceType::Broker.code();
         is_broker.then(|| self.name.parse().ok()).flatten()
     }
 
-    /// The name in error messages.
+    /// Describes the resource for error messages, as in `topic orders`.
     pub fn title(&self) -> String {
         let kinds = ResourceType::value_variants();
         let kind = kinds.iter().find(|kind| kind.code() == self.code);

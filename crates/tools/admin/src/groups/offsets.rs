@@ -42,13 +42,13 @@ pub fn topic_name(name: &str) -> TopicName {
 /// An offset that a group has committed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CommittedOffset {
-    /// The next record that the group reads.
+    /// The offset of the next record that the group reads.
     pub offset: i64,
-    /// The leader epoch of the last record before it, if the member committed one.
+    /// The leader epoch of the record before `offset`, if the member committed an epoch.
     pub leader_epoch: Option<i32>,
 }
 
-/// The group's committed offsets. Partitions without one are missing.
+/// The group's committed offsets. Partitions without a committed offset are left out.
 pub async fn committed_offsets(
     brokers: &mut Brokers,
     group: &str,
@@ -95,8 +95,8 @@ async fn fetch_offsets(
     Ok(committed)
 }
 
-/// Requests the leader of each partition. Call it after the group's coordinator has answered. If a coordinator died
-/// during that wait, its broker's partitions have new leaders, too.
+/// Requests the leader of each partition. Call this after the group's coordinator has answered. If the coordinator's
+/// broker died while the command waited, the partitions that it led also have new leaders by then.
 pub async fn current_leaders(brokers: &mut Brokers) -> Result<BTreeMap<TopicPartition, i32>> {
     retrying(brokers, async |brokers| Ok(leaders(&brokers.refresh(None).await?))).await
 }
@@ -116,7 +116,7 @@ pub fn leaders(metadata: &MetadataResponse) -> BTreeMap<TopicPartition, i32> {
 }
 
 /// The offset of each partition's first record at or after `timestamp`, which can also be [`EARLIEST`] or [`LATEST`].
-/// Partitions without a leader are missing.
+/// Partitions without a leader are left out.
 pub async fn offsets_at(
     brokers: &mut Brokers,
     leaders: &BTreeMap<TopicPartition, i32>,
@@ -158,8 +158,8 @@ pub async fn offsets_at(
     Ok(found)
 }
 
-/// The age of the record at `offset` in milliseconds, from the first timestamp of its batch. It is the time by which
-/// a group lags.
+/// The age of the record at `offset` in milliseconds, measured from the first timestamp of its batch. For a group's
+/// committed offset, this is the group's lag in time.
 pub async fn age_ms(brokers: &mut Brokers, leader: i32, place: &TopicPartition, offset: i64) -> Result<Option<u64>> {
     let partition = FetchPartition::default()
         .with_partition(place.1)

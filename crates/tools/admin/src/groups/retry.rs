@@ -29,7 +29,7 @@ pub async fn retrying<T>(brokers: &mut Brokers, mut attempt: impl AsyncFnMut(&mu
     }
 }
 
-/// Fails only if `code` is a retriable error. The caller reports all other codes itself.
+/// Returns an error only if `code` is retriable. The caller must handle all other error codes.
 pub fn ensure_coordinator_ready(what: &str, code: i16) -> Result<()> {
     refusal(what, code, None).filter(is_retriable).map_or(Ok(()), Err)
 }

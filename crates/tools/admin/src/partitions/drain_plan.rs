@@ -1,5 +1,5 @@
-//! Plans the new replicas when a broker is drained. Pure: it gets the state of the cluster and returns the new
-//! replicas.
+//! Plans where the replicas of a drained broker go. It does no I/O: it takes the cluster's state and returns the new
+//! replica lists.
 //!
 //! The new replica takes the old one's place in the replica list. So if the drained broker is the preferred leader,
 //! its successor becomes the preferred leader.

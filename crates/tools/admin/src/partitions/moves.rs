@@ -1,8 +1,9 @@
-//! Reassigns partitions and waits for the end. Only a few partitions move at a time, so that clients keep enough
-//! bandwidth.
+//! Reassigns partitions and waits until the reassignments finish. Only a few partitions move at a time, so that clients
+//! keep enough bandwidth.
 //!
-//! REASSIGN-1: a partition counts as moved only when new metadata shows it on its target. A reassignment also disappears
-//! from the list if it is cancelled or replaced, or if the topic is deleted.
+//! REASSIGN-1: a partition counts as moved only when fresh metadata shows its target replicas. Its absence from
+//! ListPartitionReassignments proves nothing: the reassignment may have been cancelled or replaced, or the topic
+//! deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -20,11 +21,10 @@ use crate::progress::Progress;
 
 /// The pause between two checks.
 const PAUSE: Duration = Duration::from_millis(200);
-/// After a reassignment has ended, metadata is requested again for up to this time, because a broker's metadata may be
-/// older than the controller's.
+/// How long to wait for metadata to show the target replicas after a reassignment has ended. A broker's metadata may
+/// lag behind the controller's.
 const SETTLED_WITHIN: Duration = Duration::from_secs(10);
-/// From this version of AlterPartitionReassignments on, a request can forbid a different replication factor
-/// (KIP-860).
+/// The first version of AlterPartitionReassignments that can forbid a change of the replication factor (KIP-860).
 const VERSION_WITH_FACTOR: i16 = 1;
 
 /// The reassignments to make.
@@ -34,7 +34,7 @@ pub struct Moves<'a> {
     pub targets: &'a BTreeMap<TopicPartition, Vec<i32>>,
     /// Partitions that are already being reassigned to their target replicas. They need no new request.
     pub begun: BTreeSet<TopicPartition>,
-    /// The highest number of reassignments at a time.
+    /// The maximum number of reassignments that run at the same time.
     pub at_once: usize,
     /// Whether a reassignment may change the replication factor. Controllers without KIP-860 always allow it.
     pub factor_may_change: bool,
@@ -55,7 +55,7 @@ pub struct Moved {
     pub remaining: BTreeSet<TopicPartition>,
 }
 
-/// Starts the reassignments and waits until the deadline. Running reassignments continue after it.
+/// Starts the reassignments and waits until they finish or the deadline passes. The deadline cancels none of them.
 pub async fn carry_out(connection: &Connection, brokers: &mut Brokers, moves: Moves<'_>) -> Result<Moved> {
     let targets = moves.targets;
     let mut progress = Progress::begin();
@@ -115,7 +115,8 @@ pub async fn carry_out(connection: &Connection, brokers: &mut Brokers, moves: Mo
     })
 }
 
-/// Tracks running reassignments without any I/O. The caller passes in the controller's list and the brokers' metadata.
+/// Tracks running reassignments without any I/O. The caller passes in the results of ListPartitionReassignments and
+/// Metadata requests.
 #[derive(Debug)]
 struct UnderWay<'a> {
     targets: &'a BTreeMap<TopicPartition, Vec<i32>>,

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use crate::groups::TopicPartition;
 use crate::text_files::{parse_json, read_text};
 
-/// In `log_dirs` of Kafka's file, this word lets the broker choose the directory.
+/// In the `log_dirs` list of a reassignment JSON file, this value lets the broker choose the log directory.
 pub const ANY_LOG_DIR: &str = "any";
 
 /// One partition of the plan.
@@ -51,7 +51,8 @@ impl PlannedReplicas {
     }
 }
 
-/// Reads Kafka's file: `{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[1,2,3]}]}`.
+/// Reads a plan in the JSON format of `kafka-reassign-partitions`:
+/// `{"version":1,"partitions":[{"topic":"orders","partition":0,"replicas":[1,2,3]}]}`.
 pub fn read_plan_file(path: &Path) -> Result<Vec<PlannedReplicas>> {
     parse_plan(&read_text(path)?).with_context(|| path.display().to_string())
 }
@@ -73,7 +74,7 @@ fn parse_plan(text: &str) -> Result<Vec<PlannedReplicas>> {
     Ok(file.partitions)
 }
 
-/// Reads `orders/0=1,2,3`.
+/// Parses a partition and its new replicas, as in `orders/0=1,2,3`.
 pub fn parse_move(text: &str) -> Result<PlannedReplicas, String> {
     let expected = || "expected TOPIC/PARTITION=REPLICAS, as in orders/0=1,2,3".to_owned();
     let (place, replicas) = text.split_once('=').ok_or_else(expected)?;
@@ -87,7 +88,7 @@ pub fn parse_move(text: &str) -> Result<PlannedReplicas, String> {
     })
 }
 
-/// Reads `orders/0`.
+/// Parses a topic and a partition number, as in `orders/0`.
 pub fn parse_place(text: &str) -> Result<TopicPartition, String> {
     let expected = || "expected TOPIC/PARTITION, as in orders/0".to_owned();
     let (topic, partition) = text.rsplit_once('/').ok_or_else(expected)?;

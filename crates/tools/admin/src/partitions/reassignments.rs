@@ -24,7 +24,7 @@ pub struct Reassignment {
     pub topic: String,
     /// The partition's number.
     pub partition: i32,
-    /// All replicas: the remaining, the added and the removed ones.
+    /// All replicas, including those that are being added or removed.
     pub replicas: Vec<i32>,
     /// Replicas that are being added.
     pub adding: Vec<i32>,

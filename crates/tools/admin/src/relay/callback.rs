@@ -1,7 +1,7 @@
 //! Replaces each socket of a librdkafka client by one end of a socket pair, in its `connect_cb`.
 //!
-//! The `rdkafka` crate has no way to set this callback. So the client is created without brokers, and gets them after
-//! the callback. Check the SAFETY notes against librdkafka's source when its version changes.
+//! The `rdkafka` crate has no way to set this callback. So the client is created without broker addresses, and they are
+//! added once the callback is installed. Check the SAFETY notes against librdkafka's source when its version changes.
 
 #![expect(unsafe_code, reason = "only librdkafka's C interface has the callback")]
 
@@ -19,14 +19,15 @@ use rdkafka::{ClientConfig, ClientContext};
 use super::client::LibrdkafkaClient;
 use super::route::Route;
 
-/// The properties that give a client brokers while it is created.
+/// The properties that would make a client connect to brokers as soon as it is created.
 const BROKER_KEYS: [&str; 3] = ["bootstrap.servers", "metadata.broker.list", "test.mock.num.brokers"];
 
 /// The connection settings of each client, found by the pointer to its context. librdkafka passes only that pointer to
 /// the connect callback.
 static ROUTES: Mutex<Vec<(Weak<dyn Send + Sync>, Route)>> = Mutex::new(Vec::new());
 
-/// Creates a librdkafka client whose connections all go through relays with the TLS and SASL of this route.
+/// Creates a librdkafka client whose connections all go through relays. The relays use the TLS and SASL settings in
+/// `route`.
 pub(super) fn create_relayed<C: ClientContext + 'static, T: LibrdkafkaClient<C>>(
     config: &ClientConfig,
     context: C,
@@ -53,7 +54,8 @@ pub(super) fn create_relayed<C: ClientContext + 'static, T: LibrdkafkaClient<C>>
     // thread that learns an address also sees the callback.
     let added = unsafe { rd_kafka_brokers_add(native, brokers.as_ptr()) };
     ensure!(added > 0, "no valid address in {brokers:?}");
-    // The client's first attempt to connect found no broker. This request expires at once, but starts the next attempt.
+    // The client's first attempt to connect failed, because it had no broker addresses yet. This dummy request times
+    // out at once, but triggers a new attempt.
     let _ = client.common().fetch_group_list(Some(""), Duration::ZERO);
     Ok(client)
 }

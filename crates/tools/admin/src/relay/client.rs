@@ -1,4 +1,5 @@
-//! Creates a client of librdkafka, with a relay unless its connections are PLAINTEXT.
+//! Creates a librdkafka client. Unless the protocol is PLAINTEXT, its connections go through an in-process relay that
+//! adds TLS and SASL.
 
 use anyhow::{Context as _, Result, bail};
 use rdkafka::client::{Client, ClientContext};
@@ -44,7 +45,8 @@ pub(crate) fn create<C: ClientContext + 'static, T: LibrdkafkaClient<C>>(
             .iter()
             .any(|start| key.starts_with(start))
     };
-    // This check comes before librdkafka's own, whose error message would contain the value, perhaps a password.
+    // Reject security properties before librdkafka does. Its error message would show the value, which may be a
+    // password.
     if let Some(key) = config.config_map().into_keys().find(is_security)
         && (!connector.is_plaintext() || config.create_native_config().is_err())
     {

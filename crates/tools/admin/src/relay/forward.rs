@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 use wire::{ApiKey, FrameReader};
 
-/// The size of all buffers. It is that of a full batch, so that a batch needs few system calls.
+/// The size of each relay buffer. It holds a full record batch, so that copying a batch takes few system calls.
 pub(super) const BUFFER_BYTES: usize = 1024 * 1024;
 /// The size limit of a relayed request or response. It is above librdkafka's largest `message.max.bytes`.
 const FRAME_BYTES_MAX: usize = 1024 * 1024 * 1024;
@@ -66,8 +66,9 @@ impl Requests {
         }
     }
 
-    /// Copies frames. Returns false when one side has closed. Returns true when a request has arrived after `due`, and
-    /// all earlier ones are answered. The next call sends that request first.
+    /// Forwards requests and responses until re-authentication is due. Returns false when either side has closed.
+    /// Returns true when a request has arrived after `due` and all earlier requests are answered. That request is held
+    /// back, and the next call sends it first.
     pub(super) async fn forward_until(
         &mut self,
         due: Option<Instant>,

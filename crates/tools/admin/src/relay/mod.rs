@@ -4,7 +4,7 @@
 //! librdkafka ── socket pair ── relay ── TLS, SASL ── broker
 //! ```
 //!
-//! RELAY-1: the relay has no port and no path, so no other process can use its login.
+//! RELAY-1: the relay listens on no port and no socket path, so no other process can use its authenticated connection.
 //!
 //! `client` creates a client, `callback` takes over its sockets, `route` connects them, and `forward` copies the bytes.
 

@@ -29,7 +29,8 @@ static RUNTIME: LazyLock<io::Result<Runtime>> =
 static UNACKNOWLEDGED: Mutex<usize> = Mutex::new(0);
 static RELAY_ENDED: Condvar = Condvar::new();
 
-/// The reaction to a refused login or certificate. librdkafka sees only a closed connection, and would retry forever.
+/// What to do when a login or certificate is rejected. librdkafka itself sees only a closed connection, and would retry
+/// forever.
 #[derive(Debug, Clone, Copy, Default)]
 pub enum OnRefusal {
     /// Print the error and end the process with exit code 1.
@@ -126,8 +127,8 @@ impl Drop for Unacknowledged {
     }
 }
 
-/// Waits until the records of all dropped producers have left this process. With acks=0, librdkafka reports a record
-/// as delivered when it is in the socket pair.
+/// Waits until the relays of dropped acks=0 producers have forwarded all their records. librdkafka reports such a
+/// record as delivered once it is written to the relay's socket pair, before it has left this process.
 pub fn finish() -> Result<()> {
     let mut relays = UNACKNOWLEDGED.lock();
     RELAY_ENDED.wait_while_for(&mut relays, |relays| *relays > 0, FINISH_WITHIN);

@@ -11,7 +11,7 @@ use super::description::{TOPIC_RESOURCE, TopicDescription};
 use crate::connection::Cluster;
 use crate::error_advice::refusal;
 
-/// The values by topic. Topics that were deleted in the meantime are left out.
+/// Returns the value of the configuration `key` for each topic. Topics that were deleted in the meantime are left out.
 pub async fn topic_values(
     cluster: &mut Cluster,
     topics: &[TopicDescription],

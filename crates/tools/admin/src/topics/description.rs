@@ -22,10 +22,10 @@ use crate::partitions::Reassignment;
 /// The number of partitions in one page. It is the default limit of Kafka's brokers.
 const PAGE_PARTITIONS: i32 = 2000;
 
-/// Kafka's number for topics in configuration requests.
+/// The resource type code for a topic in configuration requests.
 pub(super) const TOPIC_RESOURCE: i8 = 2;
 
-/// Kafka's number for the source "the topic's own configuration".
+/// The DescribeConfigs source code for a configuration that is set on the topic itself.
 const DYNAMIC_TOPIC_CONFIG: i8 = 1;
 
 /// A topic.
@@ -34,7 +34,7 @@ const DYNAMIC_TOPIC_CONFIG: i8 = 1;
 pub struct TopicDescription {
     /// Its name.
     pub topic: String,
-    /// `None` if the broker doesn't return it.
+    /// The topic's id, or `None` if the broker doesn't return it.
     pub topic_id: Option<String>,
     /// Whether the topic is internal, such as `__consumer_offsets`.
     pub internal: bool,
@@ -42,7 +42,7 @@ pub struct TopicDescription {
     pub partition_count: usize,
     /// The highest number of replicas of any partition.
     pub replication_factor: usize,
-    /// The topic's own configurations. Empty until [`add_configs`] has run.
+    /// The configurations that are set on the topic itself. Empty until [`add_configs`] has run.
     pub configs: BTreeMap<String, Option<String>>,
     /// Its partitions, by number.
     pub partitions: Vec<PartitionDescription>,
@@ -197,7 +197,7 @@ fn check(name: &str, code: i16) -> Result<()> {
     refusal(&format!("describing topic {name}"), code, None).map_or(Ok(()), Err)
 }
 
-/// Adds the topics' own configurations. Defaults of the cluster are left out.
+/// Adds the configurations that are set on each topic itself. Defaults of the cluster are left out.
 pub async fn add_configs(cluster: &mut Cluster, topics: &mut [TopicDescription]) -> Result<()> {
     if topics.is_empty() || cluster.version_of::<DescribeConfigsRequest>().is_none() {
         return Ok(());

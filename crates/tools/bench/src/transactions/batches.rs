@@ -7,7 +7,7 @@ use types::{ProducerIdAndEpoch, TimestampMs};
 
 use crate::payloads::Payloads;
 
-/// The bytes of values in a full batch.
+/// The total size of the record values in a full batch.
 const BATCH_BYTES: u32 = 100_000;
 
 /// A transactional batch whose producer id, sequence and timestamp aren't filled in yet.

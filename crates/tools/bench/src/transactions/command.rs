@@ -71,7 +71,7 @@ struct Measured {
     offsets: bool,
     protocol: &'static str,
     interrupted: bool,
-    /// The number of measured transactions. Each producer's first one comes before the measurement and doesn't count.
+    /// The number of measured transactions. It excludes each producer's first transaction, which runs as a warm-up.
     transactions: u64,
     transactions_per_second: f64,
     #[serde(flatten)]
@@ -168,7 +168,7 @@ impl TransactionsArgs {
         Ok((tally.into_inner(), began.elapsed()))
     }
 
-    /// Commits transactions until the run ends. An interruption leaves no transaction open.
+    /// Commits transactions until the run ends. After a stop signal, the current transaction is still committed.
     async fn repeat(
         &self,
         mut producer: Producer<'_>,

@@ -1,4 +1,4 @@
-//! A transactional producer, with the requests that Kafka's Java client sends in either protocol.
+//! A transactional producer. It sends the same requests as Kafka's Java client, with the protocol of KIP-98 or KIP-890.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -114,7 +114,7 @@ impl<'a> Producer<'a> {
         })
     }
 
-    /// Writes and commits one transaction. Returns the time of EndTxn.
+    /// Writes and commits one transaction. Returns the latency of its EndTxn request.
     pub(super) async fn transact(&mut self) -> Result<Duration> {
         let load = self.load;
         if load.version == TransactionVersion::V1 {
@@ -159,7 +159,7 @@ impl<'a> Producer<'a> {
         .map(drop)
     }
 
-    /// Writes each batch to another partition. The requests to the leaders run at the same time.
+    /// Writes the batches to the partitions in turn. The requests to the different leaders run concurrently.
     async fn produce(&mut self, batches: &[Template]) -> Result<()> {
         let load = self.load;
         let now = TimestampMs(i64::try_from(std::time::UNIX_EPOCH.elapsed()?.as_millis())?);

@@ -1,6 +1,6 @@
 //! Repeats requests with the backoffs of Kafka's Java client. Faster retries would inflate the brokers' CPU time.
 //!
-//! A request is repeated at the same broker. A benchmark whose leaders move fails, because its figures mean nothing.
+//! Retries go to the same broker. If a leader moves, the benchmark fails, because its results would be meaningless.
 
 use std::time::{Duration, Instant};
 

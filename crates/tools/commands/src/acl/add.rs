@@ -33,7 +33,7 @@ pub struct AddArgs {
 
 impl AddArgs {
     pub(super) async fn run(self, permission: Permission) -> Result<()> {
-        // Brokers accept the mistakes that are checked here, but the ACL would never apply.
+        // Reject malformed users and hosts here. Brokers would accept such an ACL, but it would never match a client.
         let user = user_name(&self.user);
         ensure!(
             user == WILDCARD || !(user.is_empty() || user.ends_with('*')),

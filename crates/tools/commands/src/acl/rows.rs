@@ -19,7 +19,7 @@ pub(super) fn sentence(acl: &Acl) -> String {
     format!("{permission} {principal} {operation} on {resource} {name} from host {host}")
 }
 
-/// The ACL with Kafka's names.
+/// The ACL as JSON, with Kafka's names for its values.
 pub(super) fn json_of(acl: &Acl) -> Value {
     json!({
         "permission": acl.permission.name(),

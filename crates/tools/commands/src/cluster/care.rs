@@ -39,7 +39,8 @@ pub(super) enum CareKind {
     PartitionsUnderReplicated,
 }
 
-/// All problems, the most urgent first. The suggested commands contain `bootstrap`, so that they can be copied.
+/// Returns all problems, the most urgent first. Suggested commands include the `bootstrap` address, so that the
+/// operator can run them unchanged.
 pub(super) fn needs_care(cluster: &ClusterDescription, bootstrap: &str) -> Vec<Care> {
     let advisor = Advisor { cluster, bootstrap };
     let mut care = advisor.refusing_partitions();
@@ -69,7 +70,7 @@ struct Advisor<'a> {
 }
 
 impl Advisor<'_> {
-    /// A complete command line.
+    /// Formats `command` as a full `klamm` command line with the bootstrap address.
     fn command(&self, command: &str) -> String {
         format!("`klamm {command} -b {}`", self.bootstrap)
     }
@@ -280,7 +281,7 @@ impl Advisor<'_> {
     }
 }
 
-/// The number of partitions and the first few names.
+/// Formats the number of partitions, with the names of the first few.
 fn named(partitions: &[String]) -> String {
     let shown: Vec<&str> = partitions.iter().take(NAMED).map(String::as_str).collect();
     let more = if partitions.len() > NAMED { ", …" } else { "" };

@@ -1,5 +1,5 @@
-//! `klamm cluster describe`: shows nodes, partitions and problems, with the next step for each problem. The exit code is 1
-//! when there is a problem.
+//! `klamm cluster describe`: shows nodes, partitions and problems, with the next step for each problem. The exit code
+//! is 1 when there is a problem.
 
 use admin::connection::Connection;
 use admin::output::{Output, table};
@@ -32,7 +32,8 @@ impl DescribeArgs {
 fn render(cluster: &ClusterDescription) -> String {
     let known = |value: Option<String>| value.unwrap_or_else(|| "unknown".to_owned());
     let partitions = &cluster.partitions;
-    // Only an active controller fences dead brokers and takes them out of the ISR.
+    // Without an active controller, the partition states may be stale, because dead brokers aren't fenced or removed
+    // from the ISR.
     let is_current = !matches!(cluster.quorum, QuorumState::Leaderless);
     let count = |names: &[String], command: &str| match (is_current, count(names, command)) {
         (true, count) => count,

@@ -80,7 +80,7 @@ pub(super) struct NodeDescription {
     pub(super) quorum: Option<QuorumPlace>,
 }
 
-/// The node as a replica of the metadata log.
+/// The node's role and replication progress in the metadata quorum.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct QuorumPlace {
@@ -110,7 +110,7 @@ pub(super) struct PartitionHealth {
     pub(super) lagging_nodes: BTreeSet<i32>,
 }
 
-/// Whether a log directory takes records.
+/// Whether a log directory accepts writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) enum LogDirState {

@@ -19,7 +19,8 @@ use wire::messages::MetadataResponse;
 
 /// The most partitions that a message names. The JSON output has all of them.
 const NAMED: usize = 20;
-/// The most rounds of moves. Topics created during the drain may place new replicas on the broker.
+/// The maximum number of reassignment rounds. More than one may be needed, because topics created during the drain may
+/// place new replicas on the broker.
 const ROUNDS_MAX: usize = 5;
 
 /// `klamm cluster drain`.
@@ -105,8 +106,9 @@ impl DrainArgs {
                 targets: &targets,
                 begun,
                 at_once: self.at_once as usize,
-                // The controller must refuse a change of the replication factor. Another client's reassignment could
-                // otherwise leave a partition with both its adding and its removing replicas.
+                // The controller must refuse a change of the replication factor. If another client has just started a
+                // reassignment, our target could otherwise keep both the replicas that it adds and those that it
+                // removes.
                 factor_may_change: false,
                 deadline,
             };
@@ -189,8 +191,8 @@ async fn placed(
         .collect()
 }
 
-/// The replicas of each partition after the running reassignments. Until then, metadata names both the adding and the
-/// removing replicas, and a plan based on it would keep them all.
+/// The replicas that each partition will have when the running reassignments finish. During a reassignment, metadata
+/// lists both the old and the new replicas, so a plan based on metadata alone would keep them all.
 fn replicas_after_moves(
     mut replicas: BTreeMap<TopicPartition, Vec<i32>>,
     moving: &[Reassignment],

@@ -79,8 +79,8 @@ impl ElectArgs {
 }
 
 impl ElectArgs {
-    /// The partitions, or `None` for all. An unclean election may lose records, so it needs named partitions or an explicit
-    /// `--all`.
+    /// The partitions, or `None` for all. An unclean election may lose records, so it needs named partitions or an
+    /// explicit `--all`.
     fn places(&self) -> Result<Option<&[TopicPartition]>> {
         match (self.partitions.as_slice(), self.kind) {
             ([], ElectionType::Unclean) if !self.all => {

@@ -44,9 +44,9 @@ pub(super) struct Versions {
 struct NodeVersion {
     id: i32,
     roles: Vec<&'static str>,
-    /// `None` for a controller that doesn't answer.
+    /// The node's Klamm release, or `None` for a controller that doesn't answer.
     release: Option<String>,
-    /// The oldest and the newest supported level.
+    /// The oldest and the newest level (set of formats) that the node supports.
     levels: Option<(u32, u32)>,
 }
 
@@ -105,8 +105,8 @@ impl Versions {
 
     fn of(reported: ClusterVersions) -> Self {
         let mut nodes: BTreeMap<i32, NodeVersion> = BTreeMap::new();
-        // Controllers come last, so that their release wins. A controller has answered just now, while a broker's
-        // release is from its last registration.
+        // For a node with both roles, the controller's entry overwrites the broker's, because it is more recent. The
+        // controller has answered just now, while the broker's release is from its last registration.
         for (role, members) in [("broker", reported.brokers), ("controller", reported.controllers)] {
             for member in members {
                 let id = member.node_id;

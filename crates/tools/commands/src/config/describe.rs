@@ -64,7 +64,7 @@ impl DescribeArgs {
     }
 }
 
-/// The source of a resource's own configurations in DescribeConfigs.
+/// The DescribeConfigs source that marks a configuration as set on the resource itself.
 fn own_source(kind: ResourceType) -> &'static str {
     match kind {
         ResourceType::Topic => "DYNAMIC_TOPIC_CONFIG",

@@ -12,7 +12,7 @@ use wire::messages::AddRaftVoterRequest;
 use wire::messages::add_raft_voter_request::Listener;
 use wire::protocol::StrBytes;
 
-/// The endpoint's name in the request. The quorum uses only its address.
+/// The listener name in the AddRaftVoter request. The quorum ignores the name and uses only the address.
 const LISTENER: &str = "CONTROLLER";
 /// The request's timeout is this much shorter than the command's, so that the cluster's own error arrives in time.
 const GRACE_MS: i32 = 3_000;

@@ -58,7 +58,7 @@ fn render(quorum: &QuorumDescription) -> String {
     format!("{head}\n{}\n{}", table(&header, rows), margin(quorum))
 }
 
-/// How many voters may still fail, and which ones are behind or silent.
+/// Describes how many more voters can fail before the majority is lost, and which voters lag or don't respond.
 fn margin(quorum: &QuorumDescription) -> String {
     let voters: Vec<&QuorumReplica> = quorum.replicas.iter().filter(|replica| replica.role.votes()).collect();
     let behind: Vec<String> = voters

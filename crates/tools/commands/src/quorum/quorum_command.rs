@@ -1,4 +1,5 @@
-//! The commands of `klamm quorum` that talk to the cluster. The binary adds `recover`, which changes a stopped node's files.
+//! The commands of `klamm quorum` that talk to the cluster. The binary adds `recover`, which changes a stopped node's
+//! files.
 
 use anyhow::Result;
 use clap::Subcommand;

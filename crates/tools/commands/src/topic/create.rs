@@ -79,7 +79,8 @@ impl CreateArgs {
                 topic_id: Some(TopicId(topic.topic_id))
                     .filter(|id| *id != TopicId::ZERO)
                     .map(|id| id.to_string()),
-                // Responses before version 5 don't have these fields.
+                // CreateTopics responses before version 5 contain neither the partition count nor the replication
+                // factor.
                 partitions: Some(topic.num_partitions).filter(|count| *count > 0),
                 replication_factor: Some(topic.replication_factor).filter(|count| *count > 0),
                 created: !self.dry_run,

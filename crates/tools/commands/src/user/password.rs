@@ -1,4 +1,4 @@
-//! Reads a new password. It is never an argument, because other users of the machine can see arguments.
+//! Reads a new password. It is never passed on the command line, where other users of the machine could see it.
 
 use std::io::{self, BufRead, IsTerminal as _};
 
@@ -9,7 +9,7 @@ use sasl::Secret;
 /// The size limit of the input. A longer input can't be a password.
 const INPUT_BYTES_MAX: u64 = 4_096;
 
-/// Asks twice on a terminal. Otherwise the password is the only line of standard input.
+/// On a terminal, prompts for the password twice. Otherwise standard input must contain the password as its only line.
 pub(super) fn read_password(user: &str) -> Result<Secret> {
     if !io::stdin().is_terminal() {
         return only_line(io::stdin().lock());

@@ -56,7 +56,7 @@ pub(super) struct Entry {
     permission: Permission,
 }
 
-/// The named resources.
+/// The resource patterns that the command line names.
 pub(super) fn patterns(options: &Options) -> Result<Vec<Pattern>> {
     let name = options.value("resource-pattern-type")?.unwrap_or("literal");
     let known = [

@@ -116,7 +116,7 @@ async fn execute(options: &Options, entities: &Entities) -> Result<()> {
     let plural = kind.name();
     match entities.name() {
         Some(name) if !name.is_empty() => {
-            // Kafka's tool makes the singular by removing the last letter.
+            // Like Kafka's tool, form the singular of the entity type by removing its last letter.
             let singular = plural.get(..plural.len() - 1).unwrap_or(plural);
             write_line(&format!("Completed updating config for {singular} {name}."))
         }

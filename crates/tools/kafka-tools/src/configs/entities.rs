@@ -1,5 +1,5 @@
-//! The entities whose configurations are shown or changed, from `--entity-type` and `--entity-name` or from `--topic` and
-//! similar options.
+//! The entities whose configurations are shown or changed, from `--entity-type` and `--entity-name` or from `--topic`
+//! and similar options.
 
 use anyhow::{Result, bail};
 

@@ -63,7 +63,7 @@ pub(super) async fn describe(entities: &Entities, connection: &Connection) -> Re
         ))?;
     }
     let of_users = entities.types == [EntityType::Users] && !entities.names.iter().any(String::is_empty);
-    // A cluster without this request has no SCRAM credentials.
+    // A cluster that doesn't support DescribeUserScramCredentials has no SCRAM credentials to show.
     if of_users && cluster.version_of::<DescribeUserScramCredentialsRequest>().is_some() {
         scram::describe(&mut cluster, entities.name()).await?;
     }

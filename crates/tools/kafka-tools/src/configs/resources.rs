@@ -13,14 +13,14 @@ use anyhow::{Result, anyhow};
 
 use super::entities::EntityType;
 
-/// The resource type, its name in the singular, and the source of a resource's own configurations.
+/// Returns the resource type, its singular name, and the DescribeConfigs source of values set on the resource itself.
 fn resource(kind: EntityType) -> Result<(ResourceType, &'static str, &'static str)> {
     match kind {
         EntityType::Topics => Ok((ResourceType::Topic, "topic", "DYNAMIC_TOPIC_CONFIG")),
         EntityType::Brokers => Ok((ResourceType::Broker, "broker", "DYNAMIC_BROKER_CONFIG")),
         EntityType::Groups => Ok((ResourceType::Group, "group", "DYNAMIC_GROUP_CONFIG")),
         EntityType::ClientMetrics => {
-            // Kafka's tool makes the singular by removing the last letter.
+            // Kafka's tool prints "client-metric", because it forms the singular by removing the last letter.
             Ok((
                 ResourceType::ClientMetrics,
                 "client-metric",

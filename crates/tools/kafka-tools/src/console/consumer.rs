@@ -421,7 +421,7 @@ async fn read(
     Ok(End::Done)
 }
 
-/// Whether the error means that the topic doesn't exist. The error ends when the topic is created.
+/// Whether the error means that the topic doesn't exist. Such errors stop once the topic is created.
 pub(crate) fn is_missing(error: &KafkaError) -> bool {
     matches!(
         error.rdkafka_error_code(),

@@ -1,4 +1,4 @@
-//! The classes of `kafka-console-consumer --formatter`.
+//! The formatters that `kafka-console-consumer --formatter` selects by their Java class names.
 
 use std::collections::BTreeMap;
 

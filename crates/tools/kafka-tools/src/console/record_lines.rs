@@ -35,7 +35,7 @@ fn is_true(properties: &BTreeMap<String, String>, key: &str) -> bool {
 }
 
 impl LineReader {
-    /// Takes the properties of Kafka's reader.
+    /// Creates a reader from the properties of Kafka's `LineMessageReader`.
     pub(super) fn new(properties: &BTreeMap<String, String>) -> Result<Self> {
         let text = |key: &str, without: &str| properties.get(key).cloned().unwrap_or_else(|| without.to_owned());
         let reader = Self {
@@ -150,7 +150,7 @@ pub(super) struct LineWriter {
 }
 
 impl LineWriter {
-    /// Takes the properties of Kafka's formatter.
+    /// Creates a writer from the properties of Kafka's `DefaultMessageFormatter`.
     pub(super) fn new(properties: &BTreeMap<String, String>) -> Result<Self> {
         let text = |key: &str, without: &str| properties.get(key).cloned().unwrap_or_else(|| without.to_owned());
         for key in ["key.deserializer", "value.deserializer", "headers.deserializer"] {
@@ -189,8 +189,8 @@ impl LineWriter {
         if self.offset {
             parts.push(format!("Offset:{}", record.offset()).into_bytes());
         }
-        // These options print no real values, because Kafka's console consumer doesn't give them to its formatter
-        // either.
+        // The delivery count and the epoch are always printed as NOT_PRESENT, because Kafka's console consumer doesn't
+        // pass them to its formatter either.
         if self.delivery {
             parts.push(b"Delivery:NOT_PRESENT".to_vec());
         }

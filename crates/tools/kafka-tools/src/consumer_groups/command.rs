@@ -113,7 +113,7 @@ async fn execute(options: &Options, connection: &Connection) -> Result<()> {
     }
 }
 
-/// An error that is printed after an exception's name, because Kafka's tool wraps it in another exception.
+/// An error to print with the Java exception's name in front. Kafka's tool prints wrapped exceptions that way.
 #[derive(Debug)]
 pub(super) struct Wrapped(pub(super) Error);
 

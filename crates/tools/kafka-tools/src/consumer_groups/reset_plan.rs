@@ -60,7 +60,7 @@ fn add(plan: &mut Plan, cells: &[&str], groups: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// Parses a whole number. Spreadsheets write `1.23457E+11`, which has lost digits and is refused.
+/// Parses a whole number. It refuses the spreadsheet notation `1.23457E+11`, because that has lost digits.
 fn number<T: FromStr>(text: &str, what: &str) -> Result<T> {
     match text.parse() {
         Ok(number) => Ok(number),

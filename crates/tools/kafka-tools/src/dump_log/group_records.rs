@@ -14,7 +14,7 @@ use crate::toolkit::json_text::{Object, object};
 
 type ValueDecoder = fn(&[u8]) -> Result<Object>;
 
-/// The texts of the key and of the value.
+/// Decodes a record's key and value into JSON text.
 pub(super) fn decode(offset: i64, key: &[u8], value: Option<&[u8]>) -> Result<(String, Option<String>)> {
     let group = |id: String| object("groupId", id);
     let member = |group_id, id: String| group(group_id).with("memberId", id);

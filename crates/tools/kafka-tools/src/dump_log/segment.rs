@@ -39,7 +39,7 @@ impl Segment {
         })
     }
 
-    /// The header at this position. `None`: the file ends before the batch does.
+    /// Reads the batch header at `position`. Returns `None` if the file doesn't hold a complete batch there.
     pub(super) fn header(&self, position: u64) -> Result<Option<BatchHeader>> {
         let left = self.size.saturating_sub(position);
         if left <= UP_TO_MAGIC_BYTES {
@@ -66,7 +66,8 @@ impl Segment {
     }
 }
 
-/// The faults in one file, by their heading. As in Kafka, they go to standard error and don't change the exit code.
+/// The problems found in one file, grouped by the heading that they are printed under. As in Kafka, they go to standard
+/// error and don't change the exit code.
 #[derive(Debug, Default)]
 pub(super) struct Findings(BTreeMap<&'static str, Vec<String>>);
 
@@ -83,7 +84,7 @@ impl Findings {
     }
 }
 
-/// The text of Java's `OptionalLong`.
+/// Formats a number like Java's `OptionalLong.toString`.
 pub(super) fn optional_long(number: Option<i64>) -> String {
     number.map_or_else(
         || "OptionalLong.empty".to_owned(),

@@ -8,7 +8,7 @@ use types::TransactionVersion;
 use super::group_records::version_of;
 use crate::toolkit::json_text::{Object, object};
 
-/// The texts of the key and of the value.
+/// Decodes a record's key and value into JSON text.
 pub(super) fn decode(offset: i64, key: &[u8], value: Option<&[u8]>) -> Result<(String, Option<String>)> {
     let kind = version_of(key)?;
     let Some(id) = decode_key(key)? else {

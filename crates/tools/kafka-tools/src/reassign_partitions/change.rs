@@ -126,7 +126,7 @@ fn terse_list(head: &str, refused: &BTreeMap<TopicPartition, Error>) -> Error {
     Error::new(Terse(format!("{head}{}", lines.collect::<String>())))
 }
 
-/// Refuses the same plans as Kafka's tool does before any request.
+/// Refuses the plans that Kafka's tool refuses before it sends any request.
 fn check(plan: &[PlannedReplicas]) -> Result<()> {
     if plan.is_empty() {
         bail!("Partition reassignment list cannot be empty");

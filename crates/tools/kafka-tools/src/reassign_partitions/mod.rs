@@ -1,4 +1,5 @@
-//! `kafka-reassign-partitions` (`ReassignPartitionsCommand`): moves replicas between brokers and between log directories.
+//! `kafka-reassign-partitions` (`ReassignPartitionsCommand`): moves replicas between brokers and between log
+//! directories.
 
 mod change;
 mod checks;

@@ -1,4 +1,5 @@
-//! The configurations that throttle reassignments. `--execute --throttle` sets them, `--verify` and `--cancel` remove them.
+//! The configurations that throttle reassignments. `--execute --throttle` sets them, `--verify` and `--cancel` remove
+//! them.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -41,7 +41,8 @@ pub(crate) fn connection(bootstrap: &str, timeout: Duration, properties: &[(Stri
     Connection::to(bootstrap.to_owned(), timeout).with_security(&properties.iter().cloned().collect())
 }
 
-/// Sets the properties that librdkafka knows, except those of [`connection`]. Names ignored ones on standard error.
+/// Sets the properties that librdkafka knows, except the bootstrap, TLS and SASL properties that [`connection`]
+/// handles. Prints a warning for each Java property that is ignored.
 pub(crate) fn apply(config: &mut ClientConfig, properties: &[(String, String)]) -> Result<()> {
     for (key, value) in properties {
         if command_config::reads(key) {
@@ -65,7 +66,7 @@ pub(crate) fn apply(config: &mut ClientConfig, properties: &[(String, String)]) 
     Ok(())
 }
 
-/// Properties of Java's clients without an equivalent in librdkafka. Other unknown properties may be typing errors.
+/// Whether `key` is a Java client property without an equivalent in librdkafka. Any other unknown key may be a typo.
 fn is_known_to_java(key: &str) -> bool {
     const KNOWN: [&str; 24] = [
         "key.serializer",

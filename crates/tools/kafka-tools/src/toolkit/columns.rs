@@ -27,7 +27,7 @@ pub(crate) fn width<'a>(least: usize, texts: impl IntoIterator<Item = &'a str>) 
 /// How Kafka's tools print a missing value.
 pub(crate) const MISSING: &str = "-";
 
-/// The value, or the sign for a missing one.
+/// Formats the value, or returns `-` if it is missing.
 pub(crate) fn or_missing<T: ToString>(value: Option<T>) -> String {
     value.map_or_else(|| MISSING.to_owned(), |value| value.to_string())
 }

@@ -57,7 +57,7 @@ pub(crate) fn connection_with(options: &Options, old_names: &[&str]) -> Result<C
     Connection::to(bootstrap.to_owned(), timeout_of(&properties)?).with_security(&properties)
 }
 
-/// The request timeout. Beside TLS and SASL, it is the only supported property of Kafka's admin client.
+/// Reads the request timeout. Apart from TLS and SASL, it is the only supported property of Kafka's admin client.
 fn timeout_of(properties: &Properties) -> Result<Duration> {
     let mut timeout = REQUEST_TIMEOUT;
     for (key, value) in properties.iter() {

@@ -4,11 +4,11 @@ use std::fmt;
 
 use serde_json::Value;
 
-/// An object, as the text of each field.
+/// A JSON object, stored as the serialized text of each field.
 #[derive(Debug, Default)]
 pub(crate) struct Object(Vec<String>);
 
-/// An object with its first field.
+/// Starts a JSON object with one field.
 pub(crate) fn object(name: &str, value: impl Into<Value>) -> Object {
     Object::default().with(name, value)
 }

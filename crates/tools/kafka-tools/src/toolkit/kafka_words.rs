@@ -1,4 +1,5 @@
-//! The error messages of Kafka's Java client, because scripts search for them in the tools' output.
+//! The error messages of Kafka's Java client. They are copied exactly, because scripts search the tools' output for
+//! them.
 
 use admin::error_advice::{CONNECT_ADVICE, Refusal};
 use admin::output::note;
@@ -27,7 +28,7 @@ fn without_advice(error: &Error) -> String {
     text.strip_suffix(CONNECT_ADVICE).unwrap_or(&text).trim_end().to_owned()
 }
 
-/// The message after the exception's name, as Java prints a cause.
+/// Formats the error as Java prints a cause: the exception's name, then the message.
 pub(crate) fn exception_of(error: &Error) -> String {
     match error.downcast_ref::<Refusal>() {
         Some(refusal) => exception(refusal.code(), refusal.message()),
@@ -35,7 +36,7 @@ pub(crate) fn exception_of(error: &Error) -> String {
     }
 }
 
-/// The message for an error code and the broker's own message.
+/// Returns the broker's message if there is one, otherwise Kafka's default message for the error code.
 pub(crate) fn message(code: i16, said: Option<&str>) -> String {
     said.map_or_else(|| words(code).1.to_owned(), str::to_owned)
 }
@@ -50,8 +51,8 @@ pub(crate) fn exception_name(code: i16) -> String {
     format!("org.apache.kafka.common.errors.{}", words(code).0)
 }
 
-/// Java's exception for an error code and its default message (`org.apache.kafka.common.protocol.Errors`). Only codes that
-/// the tools can receive are listed.
+/// Java's exception for an error code and its default message (`org.apache.kafka.common.protocol.Errors`). Only codes
+/// that the tools can receive are listed.
 fn words(code: i16) -> (&'static str, &'static str) {
     #[expect(clippy::wildcard_enum_match_arm, reason = "the tools don't receive the other codes")]
     match ErrorCode::from_code(code) {

@@ -39,7 +39,7 @@ pub(super) async fn list(brokers: &mut Brokers, options: &Options) -> Result<()>
     )
 }
 
-/// The transactional ids of all brokers, each with its coordinator.
+/// Lists the transactional ids on all brokers, each with its coordinator's broker id.
 pub(super) async fn listings(brokers: &mut Brokers, request: &ListTransactionsRequest) -> Result<Vec<(i32, Listing)>> {
     retrying(brokers, async |brokers| {
         let mut all = Vec::new();

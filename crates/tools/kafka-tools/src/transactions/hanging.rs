@@ -1,4 +1,4 @@
-//! `find-hanging`: transactions that are open in a partition, although no coordinator will end them there.
+//! `find-hanging`: finds transactions that are open in a partition, but for which no coordinator will write a marker.
 
 use std::collections::BTreeSet;
 
@@ -60,7 +60,7 @@ pub(super) async fn find(brokers: &mut Brokers, options: &Options) -> Result<()>
     print_table(HEAD, rows)
 }
 
-/// The partitions to which a coordinator will still send a marker of these producers.
+/// For each of these producers, the partitions to which its coordinator will still write a transaction marker.
 async fn coordinated(
     brokers: &mut Brokers,
     producers: BTreeSet<ProducerId>,

@@ -18,7 +18,8 @@ use crate::toolkit::options::Options;
 /// Partitions by broker and topic.
 type Replicas = BTreeMap<i32, BTreeMap<String, Vec<i32>>>;
 
-/// The replicas that `--topic`, `--partition` and `--broker-id` select. Without a broker they are the leaders.
+/// The replicas that `--topic`, `--partition` and `--broker-id` select. Without `--broker-id`, the leaders are
+/// selected.
 async fn selected_replicas(brokers: &mut Brokers, options: &Options) -> Result<Replicas> {
     let (index, broker) = (options.number::<i32>("partition")?, options.number::<i32>("broker-id")?);
     if let Some(broker) = broker {

@@ -16,7 +16,8 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(60);
 
 pub(super) const CLIENT_CONFIG: OptionSpec = value("command-config", "config file", "A file of client properties.");
 
-/// Refuses an option together with its old name, and prints Kafka's warning for the old name.
+/// Refuses a command line with both the old and the new name of an option. Prints Kafka's deprecation warning if the
+/// old name is used.
 pub(super) fn deprecated(options: &Options, old: &str, new: &str) -> Result<()> {
     options.forbid(old, &[new])?;
     if options.has(old) {

@@ -167,7 +167,7 @@ impl Shape {
     }
 }
 
-/// A consumer that has fetched from the end of each partition, so that its start isn't measured.
+/// Creates a consumer and lets it fetch from the end of each partition, so that its startup time isn't measured.
 fn consumer_at_end(options: &Options, topic: &str, runtime: &Runtime) -> Result<BaseConsumer<Quiet>> {
     let (connection, config) = JavaProperties::consumer()
         .with_given(options)?

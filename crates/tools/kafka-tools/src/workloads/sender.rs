@@ -37,7 +37,7 @@ impl<T: Send + Sync> ProducerContext for Reports<T> {
 
     fn delivery(&self, result: &DeliveryResult<'_>, tag: Box<T>) {
         let outcome = match result {
-            // With acks=0 there is no offset, which is -1 in Java.
+            // With acks=0 the offset is unknown. Report it as -1, as Java's client does.
             Ok(record) => Ok((record.partition(), record.offset().max(-1))),
             Err((error, _)) => Err(error.clone()),
         };
@@ -60,7 +60,8 @@ impl<T: Send + Sync> Sender<T> {
         Self::with_config(&connection, &config, topic, report)
     }
 
-    /// Like [`Self::new`], with librdkafka's configuration, which may have a transactional id.
+    /// Like [`Self::new`], but takes a librdkafka configuration. If that has a transactional id, this also initializes
+    /// transactions.
     pub(super) fn with_config(
         connection: &Connection,
         config: &ClientConfig,
@@ -114,7 +115,7 @@ impl<T: Send + Sync> Sender<T> {
     }
 }
 
-/// Waits while more records were sent than the rate allows. A negative rate is no limit.
+/// Waits until `sent` records no longer exceed the rate `per_second`. A negative rate means no limit.
 pub(super) fn throttle(began: Instant, sent: u64, per_second: f64, is_stopped: impl Fn() -> bool) {
     while per_second >= 0.0 && sent as f64 > began.elapsed().as_secs_f64() * per_second && !is_stopped() {
         park_timeout(PAUSE);

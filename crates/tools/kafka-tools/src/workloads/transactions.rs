@@ -51,7 +51,8 @@ impl Transactions {
         Ok(())
     }
 
-    /// Opens a transaction for the next record, after committing one whose time is over.
+    /// Makes sure that a transaction is open for the next record. First commits the current one if its duration has
+    /// passed.
     pub(super) fn before_record<T: Send + Sync>(&mut self, sender: &Sender<T>) -> Result<()> {
         match self.open_since {
             Some(since) if since.elapsed() < self.duration => return Ok(()),

@@ -122,7 +122,7 @@ impl Results {
     }
 }
 
-/// Java's exception for an error. librdkafka's positive codes are Kafka's.
+/// The name of Java's exception for an error. librdkafka's positive error codes are those of Kafka's protocol.
 fn exception(error: &KafkaError) -> String {
     let name = match error.rdkafka_error_code() {
         Some(

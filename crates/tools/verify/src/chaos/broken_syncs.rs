@@ -1,4 +1,4 @@
-//! Makes the syncs of a node fail: an attached strace returns EIO instead of the system call's result.
+//! Makes a node's disk syncs fail. strace attaches to the node's process and makes these system calls return EIO.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Command, Stdio};
@@ -16,7 +16,7 @@ pub(super) struct BrokenSyncs {
 }
 
 impl BrokenSyncs {
-    /// Attaches strace to a process. Returns as soon as syncs fail.
+    /// Attaches strace to a process. Returns once strace is attached, so that all later syncs fail.
     pub(super) fn of(pid: u32) -> Result<Self> {
         let mut strace = Command::new("strace")
             .args(["-f", "-e", TRACE, "-e", INJECT, "-p", &pid.to_string()])

@@ -1,4 +1,4 @@
-//! Injects faults by the user's shell commands, so that it works with any cluster.
+//! Injects faults by running shell commands that the user provides. This works with any cluster.
 
 use std::process::Command;
 

@@ -21,7 +21,7 @@ impl ComposeNodes {
     /// Uses the services of this file, or of the file that Compose finds by default.
     ///
     /// # Errors
-    /// Compose isn't installed, or a broker has no service.
+    /// Fails if Compose isn't installed, can't list the file's services, or has no service for a broker.
     pub(crate) fn new(file: Option<PathBuf>, brokers: &[i32]) -> Result<Self> {
         let has_plugin = Command::new("docker")
             .args(["compose", "version"])
@@ -64,8 +64,8 @@ impl ComposeNodes {
     }
 }
 
-/// Finds the service of each broker by the number in its name: `n2`, `kafka-2` and `broker2` belong to broker 2. If
-/// the numbers don't match the ids, the order decides.
+/// Finds the service of each broker by the number in its name: `n2`, `kafka-2` and `broker2` belong to broker 2. If the
+/// numbers don't match the broker ids, the services are sorted by name and assigned in that order.
 fn services_of(brokers: &[i32], services: &[&str]) -> Result<Vec<(i32, String)>> {
     let number = |name: &str| {
         let digits = name.chars().rev().take_while(char::is_ascii_digit).count();

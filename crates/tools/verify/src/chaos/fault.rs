@@ -195,9 +195,9 @@ pub(crate) enum Cut {
     All,
     /// The connections to the other nodes. Clients can still connect.
     Peers,
-    /// The link to this node.
+    /// The link between the target node and the node with this id, in both directions.
     Link(i32),
-    /// Packets from this node. Packets to it still arrive.
+    /// Packets from the node with this id to the target node. Packets in the other direction still arrive.
     Incoming(i32),
 }
 
@@ -212,7 +212,7 @@ pub(crate) struct Step {
 /// A fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Fault {
-    /// The fault and its target in words.
+    /// A readable description of the fault and its target.
     pub(crate) name: String,
     /// The kind of the fault, or two kinds if it combines two overlapping faults.
     pub(crate) kinds: Vec<FaultKind>,

@@ -1,5 +1,4 @@
-//! The thread that injects faults: after each one it waits until all replicas are in sync, then pauses before the
-//! next.
+//! The thread that injects faults. After each fault, it waits until all replicas are in sync and then pauses.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -31,7 +30,7 @@ pub(crate) struct Injector {
     pub(crate) state: ClusterState,
     pub(crate) plan: Plan,
     pub(crate) recorder: Recorder,
-    /// The pause between a healthy cluster and the next fault.
+    /// The pause between the cluster's recovery and the next fault.
     pub(crate) every: Duration,
     pub(crate) whole_within: Duration,
     /// The number of faults, or `None` for no limit.
@@ -104,7 +103,7 @@ impl Injector {
         self.schedule.next(&roles)
     }
 
-    /// Runs all actions at their times. After a stop request, it only undoes the actions that have happened.
+    /// Runs the fault's actions at their planned times. After a stop request, it runs only those that undo the fault.
     fn inject(&mut self, number: u32, fault: &Fault, mut placement: Placement, stop: &AtomicBool) -> Result<()> {
         self.recorder.record(Event::FaultBegan {
             fault: number,
@@ -134,7 +133,8 @@ impl Injector {
                 Ok(()) | Err(_) => {}
             }
             if matches!(step.action, Action::Copy) {
-                // A copy can take many seconds. The node must still run for its planned time before the next stop.
+                // Copying a node's data can take many seconds. Shift the later steps, so that the node still runs for
+                // its planned time before it is stopped again.
                 began = Instant::now().checked_sub(step.at).unwrap_or(began);
             }
         }

@@ -7,7 +7,7 @@
 //! node 3 ── eth0 198.18.x.3 ──┘
 //! ```
 //!
-//! The addresses are reserved for tests (RFC 2544). It needs root, `ip`, `nsenter` and `iptables`.
+//! The addresses are reserved for tests (RFC 2544). Creating the network needs root, `ip`, `nsenter` and `iptables`.
 
 use std::net::Ipv4Addr;
 use std::process::Command;
@@ -39,7 +39,7 @@ impl Network {
     /// Creates a network for nodes 1 to `nodes`.
     ///
     /// # Errors
-    /// This machine doesn't support it. The message lists the requirements.
+    /// Fails if the network namespaces can't be set up on this machine. The message lists the requirements.
     pub(crate) fn create(nodes: u8, trail: &Trail) -> Result<Self> {
         let id = std::process::id();
         let network = Self {

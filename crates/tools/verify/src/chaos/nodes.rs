@@ -17,7 +17,7 @@ pub(crate) trait Nodes: Send {
     /// Checks whether this implementation supports a kind of fault.
     ///
     /// # Errors
-    /// It doesn't. The message contains the reason.
+    /// Fails with the reason if this kind of fault isn't supported.
     fn check(&self, kind: FaultKind) -> Result<()>;
 
     /// Runs an action on a node.

@@ -40,7 +40,7 @@ pub(crate) struct Schedule {
     remaining: Vec<FaultKind>,
     overlap: bool,
     last: Vec<i32>,
-    /// The nodes that run this binary after a `swap`.
+    /// The nodes that a `swap` fault has upgraded to the binary of this process.
     upgraded: BTreeSet<i32>,
 }
 
@@ -231,7 +231,7 @@ impl Schedule {
         ))
     }
 
-    /// Plans a fault that kills a node again and again during its start.
+    /// Plans a fault that repeatedly kills a node while it is starting up.
     fn again_and_again(&mut self, target: &str, node: i32) -> Draft {
         let mut steps = Vec::new();
         let mut at = Duration::ZERO;
@@ -294,9 +294,9 @@ impl Schedule {
             FaultKind::Kill | FaultKind::DiskFull => (&ONE, &[Target::Two, Target::All]),
             FaultKind::Pause => (&ONE, &[Target::Two]),
             FaultKind::Clock => (&ONE, &[Target::All, Target::All]),
-            // These faults affect one node only. `kill-again` and controlled shutdowns need a majority of the other
-            // nodes. A network fault has a single node as its target. Data that one node loses must still exist on
-            // the others.
+            // These faults affect one node only. During `kill-again` and controlled shutdowns, the other nodes must
+            // still form a majority. A network fault is defined for a single node. Data that one node loses must still
+            // exist on the others.
             FaultKind::KillAgain
             | FaultKind::PauseLong
             | FaultKind::Stop
@@ -331,7 +331,8 @@ impl Schedule {
     }
 }
 
-/// Runs the actions of `begin` on all nodes, each action on every node before the next. Runs `end` after `hold`.
+/// Plans a fault that runs the actions of `begin` on all `nodes`, and runs `end` on them after `hold`. Each action runs
+/// on every node before the next action starts.
 fn temporary(words: String, nodes: &[i32], begin: &[Action], end: Action, hold: Duration) -> Draft {
     let of_all = |at: Duration, action: Action| {
         nodes.iter().map(move |node| Step {
@@ -351,7 +352,8 @@ fn temporary(words: String, nodes: &[i32], begin: &[Action], end: Action, hold: 
     }
 }
 
-/// Copies a node, lets it run for a while, and restores the copy, so that the node loses recent data.
+/// Plans a fault that copies a node's data, lets the node run for a while, and restores the copy. The node then lacks
+/// its recent data.
 fn restored(target: &str, node: i32, goes_on: Duration, down: Duration) -> Draft {
     let steps = [
         (Duration::ZERO, Action::Stop),

@@ -46,7 +46,7 @@ impl Frame {
         TOP + self.height
     }
 
-    /// Starts the image. The faults are bands in the background.
+    /// Starts the SVG image, and draws the faults as bands in the background.
     pub(super) fn open(&self, title: &str, faults: &[Phase]) -> String {
         let height = self.base() + BOTTOM;
         let mut svg = format!(
@@ -124,7 +124,7 @@ pub(super) fn round_step(least: f64) -> f64 {
     step
 }
 
-/// The number with a decimal only if needed.
+/// Formats a number, with a decimal place only if it isn't whole.
 pub(super) fn number(value: f64) -> String {
     if value.fract().abs() < 1e-9 {
         format!("{value:.0}")

@@ -1,4 +1,4 @@
-//! The page: verdict, numbers, charts, faults and promises.
+//! The report's HTML page: the verdict, statistics, charts, faults and checked guarantees.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -147,7 +147,7 @@ fn latency(timeline: &Timeline) -> Vec<Curve> {
     ]
 }
 
-/// The buckets of the run. Records that are read after its end don't belong to the charts.
+/// The timeline's buckets up to the end of the run. Later reads are left out of the charts.
 fn buckets(timeline: &Timeline) -> impl Iterator<Item = &Bucket> {
     let count = timeline.end_us().div_ceil(timeline.bucket_us().max(1)) as usize;
     timeline.buckets().iter().take(count)

@@ -1,4 +1,5 @@
-//! The loop of a writer or a copy job: transactions that commit, abort, or lose their producer.
+//! The loop of a transactional client. A writer produces new records, and a copy job consumes them and produces copies.
+//! Each transaction is committed, aborted, or abandoned by a simulated producer crash.
 //!
 //! After any error the client starts a new instance under its transactional id, as a restarted application does.
 
@@ -28,7 +29,7 @@ const BACKOFF: Duration = Duration::from_millis(100);
 /// The timeout of the transaction that is left open at the end. It is librdkafka's minimum.
 const ORPHAN_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Requests to all clients.
+/// Flags that tell all transactional clients to stop.
 #[derive(Debug, Default)]
 pub(super) struct Signals {
     /// Writers commit one more transaction. Copy jobs continue to the end of their input.
@@ -87,7 +88,8 @@ impl Client {
         })
     }
 
-    /// Does the client's work. Another thread closes its consumer, because librdkafka has no time limit for that.
+    /// Runs the client until its work is done. The consumer is then closed on another thread, because librdkafka has no
+    /// time limit for closing.
     pub(super) fn run(mut self) -> Result<()> {
         let result = self.run_instances();
         // If the thread can't be spawned, the client is dropped on this thread instead.
@@ -95,7 +97,7 @@ impl Client {
         result
     }
 
-    /// Runs one instance after the other, until the work is done.
+    /// Runs one producer instance after another, until the work is done.
     fn run_instances(&mut self) -> Result<()> {
         while !self.signals.give_up.load(Ordering::Relaxed) {
             let mut instance = Instance::new(&self.plan, &self.recorder, self.number, TRANSACTION_TIMEOUT)?;
@@ -131,7 +133,7 @@ impl Client {
             } else if let Some(id) = self.copy(instance)? {
                 id
             } else if self.reader.unfinished().is_empty() {
-                // Fetching the committed offsets adds those of the last transaction to the history.
+                // `resume` fetches the committed offsets, so the history also gets the last transaction's offsets.
                 self.resume()?;
                 self.recorder.transaction(TransactionEvent::CopiedAll(self.number));
                 return Ok(Exit::Done);
@@ -204,7 +206,7 @@ impl Client {
         received.take(READS_MAX).map(record).collect()
     }
 
-    /// Moves a copy job to its committed offsets.
+    /// Makes a copy job continue reading at its committed offsets.
     fn resume(&mut self) -> Result<()> {
         if self.is_copy_job() {
             self.reader.resume()?;

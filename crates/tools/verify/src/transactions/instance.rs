@@ -120,8 +120,8 @@ impl Instance {
         Ok(())
     }
 
-    /// Closes the connections and leaves the transaction open, as the death of a process does. Another thread does
-    /// it, because librdkafka may wait for a frozen broker.
+    /// Simulates a crash: closes the connections and leaves the transaction open. The closing runs on another thread,
+    /// because librdkafka may wait for a frozen broker.
     pub(super) fn kill(self) {
         // If the thread can't be spawned, the producer is dropped on this thread instead.
         let _ = std::thread::Builder::new().spawn(move || drop(self));

@@ -4,7 +4,7 @@
 //! * `workload`: starts the clients, stops them, and reads the topic back.
 //! * `client`: the loop of a writer or a copy job. It uses one `instance` of its producer after the other, and a
 //!   `reader`. `value` is the format of their records.
-//! * `placement`: the nodes that coordinate and lead, for the choice and the count of kills.
+//! * `placement`: the transaction coordinators and partition leaders, used to choose and count node kills.
 
 mod client;
 mod instance;

@@ -42,7 +42,7 @@ pub(super) struct Reader {
 }
 
 impl Reader {
-    /// A reader at offset 0 of this number of partitions.
+    /// Creates a reader at offset 0 of the topic's first partitions. `partitions` is their number.
     pub(super) fn new(
         plan: &Plan,
         recorder: &Recorder,
@@ -118,7 +118,7 @@ impl Reader {
         self.positions.clone()
     }
 
-    /// The positions in librdkafka's form.
+    /// The reader's positions as a librdkafka partition list.
     pub(super) fn offsets(&self) -> Result<TopicPartitionList> {
         self.list((0..).zip(self.positions()))
     }
@@ -127,10 +127,11 @@ impl Reader {
         self.consumer.group_metadata().context("the consumer has no group")
     }
 
-    /// Continues at the group's stable offsets.
+    /// Seeks to the group's committed offsets, once no open transaction can change them.
     ///
-    /// A coordinator that is cut off from its peers still returns old offsets, also in Kafka. So the reader commits
-    /// the current time as a probe, for a partition that it doesn't read. Only a response with the probe counts.
+    /// A coordinator that is cut off from its peers still returns stale offsets, in Kafka too. To detect that, the
+    /// reader commits the current time as the offset of a partition that it doesn't read. It trusts only a response
+    /// that contains this probe offset.
     pub(super) fn resume(&mut self) -> Result<()> {
         let (spare, probe) = (i32::try_from(self.positions.len())?, self.recorder.us());
         self.consumer.commit(&self.list([(spare, probe)])?, CommitMode::Async)?;

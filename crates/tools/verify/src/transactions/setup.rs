@@ -22,10 +22,10 @@ pub(super) const WRITERS: Range<u16> = 0..2;
 pub(super) const COPY_JOBS: Range<u16> = WRITERS.end..4;
 /// The transaction timeout, as in Kafka Streams. Long faults exceed it.
 pub(super) const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(10);
-/// The time limit for a cluster to create `__transaction_state`.
+/// How long to wait for the cluster to create `__transaction_state`.
 const COORDINATOR_WITHIN: Duration = Duration::from_secs(30);
-/// The default replication factor of `__transaction_state`. A cluster with fewer brokers may never create the topic.
-/// Its error code is the same as during the creation, so the wait for such a cluster is shorter.
+/// The default replication factor of `__transaction_state`. A cluster with fewer brokers may never create the topic,
+/// but returns the same error as one that is still creating it. So the wait is shorter for such a cluster.
 const DEFAULT_REPLICAS: usize = 3;
 const SMALL_CLUSTER_WITHIN: Duration = Duration::from_secs(5);
 
@@ -44,7 +44,7 @@ pub(super) fn producer(plan: &Plan, client: u16, timeout: Duration) -> ClientCon
     config
 }
 
-/// Returns the reason if the cluster or the user's properties don't allow transactions.
+/// Checks that the cluster and the user's properties allow transactions. The error gives the reason if they don't.
 pub(crate) fn check_support(plan: &Plan, state: &ClusterState, brokers: usize) -> Result<()> {
     let within = if brokers < DEFAULT_REPLICAS {
         SMALL_CLUSTER_WITHIN

@@ -22,7 +22,7 @@ pub(super) fn encode(run: u64, record: RecordId) -> Vec<u8> {
     value
 }
 
-/// The record with this value.
+/// Decodes a record's id from its value. Fails if the value belongs to another run or partition.
 pub(super) fn decode(run: u64, partition: u32, value: &[u8]) -> Result<RecordId> {
     let identity = Identity::read(None, value)?;
     ensure!(

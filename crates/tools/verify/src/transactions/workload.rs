@@ -46,7 +46,7 @@ impl Workload {
         })
     }
 
-    /// Asks the writers for their last transactions, without waiting for them.
+    /// Tells the writers to commit one last transaction. It doesn't wait for them.
     pub(crate) fn wind_down(&self) {
         self.signals.finish.store(true, Ordering::Relaxed);
     }

@@ -1,7 +1,8 @@
-//! The common part of AlterConfigs and IncrementalAlterConfigs: each resource gets one change, which the controller
-//! decides.
+//! The common part of AlterConfigs and IncrementalAlterConfigs: sends one change per resource to the controller, which
+//! accepts or refuses it.
 //!
-//! A broker checks changes of its own configuration first, because only it knows its file and its current values.
+//! A broker first validates changes to its own configuration, because the controller doesn't know that broker's
+//! configuration file and current values.
 
 use std::collections::HashSet;
 use std::sync::Arc;

@@ -67,7 +67,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     )
 }
 
-/// This broker's configuration, from its file and the metadata.
+/// This broker's configuration: its configuration file, overridden by the dynamic values in the metadata.
 pub(crate) fn broker_defaults(broker: &BrokerContext) -> BrokerDefaults {
     defaults_in(broker, &broker.host.image.load())
 }
@@ -130,7 +130,7 @@ fn check_topic(image: &MetadataImage, topic: &TopicName) -> Result<(), ApiError>
     }
 }
 
-/// A broker describes only its own configuration. Clients send the request to the broker that they mean.
+/// Refuses a request for another broker's configuration. Clients must send it to the broker that they want described.
 fn check_broker(local: BrokerId, asked: BrokerId) -> Result<(), ApiError> {
     if local == asked {
         return Ok(());

@@ -35,7 +35,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     )
 }
 
-/// An unknown operation is passed on with its number, and the controller refuses it.
+/// Converts a resource's changes for the controller. An unknown operation code is passed on, and the controller refuses
+/// it.
 fn item(resource: &AlterConfigsResource) -> AlterConfigsItem {
     let alterations = resource.configs.iter().map(|config| ConfigAlteration {
         key: config.name.to_string(),

@@ -20,7 +20,7 @@ use crate::context::{ApiRequest, BrokerContext};
 /// Kafka's numbers of resource types, ascending.
 const TOPIC: i8 = ConfigResourceType::Topic as i8;
 const BROKER: i8 = ConfigResourceType::Broker as i8;
-/// Log levels of brokers. The metadata doesn't store them.
+/// The resource type for brokers' log levels, which the metadata doesn't store.
 const BROKER_LOGGER: i8 = 8;
 const CLIENT_METRICS: i8 = ConfigResourceType::ClientMetrics as i8;
 const GROUP: i8 = ConfigResourceType::Group as i8;

@@ -20,7 +20,7 @@ use crate::context::{ApiRequest, BrokerContext};
 use crate::coordinator::GroupRequest;
 
 const FIRST_VERSION_WITH_MEMBER_TYPE: i16 = 1;
-/// The member type of consumers, from version 1.
+/// The member type for the `consumer` group protocol. Responses have a member type from version 1 on.
 const CONSUMER: i8 = 1;
 const CLASSIC: i8 = 0;
 /// The member type before version 1.
@@ -130,7 +130,7 @@ fn shown_member(member: &DescribedConsumer, image: &MetadataImage, version: i16)
         .with_member_type(kind)
 }
 
-/// Deleted topics are left out, because their names are unknown.
+/// Converts an assignment for the response. Deleted topics are left out, because their names are unknown.
 fn wire_assignment(assignment: &Assignment, image: &MetadataImage) -> WireAssignment {
     let topics = assignment.iter().filter_map(|(topic, partitions)| {
         let name = &image.topic_by_id(*topic)?.name;

@@ -1,5 +1,5 @@
-//! FindCoordinator (10): the broker that leads the key's partition of `__consumer_offsets` or `__transaction_state`. The
-//! first request creates the topic.
+//! FindCoordinator (10): the broker that leads the key's partition of `__consumer_offsets` or `__transaction_state`.
+//! The first request creates the topic.
 //!
 //! Share groups aren't supported. Their clients get an error that they don't retry.
 
@@ -123,7 +123,7 @@ async fn image_for(broker: &BrokerContext, kind: i8) -> Result<(Arc<MetadataImag
         }
         TRANSACTION => {
             return Err(ApiError::new(
-                // Every client knows this code and stops retrying. librdkafka retries all other codes.
+                // Every client knows this error code and stops retrying. librdkafka would retry after any other code.
                 ErrorCode::TransactionalIdAuthorizationFailed,
                 "transactions need a finished upgrade: run `klamm cluster upgrade finish`",
             ));

@@ -50,10 +50,11 @@ pub(crate) fn wire_group(group_id: &str) -> GroupId {
     GroupId(text(group_id))
 }
 
-/// Checks the client's permission, and that the group has a name. Only offsets may be stored under the empty name.
+/// Checks that the client has the permission, and that the group id isn't empty. An empty group id is valid only for
+/// storing offsets.
 ///
 /// # Errors
-/// GROUP_AUTHORIZATION_FAILED or INVALID_GROUP_ID.
+/// GROUP_AUTHORIZATION_FAILED without the permission, or INVALID_GROUP_ID if the group id is empty.
 pub(crate) fn check_group(
     access: &RequestAccess<'_>,
     operation: Operation,

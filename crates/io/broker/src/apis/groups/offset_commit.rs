@@ -1,4 +1,4 @@
-//! OffsetCommit (8). The broker refuses partitions that don't exist. The coordinator decides about the others.
+//! OffsetCommit (8). This handler refuses partitions that don't exist, and passes the others to the group coordinator.
 
 use std::sync::Arc;
 
@@ -126,7 +126,7 @@ fn skeleton(
     topics.collect()
 }
 
-/// The offsets to commit, of the partitions without an error.
+/// Collects the offsets to commit. Partitions that already have an error in `topics` are skipped.
 fn offsets(body: &mut messages::OffsetCommitRequest, topics: &[OffsetCommitResponseTopic]) -> Vec<OffsetToCommit> {
     let mut offsets = Vec::new();
     for (asked, answer) in body.topics.iter_mut().zip(topics) {

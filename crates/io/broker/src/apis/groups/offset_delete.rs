@@ -67,7 +67,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &response)
 }
 
-/// A partition without an outcome wasn't sent to the coordinator: the client may not read its topic, or it doesn't exist.
+/// Builds the results per partition. A partition that is missing in `outcomes` wasn't sent to the coordinator, because
+/// it doesn't exist or the client may not read its topic.
 fn to_response(
     body: &messages::OffsetDeleteRequest,
     outcomes: &HashMap<(TopicName, PartitionIndex), ErrorCode>,

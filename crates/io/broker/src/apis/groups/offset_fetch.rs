@@ -100,10 +100,10 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &to_response(answer, topics.as_deref(), version))
 }
 
-/// Decides how stable the offsets must be. If this broker may have been fenced (its lease has ended), it must first
-/// prove that it is still the coordinator. Otherwise a transaction may have committed newer offsets elsewhere, and a
-/// job that resumed at the old ones would write its output twice. Refusing the request instead would stop all consumers
-/// while the controllers are down.
+/// Decides how to honor the request's `require_stable`. If this broker may have been fenced (its lease has ended), it
+/// must first prove that it is still the coordinator. Otherwise a transaction may have committed newer offsets at
+/// another coordinator. An application that resumed at the old offsets would write its output twice. Refusing the
+/// request instead would stop all consumers while the controllers are down.
 fn stability(broker: &BrokerContext, require_stable: bool) -> Stability {
     if !require_stable {
         Stability::NotRequired
@@ -142,7 +142,8 @@ async fn fetch(
     answer
 }
 
-/// Removes the offsets of topics that the client may not describe. Topics that it named get an error.
+/// Removes the offsets of topics that the client may not describe. If the request names such a topic, its partitions
+/// get an authorization error instead.
 fn hide_topics(access: &RequestAccess<'_>, offsets: &mut Vec<FetchedOffset>, all_topics: bool) {
     offsets.retain_mut(|offset| {
         let topic = Resource::topic(offset.topic.as_str());

@@ -1,5 +1,5 @@
-//! TxnOffsetCommit (28): commits offsets in a transaction. As with Produce, the transaction's coordinator confirms the
-//! first write to the group's partition of `__consumer_offsets` (KIP-890).
+//! TxnOffsetCommit (28): commits offsets in a transaction. As with Produce, the transaction coordinator must confirm
+//! the transaction before its first write to a partition of `__consumer_offsets` (KIP-890).
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::apis::exchange::{Handled, decode, respond};
 use crate::context::{ApiRequest, BrokerContext};
 use crate::coordinator::OFFSETS_TOPIC;
 
-/// Older producers fail on COORDINATOR_LOAD_IN_PROGRESS (KAFKA-7296).
+/// Producers that use an earlier version treat COORDINATOR_LOAD_IN_PROGRESS as fatal (KAFKA-7296).
 const FIRST_VERSION_WITH_LOAD_IN_PROGRESS: i16 = 2;
 const FIRST_VERSION_WITH_ABORTABLE: i16 = 4;
 /// From this version on, the group's coordinator adds its partition to the transaction.
@@ -143,7 +143,8 @@ async fn commit(
 fn from_transaction_coordinator(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
-        // After COORDINATOR_LOAD_IN_PROGRESS the producer retries at the same group coordinator, which hasn't moved.
+        // These errors concern the transaction coordinator, and the group coordinator hasn't moved.
+        // COORDINATOR_LOAD_IN_PROGRESS makes the producer retry at this broker.
         ErrorCode::NetworkException
         | ErrorCode::RequestTimedOut
         | ErrorCode::NotCoordinator

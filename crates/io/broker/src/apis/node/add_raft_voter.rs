@@ -25,8 +25,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             host: listener.host.to_string(),
             port: u32::from(listener.port),
         });
-    // The active controller reaches the new voter on the listener with the same name as its own. If there is none, it
-    // uses this first listener.
+    // The active controller connects to the new voter's listener that has the same name as its own controller listener.
+    // If no name matches, it uses the first listener.
     let listener = body.listeners.first();
     let change = ChangeVotersCall {
         node_id: body.voter_id,

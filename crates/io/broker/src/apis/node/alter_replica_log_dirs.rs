@@ -1,5 +1,5 @@
 //! AlterReplicaLogDirs (34, KIP-113): moves replicas of this broker to other log directories. The response doesn't wait
-//! for the end of the moves. Until then, DescribeLogDirs lists them as future replicas.
+//! for the moves to finish. While a move runs, DescribeLogDirs lists its copy as a future replica.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

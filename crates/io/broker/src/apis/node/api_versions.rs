@@ -1,10 +1,10 @@
 //! ApiVersions (18): the supported APIs and features, from the API table. Produce is listed from version 0
 //! (KAFKA-18659).
 //!
-//! Client telemetry is listed only while a subscription exists. Otherwise clients would request one, and librdkafka
-//! would log each response.
+//! The client telemetry APIs are listed only while a metrics subscription exists. Otherwise clients would keep asking
+//! for subscriptions, and librdkafka would log each response.
 //!
-//! A feature is listed only if the cluster's level guarantees that every node supports it.
+//! A feature is listed only if the cluster's format level (`docs/upgrades.md`) guarantees that every node supports it.
 
 use std::sync::Arc;
 

@@ -56,7 +56,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             Some(shown)
         })
         .collect();
-    // Every broker forwards requests to the active controller. So it names itself as the controller, as in Metadata.
+    // Every broker forwards requests to the active controller, so this broker reports itself as the controller.
+    // Metadata responses do the same.
     let alive = |id: &i32| {
         image
             .broker(types::BrokerId(*id))

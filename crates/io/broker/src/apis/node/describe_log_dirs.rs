@@ -55,7 +55,7 @@ impl RequestedPartitions {
     }
 }
 
-/// Describes one directory. If the volume's size is unknown, it is -1, as in Kafka (from version 4).
+/// Describes one log directory. As in Kafka, an unknown volume size is reported as -1 (from version 4 on).
 fn directory(broker: &BrokerContext, at: usize, wanted: &RequestedPartitions) -> DescribeLogDirsResult {
     let mut topics: BTreeMap<TopicName, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
     for partition in broker.replicas.partitions_in(at) {

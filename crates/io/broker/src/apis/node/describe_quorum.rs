@@ -1,4 +1,5 @@
-//! DescribeQuorum (55, KIP-595): the metadata quorum's leader, voters and observers, as the active controller sees them.
+//! DescribeQuorum (55, KIP-595): the metadata quorum's leader, voters and observers, as the active controller sees
+//! them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +19,8 @@ use crate::context::{ApiRequest, BrokerContext};
 
 const FIRST_VERSION_WITH_TIMES: i16 = 1;
 const FIRST_VERSION_WITH_NODES: i16 = 2;
-/// Maximum wait for the active controller, longer than an election. Then the response reports that there is no leader.
+/// Maximum wait for the active controller. It is longer than an election takes. After it, the response reports that
+/// there is no leader.
 const WAIT: Duration = Duration::from_secs(2);
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {

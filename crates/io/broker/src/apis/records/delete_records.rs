@@ -37,7 +37,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .retain(|partition| seen.insert((name.clone(), partition.partition_index)));
     }
     let deadline = Instant::now() + timeout(body.timeout_ms);
-    // Deletes at all leaders before waiting, so that the followers of all partitions delete at the same time.
+    // Starts the deletion in all partitions before waiting for any, so that their followers delete in parallel.
     let mut begun = Vec::new();
     for topic in asked.into_iter().filter(|topic| !topic.partitions.is_empty()) {
         let name = topic_name(&topic.name);
@@ -90,7 +90,7 @@ fn exists(broker: &BrokerContext, topic: &TopicName, asked: &DeleteRecordsPartit
         .ok_or(ErrorCode::UnknownTopicOrPartition)
 }
 
-/// Kafka's rules for existing topics: internal topics, and topics that are only compacted, refuse the request.
+/// Refuses the request, as Kafka does, for an internal topic or a topic whose `cleanup.policy` is only `compact`.
 fn allowed(broker: &BrokerContext, topic: &TopicName) -> Result<(), ErrorCode> {
     if is_internal(topic.as_str()) {
         return Err(ErrorCode::InvalidTopicException);

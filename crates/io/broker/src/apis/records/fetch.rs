@@ -1,7 +1,8 @@
-//! Fetch (1): reads records for consumers, and waits for `fetch.min.bytes`. Brokers replicate over their own transport.
+//! Fetch (1): reads records for consumers, and waits for `fetch.min.bytes`. Followers don't send Fetch, because Klamm
+//! replicates over its own protocol.
 //!
-//! FETCH-API-1: a waiting fetch is woken by a change of a partition or by its deadline, without polling. Waiters are
-//! registered before the read, so that no append between them is missed.
+//! FETCH-API-1: a waiting fetch doesn't poll. It wakes when one of its partitions changes or its deadline passes. It
+//! registers for changes before it reads, so that it can't miss an append.
 //! FETCH-API-2: the first partition with records returns at least one batch, even above the limits. Otherwise a
 //! consumer could never pass a large batch.
 
@@ -62,7 +63,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let allowed = broker
         .quotas
         .most_at_once(&broker.host.image.load(), QuotaKind::Fetch, client);
-    // The response is limited to the client's quota, because a larger one would be throttled each time.
+    // Limits the response to the bytes that the client's quota allows at once. A larger response would be throttled
+    // each time.
     let most = allowed.unwrap_or(usize::MAX);
     let limits = Limits::new(&body, most.min(broker.config.network.fetch_max_bytes as usize));
     let isolation = IsolationLevel::from_wire(body.isolation_level);
@@ -94,7 +96,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     if let Some(charge) = charge.filter(|charge| !charge.wait().is_zero()) {
         request.client.mute(charge.wait());
         if !charge.is_alone() {
-            // The response is empty. The client fetches again after the throttle time.
+            // The throttled client gets an empty response, so the bytes aren't charged. It fetches again after the
+            // throttle time.
             broker.quotas.take_back(&charge);
             let response = FetchResponse {
                 throttle_time_ms,
@@ -240,7 +243,7 @@ impl Reader<'_> {
         drop(answers);
         let lease = &self.broker.host.lease;
         loop {
-            // Each pass of the loop registers a new waiter. Partitions that still hold the previous one drop it later.
+            // Each pass of the loop registers a new waiter. The partitions remove the previous pass's waiter later.
             let waiter = ReadWaiter::default();
             let mut follows = false;
             for (target, _) in partitions {
@@ -267,7 +270,8 @@ impl Reader<'_> {
         }
     }
 
-    /// Kafka's rule for responding at once: enough bytes, an error or a redirect in any partition, or no partitions.
+    /// Whether to respond without waiting further. As in Kafka, that needs enough bytes, an error or a redirect in any
+    /// partition, or a request without partitions.
     fn is_enough(&self, answers: &Answers) -> bool {
         let urgent = |answer: &FetchPartition| {
             answer.error != ErrorCode::None

@@ -3,9 +3,9 @@
 //! SESSION-1: the numbers of sessions and of their partitions are limited. A client without a session (id 0) names all
 //! partitions in each request, as the protocol allows.
 //! SESSION-2: each request increments the session's epoch. A request with another epoch is refused.
-//! SESSION-3: a session is evicted only if it is idle, or if the new session has more partitions. A young session is
-//! never evicted, because consumers that start together would evict each other's sessions.
-//! SESSION-4: a session exists only for the user that created it. Others could otherwise see its topics, or end it.
+//! SESSION-3: a session is evicted only if it is idle, or if the new session has more partitions. A recently created
+//! session is never evicted, because consumers that start together would evict each other's sessions.
+//! SESSION-4: only the user that created a session can use it. Otherwise other users could see its topics, or close it.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;

@@ -26,7 +26,7 @@ const LATEST_TIERED: i64 = -5;
 /// The first offset that isn't in tiered storage yet (KIP-1023).
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
-/// Maximum concurrent lookups of one request. A thread pool runs about as many jobs.
+/// Maximum concurrent lookups of one request. The blocking pool runs about this many jobs at a time.
 const LOOKUPS_AT_ONCE: usize = 16;
 
 /// The requested offset of a partition.

@@ -1,7 +1,7 @@
 //! APIs of records and offsets: produce, fetch, delete, and look up offsets.
 //!
-//! `fetch_session_cache` has the fetch sessions of clients (KIP-227), `producer_ids` this broker's block of producer
-//! ids.
+//! `fetch_session_cache` holds the clients' fetch sessions (KIP-227). `producer_ids` holds this broker's block of
+//! producer ids.
 
 mod current_leader;
 pub(super) mod delete_records;

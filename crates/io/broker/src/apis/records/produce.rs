@@ -1,10 +1,12 @@
 //! Produce (0): appends one batch per partition, and responds when the acks that the producer requested are reached.
 //!
 //! PRODUCE-1: every append of a request happens before the handler's first await. So appends keep the order of a
-//! connection's requests. Only a transaction's first batch waits, and the connection waits with it (CONN-7).
+//! connection's requests. The exception is a transaction's first batch, which waits for the transaction coordinator.
+//! The connection reads no further request meanwhile (CONN-7).
 //! PRODUCE-2: a request with acks=0 gets no response. If it fails, the connection is closed, as in Kafka.
-//! PRODUCE-3: records are decoded only in three cases. Those of compacted topics need keys, a header may understate the
-//! timestamps of its records, and the response to a refused batch names the invalid records.
+//! PRODUCE-3: records are decoded only in three cases. The topic is compacted, so keys must be checked. The batch
+//! header may understate the records' timestamps. Or the batch is refused, and the response must name the invalid
+//! records.
 //! PRODUCE-4: a batch that nearly fills its request's frame is appended without a copy, and keeps the frame in memory.
 //! Smaller batches are copied, and their frame is freed before the wait.
 
@@ -150,7 +152,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &response.with_node_endpoints(endpoints.collect()))
 }
 
-/// Maximum wait of a producer. It limits how long a request can keep its memory.
+/// Upper limit for a Produce request's timeout, so that a waiting request can't hold its memory for longer.
 const WAIT_MAX: Duration = Duration::from_secs(15 * 60);
 
 /// One topic of the request, with the results so far.

@@ -71,7 +71,7 @@ pub(super) fn check_batch(
         .into());
     }
     if creates_timestamps && largest != batch.header.max_timestamp {
-        // Retention, compaction and lookups by timestamp use the header's timestamp.
+        // Corrects the header's maximum timestamp, because retention, compaction and lookups by timestamp rely on it.
         return Ok(batch.with_max_timestamp(largest)?);
     }
     Ok(batch)

@@ -1,4 +1,5 @@
-//! The first batch of a transaction in a partition. It is appended after the coordinator has confirmed the transaction (KIP-890).
+//! The first batch of a transaction in a partition. It is appended after the coordinator has confirmed the transaction
+//! (KIP-890).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -55,7 +56,8 @@ pub(super) fn has_several_producers(topics: &[TopicProduceData]) -> bool {
         .is_some_and(|first| producers.any(|other| other != first))
 }
 
-/// Asks the coordinator about all first batches of a request. The results are in their order.
+/// Asks the transaction coordinator to add or verify the partitions of `batches`. Returns one result per batch, in the
+/// same order.
 pub(super) async fn enlist(
     broker: &BrokerContext,
     transactional_id: &str,
@@ -66,7 +68,7 @@ pub(super) async fn enlist(
     let Some(first) = batches.first() else {
         return Vec::new();
     };
-    // A request may repeat a partition any number of times.
+    // Removes duplicates, because a request may repeat a partition any number of times.
     let names: BTreeSet<_> = batches.iter().map(|batch| batch.name.clone()).collect();
     let call = broker.transaction_calls.enlist(
         transactional_id,
@@ -99,7 +101,7 @@ fn failure(error: ErrorCode, version: i16) -> Failure {
         }
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
         ErrorCode::ConcurrentTransactions if version >= SECOND_PROTOCOL_SINCE => error,
-        // Every producer retries this code.
+        // These failures are temporary, so they become NOT_ENOUGH_REPLICAS, which every producer retries.
         ErrorCode::ConcurrentTransactions
         | ErrorCode::NetworkException
         | ErrorCode::NotCoordinator

@@ -1,7 +1,7 @@
-//! Allocates ids for idempotent producers, from blocks that the controller gives to this incarnation of the broker.
+//! Allocates ids for idempotent producers. The controller hands them to this broker process in blocks.
 //!
-//! PID-6: a producer receives its id at most [`BLOCK_AGE`] after the controller allocated it. So a partition can tell
-//! from an id that the producer is too new for its state to have expired (PID-5 in `producer_state`).
+//! PID-6: a producer receives its id at most [`BLOCK_AGE`] after the controller allocated it. So a recently allocated
+//! id proves to a partition that the producer's state can't have expired yet (PID-5 in `producer_state`).
 //! PID-7: an id is never allocated twice in a cluster. If the controller's reply is lost, the block stays unused.
 
 use std::ops::Range;
@@ -24,8 +24,8 @@ const BLOCK_WAIT: Duration = Duration::from_secs(5);
 /// Maximum age of a block. After this time, its remaining ids are discarded.
 const BLOCK_AGE: Duration = Duration::from_secs(10);
 
-/// The current block, and the time of its request. The lock is async: while one request fetches a block, the others
-/// wait.
+/// The current block of producer ids, and when it was requested. The lock is async, so that other requests can wait
+/// while one fetches a new block.
 #[derive(Debug, Default)]
 pub(crate) struct ProducerIdAllocator {
     block: Mutex<Option<(Range<i64>, Instant)>>,

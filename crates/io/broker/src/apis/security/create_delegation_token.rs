@@ -1,4 +1,5 @@
-//! CreateDelegationToken (38): a token for the client, or with CREATE_TOKENS for another user (KIP-373).
+//! CreateDelegationToken (38): creates a token for the client. With the CREATE_TOKENS permission, the owner may be
+//! another user (KIP-373).
 
 use std::sync::Arc;
 

@@ -66,7 +66,7 @@ pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {
     respond(&request.header, &response)
 }
 
-/// The answer to every request for ACLs without an authorizer, in Kafka's words.
+/// The error for every ACL request if no authorizer is configured. The message is Kafka's.
 pub(crate) fn no_authorizer() -> ApiError {
     ApiError::new(ErrorCode::SecurityDisabled, "No Authorizer is configured.")
 }

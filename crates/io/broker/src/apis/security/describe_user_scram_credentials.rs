@@ -63,7 +63,7 @@ fn describe(image: &MetadataImage, user: &str, times_named: usize) -> DescribeUs
 
 pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {
     let body: DescribeUserScramCredentialsRequest = decode(&request.header, request.body.clone())?;
-    // As in Kafka, each named user gets a result without its name.
+    // As in Kafka, the response has one error result per requested user, and leaves the user names empty.
     let result = DescribeUserScramCredentialsResult::default()
         .with_error_code(refused.code.code())
         .with_error_message(refused.text());

@@ -61,7 +61,7 @@ pub(super) async fn find(
     Err(ErrorCode::DelegationTokenNotFound)
 }
 
-/// Asks the controller, and returns the token after the change.
+/// Sends a token change to the controller, and returns the changed token.
 pub(super) async fn change_token(broker: &BrokerContext, request: Request) -> Result<DelegationToken, ErrorCode> {
     match change(broker, request).await {
         Ok(Response::CreateToken(token) | Response::RenewToken(token) | Response::ExpireToken(token)) => Ok(token),

@@ -43,8 +43,8 @@ pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {
     respond(&request.header, &answer(&body, Err(refused.clone())))
 }
 
-/// Whether the topic's name is valid. The controller's request repeats the name for each partition, so invalid names,
-/// which may be long, are left out.
+/// Whether the topic's name is valid. Topics with invalid names aren't sent to the controller. Such a name may be very
+/// long, and the request would repeat it for each partition.
 fn is_name(topic: &ReassignableTopic) -> bool {
     topic_name(&topic.name).validate().is_ok()
 }

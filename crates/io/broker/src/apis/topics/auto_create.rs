@@ -19,8 +19,9 @@ use crate::coordinator::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 /// How long a request waits for the topics that it creates.
 const CREATION_WAIT: Duration = Duration::from_secs(5);
 
-/// Creates topics with the default settings, or a coordinator's topic with its own. Charges the quota of `client`, if
-/// given. Returns one result per name, in the same order. A topic that already exists counts as created.
+/// Creates topics with the default settings. The coordinators' internal topics get their own configured settings.
+/// Charges the quota of `client`, if given. Returns one result per name, in the same order. A topic that already exists
+/// counts as created.
 pub(crate) async fn create_topics(
     broker: &BrokerContext,
     names: &[TopicName],

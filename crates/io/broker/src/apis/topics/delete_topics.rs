@@ -37,7 +37,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .collect()
     };
     let mut results = Vec::with_capacity(asked.len());
-    // Topics that the request repeats get one result.
+    // A topic that the request names several times gets only one result.
     let mut told = HashSet::new();
     let mut is_new = |result: &DeletableTopicResult| {
         let key = (result.name.clone(), result.topic_id, result.error_code);

@@ -61,8 +61,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     };
     let topics = names.iter().map_while(|name| {
         let from = std::mem::take(&mut first);
-        // A topic that was requested by name gets an error if it was deleted meanwhile. Otherwise the client would take
-        // the partitions of earlier pages for the whole topic.
+        // A topic that was requested by name gets an error if it was deleted meanwhile. Otherwise the client would
+        // assume that the earlier pages held all of its partitions.
         page.topic(name, from, body.topics.is_empty())
     });
     let topics = topics.flatten().map(|topic| {
@@ -94,7 +94,7 @@ fn refused(body: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsResp
     DescribeTopicPartitionsResponse::default().with_topics(topics.collect())
 }
 
-/// A response with room for `left` partitions.
+/// One page of the response, with room for `left` more partitions.
 struct Page<'a> {
     image: &'a MetadataImage,
     left: usize,

@@ -44,7 +44,7 @@ pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {
     respond(&request.header, &response)
 }
 
-/// `None` if none of the requested partitions is being reassigned.
+/// Lists the topic's ongoing reassignments. Returns `None` if none of the requested partitions is being reassigned.
 fn to_response(topic: &TopicImage, wanted: impl Fn(PartitionIndex) -> bool) -> Option<OngoingTopicReassignment> {
     let ongoing = topic
         .partitions()

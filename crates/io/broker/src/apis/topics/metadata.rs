@@ -1,6 +1,6 @@
 //! Metadata (3): brokers, topics and leaders, with the addresses of the client's listener (KIP-103).
 //!
-//! If the request creates a topic, the response already has its leaders.
+//! If the request auto-creates a topic, the response already names the leaders of its partitions.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use crate::metadata::{Asker, Peers};
 
 /// From this version on, clients can request their authorized operations (KIP-430).
 const OPERATIONS_SINCE: i16 = 8;
-/// After this version, DescribeCluster returns the authorized operations on the cluster.
+/// The last version that can return the authorized operations on the cluster. Newer clients use DescribeCluster.
 const CLUSTER_OPERATIONS_UNTIL: i16 = 10;
 /// Maximum number of topics that a request creates. More would block the controller for too long, and are probably a
 /// mistake.
@@ -177,9 +177,9 @@ impl View<'_> {
         }
     }
 
-    /// Lists the live brokers, and those that were fenced a moment ago (PEER-2). If all are fenced, for example after a
-    /// long network partition, it lists all of them. After an empty list, librdkafka 2.12 drops its connections, and
-    /// may never bootstrap again.
+    /// Lists the unfenced brokers, and those that were fenced in the last few seconds (PEER-2). If all are fenced, for
+    /// example after a long network partition, it lists all of them. Given an empty list, librdkafka 2.12 would drop
+    /// its connections, and might never bootstrap again.
     fn brokers(&self) -> Vec<MetadataResponseBroker> {
         let anybody_alive = self.image.brokers().any(|broker| !broker.fenced);
         let listed = self.image.brokers();
@@ -236,7 +236,7 @@ impl View<'_> {
                     Ok(()) => self.topic(topic),
                     Err(error) => failed(error).with_name(None),
                 },
-                // The response has no name, even if the request has one.
+                // The result for an unknown topic id has no topic name, even if the request gave one.
                 None => failed(ErrorCode::UnknownTopicId).with_name(None),
             };
         }

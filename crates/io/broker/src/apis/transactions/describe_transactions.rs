@@ -18,7 +18,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let body: DescribeTransactionsRequest = decode(&header, request.body)?;
     let mut response = DescribeTransactionsResponse::default();
-    // A repeated id is answered once, because its transaction may have many partitions.
+    // A repeated transactional id is answered only once, because each answer may list many partitions.
     let mut seen = BTreeSet::new();
     for id in body.transactional_ids {
         if !seen.insert(id.clone()) {

@@ -1,4 +1,5 @@
-//! InitProducerId (22): allocates an id for an idempotent producer, or gives a transactional id to a new instance.
+//! InitProducerId (22): allocates an id for an idempotent producer, or hands a transactional id over to a new producer
+//! instance.
 
 use std::sync::Arc;
 

@@ -35,7 +35,7 @@ pub(super) async fn new_producer_id(broker: &BrokerContext) -> Result<ProducerId
     })
 }
 
-/// The code of an outcome, for a client that may not know PRODUCER_FENCED.
+/// The error code for `outcome`. PRODUCER_FENCED becomes INVALID_PRODUCER_EPOCH for clients that don't know it.
 pub(super) fn code_of<T>(outcome: &Result<T, ErrorCode>, knows_fenced: bool) -> i16 {
     let error = match outcome {
         Ok(_) => ErrorCode::None,

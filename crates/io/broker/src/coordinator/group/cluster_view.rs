@@ -1,4 +1,4 @@
-//! The metadata image as the shards of groups see it.
+//! The group coordinator's view of the cluster metadata.
 
 use config::group_keys::validate_group_config;
 use coordinator::{ClusterView, GroupOverrides, TopicView};
@@ -39,7 +39,7 @@ impl ClusterView for ImageView {
         GroupOverrides {
             session_timeout_ms: of_group("consumer.session.timeout.ms"),
             heartbeat_interval_ms: of_group("consumer.heartbeat.interval.ms"),
-            // Operators can change this setting of the broker while it runs.
+            // Falls back to the default for all brokers in the metadata, which operators can change at runtime.
             assignment_interval_ms: of_group("consumer.assignment.interval.ms").or_else(|| {
                 let all = of_brokers.get("group.consumer.assignment.interval.ms");
                 all.and_then(number)

@@ -70,7 +70,7 @@ impl CoordinatorKind for GroupKind {
 
 /// The coordinator of the groups whose partition this broker leads.
 ///
-/// Created once for each broker, and registered as an [`ImageListener`] after the replicas.
+/// Each broker has one. As an [`ImageListener`], it sees new metadata after the replicas have applied it.
 #[derive(Debug)]
 pub struct GroupCoordinator {
     runtime: CoordinatorRuntime<GroupKind>,
@@ -142,7 +142,7 @@ impl GroupCoordinator {
         })
     }
 
-    /// Commits offsets in a transaction, with the result of [`Self::begin_verification`].
+    /// Commits offsets in a transaction. `guard` comes from [`Self::begin_verification`].
     ///
     /// # Errors
     /// As [`CoordinatorRuntime::ask`].
@@ -164,7 +164,7 @@ impl GroupCoordinator {
     /// Ends a transaction in one shard, and waits until the marker is committed.
     ///
     /// # Errors
-    /// The codes of WriteTxnMarkers.
+    /// The marker wasn't written or committed. The error code is one that WriteTxnMarkers may return.
     pub(crate) async fn write_marker(
         &self,
         partition: PartitionIndex,

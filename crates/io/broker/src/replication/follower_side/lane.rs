@@ -1,7 +1,8 @@
-//! The follower's end of one replication stream: to one leader's broker, on one lane, for one data directory.
+//! The follower's end of one replication stream. There is one stream per leader broker, lane and log directory.
 //!
-//! A task keeps the stream open while it has partitions to follow. When the stream breaks, every partition follows again under
-//! a new follow id. The task writes the pushes itself, and acknowledges several of them in one message.
+//! A task keeps the stream open while it has partitions to replicate. After the stream breaks, it requests every
+//! partition again under a new follow id. The task appends the leader's records itself, and acknowledges several
+//! messages at once.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
@@ -26,7 +27,7 @@ use crate::partition::{AckQueue, FollowTurn, Partition, PushError};
 const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause before a broken stream is opened again. Short, because a restarting broker is back within milliseconds.
 const REOPEN_PAUSE: Duration = Duration::from_millis(50);
-/// The pause doubles up to this value while the leader is unreachable.
+/// The pause before reopening a stream doubles up to this value while the leader is unreachable.
 const REOPEN_PAUSE_MAX: Duration = Duration::from_millis(500);
 /// Pause before repeating a replication request that the leader refused. The leader's metadata may lag slightly.
 const REFUSED_PAUSE: Duration = Duration::from_millis(20);
@@ -127,7 +128,7 @@ impl LaneTask {
         }
     }
 
-    /// Takes a command while no stream is open.
+    /// Applies a command to the set of followed partitions, without sending anything to the leader.
     fn take(&mut self, command: LaneCommand) {
         match command {
             // Ignores an outdated command: a handover from the leader's other stream may arrive after a newer one
@@ -179,7 +180,7 @@ impl LaneTask {
         }
     }
 
-    /// Runs an open stream until it breaks. False when the task should end.
+    /// Serves an open stream until it breaks or has no partition left. Returns false if the task should end.
     async fn serve(
         &mut self,
         link: Link<FollowerToLeader, LeaderToFollower>,
@@ -284,7 +285,8 @@ impl LaneTask {
             return true;
         };
         let partition = &followed.turn.partition;
-        // A replica in a full directory keeps following while it has every record, so that it stays in sync.
+        // A replica in a full directory keeps replicating until a write fails. So it stays in the ISR while the
+        // partition gets no new records.
         followed.lacks_room &= partition.health().is_full();
         let full = followed.lacks_room.then_some(FULL_PAUSE);
         if let Some(wait) = full.or_else(|| self.shared.must_wait(partition)) {
@@ -368,8 +370,8 @@ impl LaneTask {
         match done {
             Ok(recovery_point_lowered) => {
                 if recovery_point_lowered {
-                    // The lowered recovery point must be durable. Otherwise a recovery would trust new, unsynced
-                    // records.
+                    // Checkpoint the lowered recovery point before the next append. Otherwise a recovery after a crash
+                    // would treat the new, unsynced records as synced.
                     let directory = self
                         .followed
                         .get(&id)

@@ -1,5 +1,5 @@
-//! The follower's side. `replica_fetchers` chooses the leader and the lane for each partition, `lane` runs one stream: it writes
-//! pushed records and acknowledges them.
+//! The follower's side of replication. `replica_fetchers` assigns each partition to a stream. `lane` runs one stream:
+//! it appends the leader's records and acknowledges them.
 
 mod lane;
 mod replica_fetchers;

@@ -1,4 +1,5 @@
-//! Assigns each partition that this broker follows to a stream: by the leader's broker, the lane and the data directory.
+//! Assigns each partition that this broker follows to a stream: by the leader's broker, the lane and the data
+//! directory.
 //!
 //! It has the role of Kafka's `ReplicaFetcherManager`.
 
@@ -41,7 +42,8 @@ pub(crate) struct FetcherShared {
 }
 
 impl FetcherShared {
-    /// Writes a directory's checkpoints. If that fails, the directory goes offline or refuses records until it succeeds.
+    /// Writes a directory's checkpoints. If that fails, the directory goes offline or refuses records until it
+    /// succeeds.
     pub(crate) async fn write_checkpoints(&self, directory: usize) {
         let Some(replicas) = self.replicas.get().and_then(std::sync::Weak::upgrade) else {
             return;
@@ -53,12 +55,12 @@ impl FetcherShared {
         .await;
     }
 
-    /// See [`ReplicaManager::must_wait`].
+    /// How long the follower throttle pauses this partition, if at all. See [`ReplicaManager::must_wait`].
     pub(crate) fn must_wait(&self, partition: &Partition) -> Option<Duration> {
         self.replicas.get()?.upgrade()?.must_wait(partition)
     }
 
-    /// See [`ReplicaManager::taken`].
+    /// Counts the leader's batches towards the follower throttle. See [`ReplicaManager::taken`].
     pub(crate) fn taken(&self, partition: &Partition, push: &Push, log_end: Offset) -> Option<Duration> {
         self.replicas.get()?.upgrade()?.taken(partition, push, log_end)
     }
@@ -96,7 +98,7 @@ pub struct ReplicaFetchers {
 }
 
 impl ReplicaFetchers {
-    /// Follows no partition yet. `inter_broker_listener` is the listener through which leaders are reached.
+    /// Creates the fetchers, with no partition yet. They connect to leaders on `inter_broker_listener`.
     #[must_use]
     pub fn new(
         host: Arc<BrokerShared>,
@@ -151,7 +153,7 @@ impl ReplicaFetchers {
         self.command((leader, directory), Lane::Tail, LaneCommand::Follow(turn));
     }
 
-    /// Stops following.
+    /// Stops replicating the partition from its leader.
     pub fn unfollow(&self, id: TopicIdPartition) {
         if let Some(before) = self.following.lock().remove(&id) {
             self.command(before, Lane::CatchUp, LaneCommand::Unfollow(id));

@@ -1,7 +1,7 @@
-//! Disk reads of a follower's stream, for partitions whose follower catches up.
+//! The leader's disk reads for followers that are catching up.
 //!
-//! - COLD-1: reads run beside the sending, one partition at a time in each data directory. A hanging disk delays only the
-//!   partitions that must be read from it.
+//! - COLD-1: the stream keeps sending during a read. Each log directory reads one partition at a time. A hanging disk
+//!   delays only the partitions that must be read from it.
 //! - COLD-2: the result is sent before the next read begins. So a stream holds one result per directory in memory.
 
 use std::collections::HashMap;
@@ -18,7 +18,7 @@ use crate::replication::throttle::Sending;
 #[derive(Debug)]
 pub(super) struct ColdFollow {
     pub(super) follow: FollowId,
-    /// The throttle's decision, made before the read.
+    /// The replication throttle's decision about these records, made before the read.
     pub(super) sending: Sending,
     pub(super) from: Offset,
     pub(super) read: FileRead,
@@ -61,7 +61,7 @@ impl ColdReads {
         }
     }
 
-    /// Ends the read of an offline directory. Returns the follows that waited for it.
+    /// Cancels the read of a directory that went offline. Returns the partitions that were waiting to read from it.
     pub(super) fn end(&self, directory: usize) -> ReadyQueue {
         let ended = self.0.lock().remove(&directory);
         ended.map(|reading| reading.waiting).unwrap_or_default()

@@ -1,10 +1,11 @@
 //! The leader's end of a replication stream.
 //!
-//! The reader half takes follows and acknowledgements, the writer half sends replies and pushes. The reader never waits for
-//! the follower, so a slow follower can't block its own acknowledgements.
+//! The reader half handles the follower's requests and acknowledgements. The writer half sends replies and records. The
+//! reader never waits for the follower, so a slow follower can't block its own acknowledgements.
 //!
-//! REPL-3: a new high watermark or log start offset (here called a *mark*) is sent with the next records, or alone after
-//! [`MARK_DELAY`]. Sent at once, it would double the messages between the two brokers for a producer of small batches.
+//! REPL-3: a new high watermark or log start offset (here called a *mark*) is sent with the next records, or alone
+//! after [`MARK_DELAY`]. Sending each mark at once would double the number of messages when a producer sends small
+//! batches.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -35,18 +36,18 @@ use crate::replication::throttle::Sending;
 
 /// A follower must send its first message within this time.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
-/// Maximum unacknowledged bytes of a stream (REPL-1). Enough for a fast disk, and a limit for the memory that a stalled follower
-/// holds.
+/// Maximum unacknowledged bytes of a stream (REPL-1). It is enough to keep a fast disk busy, and limits the memory that
+/// a stalled follower ties up.
 const IN_FLIGHT_BYTES: usize = 8 << 20;
 /// Maximum queued replies that a follower hasn't read yet. This is far more than its number of partitions.
 const REPLIES_MAX: usize = 100_000;
-/// How long a new high watermark or log start offset waits for records to be sent with. If the follower becomes leader
-/// meanwhile, its high watermark starts lower, and advances with its own followers' acknowledgements.
+/// How long a new high watermark or log start offset may wait to share a message with records. If the follower becomes
+/// leader meanwhile, it starts with a lower high watermark, which its own followers' acknowledgements then advance.
 const MARK_DELAY: Duration = Duration::from_millis(5);
-/// Bytes of pushes in one message. A single larger batch may exceed it.
+/// Maximum bytes of records in one message to the follower. A single larger batch may exceed it.
 const MESSAGE_BYTES: usize = 1 << 20;
-/// The message size limit for a follower that sends none. A larger message would break the stream for all its
-/// partitions.
+/// The message size limit for a follower that doesn't announce its own. A larger message would break the stream for all
+/// its partitions.
 const LARGEST_PUSHES_BYTES: usize = 64 << 20;
 
 /// The state of one stream, shared by its reader, its writer and the partitions.
@@ -73,7 +74,7 @@ pub(crate) struct FollowerStream {
 #[derive(Debug, Default)]
 struct DelayedFollows {
     follows: ReadyQueue,
-    /// When to check them again.
+    /// When to check the throttle again for these partitions.
     until: Option<Instant>,
 }
 
@@ -179,7 +180,7 @@ impl FollowerStream {
         });
     }
 
-    /// Collects the next message of pushes, within the limit of unacknowledged bytes. Never blocks.
+    /// Collects records for the next message to the follower, within the limit of unacknowledged bytes. Never blocks.
     fn gather(self: &Arc<Self>, replicas: &Arc<ReplicaManager>) -> PushBatch {
         let mut batch = PushBatch::default();
         let mut bytes = 0;
@@ -283,7 +284,7 @@ pub struct ReplicationServer {
 }
 
 impl ReplicationServer {
-    /// Serves this broker's replicas.
+    /// Creates a server that replicates this broker's partitions to their followers.
     #[must_use]
     pub fn new(replicas: Arc<ReplicaManager>, identity: PeerIdentity) -> Self {
         Self { replicas, identity }
@@ -420,8 +421,8 @@ impl ReplicationServer {
             acknowledgeable_end: Offset(follow.acknowledgeable_end),
             last_epoch: LeaderEpoch(follow.last_epoch),
         };
-        // Registers the partition with the stream first: once it accepts the request and unlocks, it may have records
-        // to send.
+        // Register the partition with the stream first. The partition may have records to send as soon as it has
+        // accepted the request and released its lock.
         stream
             .follows
             .lock()

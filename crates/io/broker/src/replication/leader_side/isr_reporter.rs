@@ -1,7 +1,8 @@
-//! Sends the leaders' ISR proposals to the active controller (Kafka: AlterPartition). One request holds many partitions.
+//! Sends the leaders' ISR proposals to the active controller (Kafka: AlterPartition). One request holds many
+//! partitions.
 //!
-//! A proposal is sent again until the metadata image shows its outcome or the controller refuses it. Repeating is harmless,
-//! because the controller compares the partition epoch.
+//! A proposal is sent again until the metadata image shows its outcome or the controller refuses it. Repeating is
+//! harmless, because the controller compares the partition epoch.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,7 +26,7 @@ const DEADLINE: Duration = Duration::from_secs(3);
 /// Interval at which proposals without an outcome are sent again.
 const RETRY: Duration = Duration::from_millis(500);
 
-/// Runs until the broker stops.
+/// Sends ISR proposals to the controller, and repeats those without an outcome. Runs until the broker stops.
 pub(crate) async fn report_isr_changes(
     replicas: Arc<ReplicaManager>,
     controller: Arc<ControllerClient>,
@@ -147,7 +148,7 @@ async fn send(replicas: &ReplicaManager, controller: &ControllerClient, due: BTr
             continue;
         };
         tracing::debug!(%id, %code, message = answer.error_message, "the controller refused an ISR change");
-        // NOT_CONTROLLER decides nothing, so the proposal stays and goes to another controller.
+        // NOT_CONTROLLER doesn't reject the proposal, so it is kept and sent again to the active controller.
         if code != ErrorCode::NotController
             && let Some(partition) = replicas.partition(id)
         {

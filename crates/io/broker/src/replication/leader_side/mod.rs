@@ -1,4 +1,5 @@
-//! The leader's side: pushes records to followers, takes their acknowledgements, and sends ISR changes to the controller.
+//! The leader's side of replication: sends records to followers, handles their acknowledgements, and sends ISR changes
+//! to the controller.
 
 mod cold_reads;
 mod follower_stream;

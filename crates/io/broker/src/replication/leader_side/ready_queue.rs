@@ -4,7 +4,8 @@ use std::collections::{HashSet, VecDeque};
 
 use types::FollowId;
 
-/// A queue of follows without duplicates. First in, first out, so that a busy partition doesn't delay the others.
+/// A queue of partitions, by follow id, without duplicates. It is first in, first out, so that a busy partition can't
+/// starve the others.
 #[derive(Debug, Default)]
 pub(super) struct ReadyQueue {
     order: VecDeque<FollowId>,

@@ -1,10 +1,12 @@
 //! This node's directory id and cluster id, stored in the file `identity`.
 //!
-//! A blank node has only a directory id. The founder chooses the cluster id, and every other node takes it over when it
-//! joins. From then on this directory belongs to that cluster only (RAFT-6).
+//! A blank node, which has no metadata yet, has only a directory id. The node that creates the cluster chooses the
+//! cluster id, and every other node adopts it when joining. From then on this directory belongs to that cluster only
+//! (RAFT-6).
 //!
-//! The file also counts the forced recoveries of the quorum (RAFT-7). A lost voter may return with its old disk. It
-//! must neither vote nor lead, because the recovered quorum has the same cluster id.
+//! The file also counts the forced recoveries of the quorum (RAFT-7). A voter that the recovery removed may return with
+//! its old disk, and must then neither vote nor lead. Only this count identifies it, because the cluster id is
+//! unchanged.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -74,8 +76,8 @@ impl Identity {
         let cluster_id = Some(stored.cluster_id.clone())
             .filter(|id| !id.is_empty())
             .map(ClusterId)
-            // Store the cluster id from `kafka-storage.sh format` at once, because this start overwrites
-            // `meta.properties`.
+            // Store the cluster id from `kafka-storage.sh format` at once, because `meta.properties` is overwritten
+            // later during startup.
             .or_else(|| config.formatted_for.clone().filter(|_| blank));
         let identity = Self {
             node_id: config.node_id,
@@ -103,8 +105,8 @@ impl Identity {
         Ok(identity)
     }
 
-    /// Replaces the directory id and deletes the directory's content, for a voter that joins again as a blank node.
-    /// After a crash the next start finishes the deletion.
+    /// Generates a new directory id and empties the directory, so that a voter can rejoin as a new node. After a crash,
+    /// the next startup finishes the deletion.
     pub(crate) fn begin_anew(&self, files: &dyn FileSystem) -> std::io::Result<Self> {
         let (file, _) = SlotFile::open(files, &self.directory.join("identity"), true)?;
         let anew = Self {

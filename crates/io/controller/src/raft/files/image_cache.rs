@@ -1,8 +1,9 @@
 //! A sled cache of the applied image, so that a start needn't replay the whole log (RAFT-5).
 //!
-//! The cache is written at a clean shutdown and marked as clean last. A start removes the mark before it uses the
-//! image. Any error deletes the cache: a missing mark, a panic in sled, or a log id that the node's own log lacks. Then
-//! the image is rebuilt from the snapshot and the log. sled is open only during start and shutdown.
+//! The cache is written at a clean shutdown, and a mark written last declares it valid. At startup, the mark is removed
+//! before the image is used. The cache is discarded if the mark is missing, sled panics, or the node's log lacks the
+//! cached log id. The image is then rebuilt from the snapshot and the log. sled is open only during startup and
+//! shutdown.
 
 use std::io;
 use std::panic::AssertUnwindSafe;

@@ -1,8 +1,8 @@
-//! A small value in two slots of one file, each with a checksum and a sequence number.
+//! Stores a small value twice in one file. Each copy (slot) has a checksum and a sequence number.
 //!
 //! A durable write syncs the first slot before it writes the second. So one slot is intact at any moment. After the
-//! write both contain the value, so a single damaged slot can't lose an acknowledged vote (RAFT-1). Opening the file
-//! writes a durable value again, because its last sync may have failed.
+//! write both contain the value, so a single damaged slot can't lose an acknowledged vote (RAFT-1). A durable value is
+//! rewritten when the file is opened, because its last sync may have failed.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -26,7 +26,7 @@ pub(crate) struct SlotFile {
 impl SlotFile {
     /// Opens or creates the file, and reads its newest value.
     ///
-    /// If both slots are damaged, a `durable` value is lost, which is an error. Otherwise the file counts as empty.
+    /// If both slots are damaged, this fails for a `durable` file. Any other file counts as empty.
     pub(crate) fn open(files: &dyn FileSystem, path: &Path, durable: bool) -> io::Result<(Self, Option<Bytes>)> {
         let created = !files.exists(path)?;
         let file = files.open(path, OpenMode::CREATE).map_err(about(path))?;
@@ -83,7 +83,7 @@ impl SlotFile {
         Ok(())
     }
 
-    /// Writes the older slot without a sync. For values that a power cut may revert.
+    /// Overwrites the older slot without a sync. Use it only for values that may safely revert in a power cut.
     pub(crate) fn write_soon(&mut self, value: &[u8]) -> io::Result<()> {
         self.sequence += 1;
         let bytes = self.encode(value)?;

@@ -101,11 +101,11 @@ impl Snapshots {
             .flatten()
     }
 
-    /// Writes an image as a snapshot. That may take long, so it must not run on a task that others wait for.
+    /// Writes an image as a snapshot. This can take long, so it must not run on a task that other tasks wait for.
     pub(crate) fn build(&self, meta: &SnapshotMeta, image: &MetadataImage) -> io::Result<SnapshotFile> {
         let temporary = self.directory.join("building.snapshot.tmp");
         self.write(&temporary, meta, image).inspect_err(|_| {
-            // An incomplete snapshot only takes up space.
+            // Delete the incomplete snapshot to free its disk space.
             let _ = self.file_system.remove_file(&temporary);
         })?;
         self.adopt(&temporary)

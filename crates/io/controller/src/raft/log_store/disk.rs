@@ -3,12 +3,12 @@
 //! Consecutive appends are written, synced once, and acknowledged together (group commit). After the first error every
 //! later operation fails, and the process exits (RAFT-1).
 //!
-//! A full disk isn't an error. The log first uses its reserved space. Then this operation and all later ones wait until
-//! there is room. The node acknowledges nothing meanwhile, so the quorum doesn't count on it. A node also starts on a
+//! A full disk isn't an error. The log first uses its reserved space. When that is used up, all operations wait for
+//! free space. The node acknowledges nothing meanwhile, so the quorum commits without it. A node can also start on a
 //! full disk.
 //!
-//! DISK-1: an operation that may find the disk full can be repeated from its beginning. It writes the same bytes to the
-//! same place, and none of its syncs has failed.
+//! DISK-1: an operation that hits a full disk can safely be repeated from its beginning. The repeat writes the same
+//! bytes to the same position, and no sync of the first attempt has failed.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::{self, IoSlice};
@@ -27,7 +27,8 @@ use crate::raft::FatalError;
 use crate::raft::files::slot_file::SlotFile;
 use crate::raft::type_config::TypeConfig;
 
-/// Disk space reserved for the metadata log. It holds tens of thousands of changes once other data has filled the disk.
+/// Disk space reserved for the metadata log. It is enough for tens of thousands of changes after other data has filled
+/// the disk.
 pub(super) const METADATA_RESERVE_BYTES: u64 = 4 << 20;
 
 /// Receives the result when an operation is durable or has failed.
@@ -270,7 +271,8 @@ impl Disk {
         Ok(())
     }
 
-    /// Runs one step, unless an earlier one has failed. The first failure is final. A full disk isn't a failure.
+    /// Runs one I/O step, unless an earlier one has failed. After the first failure, all later steps fail, too. A full
+    /// disk doesn't count as a failure.
     fn attempt(&mut self, step: impl FnOnce(&mut Self) -> io::Result<()>) -> io::Result<()> {
         if let Some(reason) = &self.broken {
             return Err(io::Error::other(format!(
@@ -377,7 +379,7 @@ impl Disk {
 
 impl Drop for Disk {
     fn drop(&mut self) {
-        // The writer thread is gone with its queue, so no pending request would ever complete.
+        // A panic ends the writer thread, so no pending request would ever complete. Report it as fatal.
         if std::thread::panicking() {
             self.fatal
                 .send_replace(Some(FatalError("the metadata log's writer panicked".to_owned())));

@@ -5,8 +5,8 @@
 //! frame:    length u32 | crc32c of what follows u32 | index u64 | durable u64 | entry (protobuf), length bytes
 //! ```
 //!
-//! `durable` is the index after the last entry that was synced when the frame was written. A damaged frame was once
-//! synced if its index is below a later frame's `durable`, or below the committed index. The log is refused then
+//! `durable` is the index after the last entry that was synced when the frame was written. A damaged frame had been
+//! synced if its index is below a later frame's `durable`, or below the committed index. Opening the log then fails
 //! (RAFT-4). Any other damaged frame was never acknowledged and is truncated.
 
 use bytes::{Buf, Bytes};
@@ -108,7 +108,8 @@ pub(super) fn decode_entry(entry: Bytes) -> std::io::Result<Entry> {
 
 /// Whether a later valid frame in `bytes` proves that the entry at `index` had been synced.
 pub(super) fn was_durable(bytes: &Bytes, index: u64) -> bool {
-    // Only a frame with a slightly higher index is evidence. Check the index first: that is cheaper than the checksum.
+    // Only a frame with a higher index counts as proof. The index is checked first, because that is cheaper than the
+    // checksum.
     (1..bytes.len().saturating_sub(FRAME_HEADER_BYTES)).any(|at| {
         let mut indexes = bytes.get(at + 8..at + FRAME_HEADER_BYTES).unwrap_or_default();
         let (found, durable) = (indexes.get_u64_le(), indexes.get_u64_le());

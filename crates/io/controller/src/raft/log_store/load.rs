@@ -1,4 +1,5 @@
-//! Loads the log at start. It checks every frame, truncates unsynced frames at the end, and refuses damage (RAFT-4).
+//! Loads the log at startup. It checks every frame, truncates unsynced frames at the end, and fails if a synced frame
+//! is damaged (RAFT-4).
 //!
 //! The last frames may exist only in the page cache. Either the process ended before their sync, or the sync failed.
 //! After a failed sync, later ones succeed without writing the data. So these frames are written again and synced
@@ -111,8 +112,8 @@ impl Loader<'_> {
         let file = self.files.open(&path, OpenMode::READ_WRITE).map_err(about(&path))?;
         let bytes = read_whole(file.as_ref())?;
         if let Err(what) = check_segment_header(&bytes) {
-            // A segment receives frames only after its header was synced. So a segment with a damaged header was just
-            // being created.
+            // A segment receives frames only after its header was synced. So a damaged header is harmless only in the
+            // last segment, if a crash interrupted its creation.
             if !is_last || self.evidence.synced_end > self.expected() || was_durable(&bytes, self.expected()) {
                 return Err(self.damage(number, 0, &what));
             }

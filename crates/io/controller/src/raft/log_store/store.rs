@@ -60,8 +60,8 @@ enum EntryLocation {
 }
 
 impl LogStore {
-    /// Opens the log in `config.directory`. Truncates unsynced entries at the end, and refuses damage with file and
-    /// offset (RAFT-4).
+    /// Opens the log in `config.directory`, and truncates unsynced entries at its end. If synced entries are damaged,
+    /// the error names the file and the offset (RAFT-4).
     pub(in crate::raft) fn open(
         config: &QuorumConfig,
         file_system: Arc<dyn FileSystem>,
@@ -213,7 +213,8 @@ impl LogStore {
     /// Locates the entries of a range. Returns at least one entry, and more until `limit_bytes` is reached.
     fn find(&self, range: (u64, u64), limit_bytes: u64) -> Vec<EntryLocation> {
         let index = self.0.index.lock();
-        // The lock on the index is still held. It keeps the segments of all located entries open.
+        // Take the file handles while the index is still locked, so that no located entry's segment is removed
+        // meanwhile.
         let files = self.0.segments.lock();
         let (start, end) = (range.0.max(index.first), range.1.min(index.end()));
         let mut found = Vec::new();

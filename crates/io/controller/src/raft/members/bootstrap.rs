@@ -1,9 +1,9 @@
-//! How a node joins a cluster or founds one (RAFT-6), and how it remains a member.
+//! How a node joins a cluster or creates one (RAFT-6), and how it remains a member.
 //!
-//! A blank node asks every listed voter for its identity. If any voter has a cluster, the node joins that cluster. The
-//! node founds a cluster only if all listed voters answered, all are blank, and it has the lowest id. The voters are
-//! exactly the (node, directory) pairs that answered. Otherwise the node waits and names the missing voters, because
-//! one of them might have a cluster.
+//! A blank node, which has no metadata yet, asks every listed voter for its identity. If any voter has a cluster, the
+//! node joins that cluster. The node creates a cluster only if all listed voters answered, all are blank, and it has
+//! the lowest id. The voters are exactly the (node, directory) pairs that answered. Otherwise the node waits and logs
+//! the missing voters, because one of them might have a cluster.
 //!
 //! A member without contact to a leader also asks the listed voters. It may have been removed without knowing it, or
 //! the other members may have an outdated address for it.
@@ -29,8 +29,8 @@ use crate::raft::proto::raft_response::Reply;
 use crate::raft::type_config::{Member, Membership};
 use crate::raft::{TransportError, VoterAddress};
 
-/// First pause between two attempts to join or found a cluster. It doubles each time. It is short because nodes that
-/// start together miss each other by milliseconds.
+/// First pause between two attempts to join or create a cluster. It doubles each time. It is short because nodes that
+/// start together begin to listen within milliseconds of each other.
 const FIRST_PAUSE: Duration = Duration::from_millis(10);
 const ASK_DEADLINE: Duration = Duration::from_secs(2);
 /// Timeout of a join request. The leader has to commit a membership change.
@@ -41,8 +41,8 @@ const LOG_INTERVAL: Duration = Duration::from_secs(5);
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// After this time without a leader or the other voters, the log lines about the wait are warnings.
 const ELECTION_OVERDUE: Duration = Duration::from_secs(10);
-/// If the leader refuses this node as a duplicate for this many link timeouts, another live process has its node id.
-/// The leader would have forgotten a dead process after one link timeout.
+/// If the leader refuses this node as a duplicate for this many times `Node::link_timeout`, another live process has
+/// its node id. A dead process stops counting as a duplicate after one such timeout.
 const DUPLICATE_LINK_TIMEOUTS: u32 = 4;
 
 /// What the process at a voter's address answered when it was asked for its identity.
@@ -71,7 +71,8 @@ struct Wait {
     reason: String,
     /// The leader knows a live process with this node's id.
     duplicate: bool,
-    /// The node is a member without contact to a leader. A short wait is an ordinary election.
+    /// Whether the node is a member without contact to a leader. A short wait is then normal, because elections take
+    /// time.
     is_member: bool,
 }
 
@@ -95,7 +96,7 @@ struct WaitLog {
     is_warned: bool,
 }
 
-/// Joins or founds a cluster, and keeps this node a member of it. Runs until the node stops.
+/// Joins or creates a cluster, and keeps this node a member of it. Runs until the node stops.
 pub(crate) async fn run(node: Arc<Node>) {
     let mut stop = node.stop_signal();
     let mut wait_log = WaitLog::default();
@@ -160,7 +161,7 @@ impl WaitLog {
 }
 
 impl Node {
-    /// Makes one attempt to join or found a cluster. The error says what the node waits for.
+    /// Makes one attempt to join or create a cluster. The error says what the node is waiting for.
     async fn settle(&self) -> Result<(), Wait> {
         let metrics = self.metrics();
         let membership = metrics.membership_config.membership();
@@ -285,9 +286,9 @@ impl Node {
         }))
     }
 
-    /// Stops this node if it is configured for the wrong cluster: at least half of the listed voters belong to another
-    /// cluster, and no more than that belong to this one. A single foreign voter must not stop the nodes of a healthy
-    /// quorum.
+    /// Stops this node if it is configured for the wrong cluster. That is assumed if at least half of the listed voters
+    /// belong to another cluster, and they aren't outnumbered by this cluster's. A single foreign voter must not stop
+    /// the nodes of a healthy quorum.
     fn refuse_strangers(&self, listed: &BTreeSet<VoterAddress>, answers: &Answers) -> Result<(), String> {
         let mut ours = usize::from(listed.is_empty());
         let mut strangers = Vec::new();
@@ -353,7 +354,7 @@ impl Node {
             {
                 continue;
             }
-            // A member joins again only if it was removed: a node that is in contact with a leader no longer lists it.
+            // A member rejoins only if it was removed, that is, if a node in contact with a leader no longer lists it.
             let is_removed = found.leader.is_some() && found.membership.get_node(&self.raft_id()).is_none();
             if is_member && !is_removed {
                 continue;
@@ -400,7 +401,7 @@ impl Node {
         reason.into()
     }
 
-    /// Founds the cluster if all listed voters are blank and this node has the lowest id.
+    /// Creates the cluster if no listed voter has metadata and this node has the lowest id.
     async fn found(&self, listed: &BTreeSet<VoterAddress>, answers: &Answers) -> Result<(), String> {
         let mut founders = BTreeMap::from([(self.raft_id(), self.wire.member.clone())]);
         let mut missing = Vec::new();
@@ -458,7 +459,8 @@ impl Node {
         tracing::info!(cluster_id = %cluster_id, voters = founders.len(), "no listed controller belongs to a cluster: creating a new one");
         match self.raft.initialize(founders).await {
             Ok(()) => Ok(()),
-            // Another founder's vote request arrived first, so a cluster exists. The next attempt joins it.
+            // Another node created the cluster first, and its vote request has arrived. The next attempt joins that
+            // cluster.
             Err(error) => Err(format!("failed to create the cluster: {error}")),
         }
     }

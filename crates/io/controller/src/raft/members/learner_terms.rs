@@ -4,14 +4,14 @@
 //! returns as a learner. Then it refuses the leader's appends, because their term is lower.
 //!
 //! The learner must not forget its vote. An operator may make it a voter again, and it could then vote twice in one
-//! term. Instead the leader takes the learner's term and stands for election in the next one. The other voters grant
-//! that at once, as in a leadership transfer.
+//! term. Instead the leader adopts the learner's term and stands for election in the next one. The other voters vote
+//! for it at once, as in a leadership transfer.
 //!
-//! A learner's response proves nothing (ANSWER-1). So learners cause at most one election per [`ELECTION_INTERVAL`],
-//! and each raises the term by little more than [`MAX_TERMS_AHEAD`]. The term can't reach its maximum this way.
+//! A learner's response isn't trusted (ANSWER-1). So learners cause at most one election per [`ELECTION_INTERVAL`], and
+//! each raises the term by little more than [`MAX_TERMS_AHEAD`]. The term can't reach its maximum this way.
 //!
-//! The leader first checks that a majority answers, so a deposed leader disturbs nothing. A crash in between leads to
-//! an ordinary election.
+//! The leader first checks that a majority still follows it, so a deposed leader can't disrupt the quorum. If the
+//! leader crashes during these steps, an ordinary election follows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,8 +27,8 @@ use crate::raft::type_config::{Vote, log_id};
 
 /// Minimum time between two elections that the leader starts to get above a learner's term.
 pub(crate) const ELECTION_INTERVAL: Duration = Duration::from_secs(60);
-/// Maximum number of terms by which the leader accepts a learner to be ahead. An isolated voter gets ahead by only a
-/// few terms, because pre-votes don't raise the term.
+/// Maximum number of terms by which a learner may be ahead of the leader. An isolated voter gets ahead by only a few
+/// terms, because pre-votes don't raise the term.
 pub(crate) const MAX_TERMS_AHEAD: u64 = 1000;
 
 /// Terms that learners have reported to this node as the leader. All are higher than the leader's.

@@ -1,8 +1,8 @@
 //! Stores a member's controller listeners in the membership (RAFT-10, KIP-853).
 //!
-//! A quorum changes its listener in three rolling restarts. The first adds the new listener. The second puts it first in
-//! `controller.listener.names`. The third removes the old one. During the second, each node needs the others' addresses on
-//! its own listener, even before there is a leader. So the addresses are in the log.
+//! Switching the quorum to another listener takes three rolling restarts. The first adds the new listener. The second
+//! puts it first in `controller.listener.names`. The third removes the old one. During the second, each node needs the
+//! other members' addresses on its own first listener, even without a leader. So the Raft log stores the addresses.
 //!
 //! Nodes of release 0.1 drop the listeners from the membership. So a member never waits for its listeners to be stored.
 //! It announces them again until its own log has them.

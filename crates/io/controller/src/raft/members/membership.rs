@@ -1,8 +1,9 @@
 //! Admits nodes to the quorum, first as a learner and then as a voter, one change at a time.
 //!
-//! The new node repeats its request (see `bootstrap`). Each request makes one step with a time limit, so a dead learner
-//! blocks nothing. A node's new directory replaces its old one in the same change, so the number of voters stays the
-//! same. That happens only when the old directory has no live link (RAFT-2).
+//! The new node repeats its request (see `bootstrap`). Each request advances the admission by one step with a timeout,
+//! so a dead learner blocks nothing. A node's new directory replaces its old one in the same change, so the number of
+//! voters stays the same. That happens only if no process with the old directory id has been in contact recently
+//! (RAFT-2).
 //!
 //! The rules for an operator's changes hold here, too (VOTER-1, VOTER-2). The new node must answer with its identity,
 //! and a majority must answer after the change.
@@ -37,7 +38,7 @@ pub(crate) const JOINS_MAX: usize = 8;
 type Outcome = proto::join_response::Outcome;
 
 impl Node {
-    /// Makes one step to admit `member`, and returns the response to its request.
+    /// Advances the admission of `member` by one step, and returns the response to its join request.
     pub(crate) async fn admit(&self, member: Member, wants_vote: bool) -> proto::JoinResponse {
         let step = async {
             let _place = self.joins.try_acquire().map_err(|_| MembershipError::InProgress)?;
@@ -63,7 +64,7 @@ impl Node {
         }
     }
 
-    /// Makes one step to admit `member`. True when the admission is complete.
+    /// Advances the admission of `member` by one step. Returns true when the admission is complete.
     pub(crate) async fn admission_step(&self, member: &Member, wants_vote: bool) -> Result<bool, MembershipError> {
         let metrics = self.metrics();
         if !metrics.state.is_leader() {
@@ -164,8 +165,8 @@ impl Node {
     }
 
     /// Completes a change of the voters that an earlier leader left unfinished. Until then a commit needs a majority of
-    /// both the old and the new voters. The old voters may include a dead directory. The new voter itself doesn't
-    /// repeat its request, because it is already a voter.
+    /// both the old and the new voters, and the old ones may include a lost disk. The new voter doesn't repeat its join
+    /// request, because it already counts as a voter.
     pub(crate) fn end_unfinished_change(self: &Arc<Self>) {
         let is_joint = |node: &Self| {
             let metrics = node.metrics();
@@ -188,7 +189,8 @@ impl Node {
         });
     }
 
-    /// Commits a membership change, unless the membership is no longer `seen`, on which the change was based (ADMIT-1).
+    /// Commits a membership change that was decided on the metrics `seen`. Fails if the membership has changed since
+    /// then (ADMIT-1).
     pub(crate) async fn change_on(
         &self,
         seen: &Metrics,

@@ -1,13 +1,14 @@
-//! The promises between members, and a member's own promises that its log no longer contains (RAFT-8).
+//! Tracks each member's votes and acknowledgements (its *promises*), to detect a disk that was restored from an older
+//! copy (RAFT-8).
 //!
-//! A member's responses are promises: its vote in a term, or the acknowledgement of a leader's entries. Both are
-//! durable before the response (RAFT-1), so neither a restart nor a power cut can revoke them. A disk that was restored
-//! from an older copy can, and the member doesn't notice. So each message to a member repeats its newest promise that
-//! the sender knows.
+//! A promise is a member's vote in a term, or its acknowledgement of a leader's entries. Both are durable before the
+//! response (RAFT-1), so they survive a restart and a power cut. But restoring a disk from an older copy loses them,
+//! and the member can't notice that by itself. So each message to a member repeats the newest promise that the sender
+//! has received from it.
 //!
-//! A member that misses promised data keeps its promise in elections. It doesn't vote in a term that may already have
-//! its vote, nor for a candidate whose log lacks the promised entries. It doesn't stand for election until it has
-//! caught up.
+//! A member that has lost promised data still honours the promise in elections. It doesn't vote in a term in which it
+//! may have voted already, nor for a candidate whose log lacks the promised entries. It doesn't stand for election
+//! until it has caught up.
 
 use std::collections::BTreeMap;
 
@@ -116,8 +117,8 @@ impl Promises {
         first
     }
 
-    /// This member's vote or acknowledgement that its log lacks, if any. `term` is the current term, `last` the log
-    /// end.
+    /// The vote or acknowledgement that this member has lost in a disk restore, if any. `term` is its current term, and
+    /// `last` the id of its last log entry.
     pub(crate) fn owed(&self, term: u64, last: Option<LogId>) -> Option<Promise> {
         let mut owed = self.owed.lock();
         if owed.is_some_and(|owed| term >= owed.term && last >= owed.log_id) {

@@ -1,10 +1,11 @@
 //! Recovers a quorum that has lost its majority for good. It runs offline, on the log of one surviving voter.
 //!
-//! The log gets one more entry, in a new term: a membership with the survivor as the only voter. After its next start
-//! the survivor is the leader. Metadata that only the lost voters had committed is lost, which only an operator can
-//! accept.
+//! The recovery appends one entry in a new term, which makes the survivor the only voter. After its next startup the
+//! survivor is the leader. Metadata that only the lost voters had committed is lost, so only an operator may start a
+//! recovery.
 //!
-//! The survivor counts the recovery, so it refuses former voters that return with their old disks (RAFT-7).
+//! The survivor increments its count of recoveries. By this count it recognises and refuses former voters that return
+//! with their old disks (RAFT-7).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -38,8 +39,8 @@ pub struct Survivor {
 }
 
 impl Survivor {
-    /// Opens the log of a stopped voter. Like a start, it truncates unsynced entries at the end. It changes nothing
-    /// else.
+    /// Opens the log of a stopped voter. As at startup, unsynced entries at the end are truncated. Nothing else is
+    /// changed.
     ///
     /// # Errors
     /// The log is missing, in use, damaged, or not a voter's.
@@ -132,7 +133,7 @@ impl Survivor {
     /// Makes the survivor the only voter. After a crash the call can be repeated.
     ///
     /// # Errors
-    /// The disk failed.
+    /// The identity file, the vote or the new log entry can't be written.
     pub async fn recover(mut self) -> io::Result<()> {
         // Store the count of recoveries first. Without it, the new quorum would still accept votes of the lost voters.
         self.identity.count_recovery()?;

@@ -1,12 +1,12 @@
 //! A voter whose disk was restored from an older copy joins again with another directory id (RAFT-8).
 //!
-//! A disk can be restored only while its process is down. So a starting voter first asks the others for its promises.
-//! If its log lacks promised data, it asks the leader for permission to replace its directory. The leader agrees if
-//! every other voter answers and has caught up. Then the quorum doesn't depend on this voter, and no two are replaced
-//! at once. The node empties its directory and joins like a node with a blank disk.
+//! A disk can be restored only while its process is down. So a starting voter first asks the others what it has voted
+//! and acknowledged before. If its log lacks that data, it asks the leader for permission to replace its directory. The
+//! leader agrees if every other voter answers and has caught up. Then the quorum doesn't depend on this voter, and no
+//! two are replaced at once. The node empties its directory and joins like a node with a blank disk.
 //!
-//! Without permission the node remains a voter, and the leader sends the missing entries again. Until then it keeps its
-//! promises in elections (`promises`).
+//! Without permission the node remains a voter, and the leader sends the missing entries again. Until it has caught up,
+//! its voting is restricted (see `promises`).
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -37,7 +37,7 @@ impl Node {
         }
         let until = Instant::now() + self.config.heartbeat;
         let mut metrics = self.raft.metrics();
-        // Raft's core publishes the membership of the log shortly after its start.
+        // Wait until openraft publishes the membership from the log, which happens shortly after startup.
         while metrics
             .borrow_watched()
             .membership_config

@@ -1,11 +1,11 @@
-//! Adds and removes voters for an operator, one at a time, and never so that the majority is lost.
+//! Adds and removes voters at an operator's request, one at a time. A change that would lose the majority is refused.
 //!
 //! VOTER-1: a new node must answer with its identity first. Then it follows as a learner, and becomes a voter when it
 //! has caught up. If it dies meanwhile, the request times out and the voters are unchanged.
 //!
 //! VOTER-2: a majority of the voters must answer after a change. The leader asks each of them first, because a voter
-//! that has just died still has a live link. A change that leaves fewer is refused with the names of the silent voters.
-//! It could neither be committed nor reverted.
+//! that has just died still counts as recently heard. Without such a majority the change could neither be committed nor
+//! reverted. So it is refused, and the error names the silent voters.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

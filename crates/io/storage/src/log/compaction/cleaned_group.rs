@@ -1,4 +1,4 @@
-//! Replaces a group of segments by the one that compaction has made of them.
+//! Replaces a group of segments with the single segment that compaction produced from them.
 //!
 //! ```text
 //! 1. `0.log.cleaned` is written and synced         0.log   7.log   12.log      the old segments are valid
@@ -6,10 +6,11 @@
 //! 3. the others are renamed to `.deleted`          0.log
 //! 4. `0.log.swap` is renamed to `0.log`            0.log
 //! ```
-//! SWAP-1: after a crash at any moment, a start finds either all old segments or the new one. If it finds a `.swap`, it
-//! finishes steps 3 and 4. This relies on the file system's journal, which makes renames durable in order.
+//! SWAP-1: after a crash at any moment, startup finds either all old segments or the new one. If it finds a `.swap`
+//! file, it finishes steps 3 and 4. This relies on the file system's journal, which makes renames durable in order.
 //!
-//! SWAP-2: `.txnindex` can't be rebuilt from one segment. So the new one is synced in step 1, and a start installs it with the `.swap`.
+//! SWAP-2: `.txnindex` can't be rebuilt from one segment. So the new `.txnindex` is synced in step 1, and after a crash
+//! it is installed together with the `.swap` file.
 
 use std::path::PathBuf;
 
@@ -50,7 +51,7 @@ pub struct CleanedGroup {
 }
 
 impl CleanedGroup {
-    /// Bytes of the old segments, and of the compacted one.
+    /// Returns the total size of the old segments and the size of the compacted segment, in bytes.
     #[must_use]
     pub fn size_bytes(&self) -> (u64, u64) {
         let before = self.replaced.iter().map(|segment| segment.size_bytes).sum();
@@ -74,7 +75,7 @@ impl CleanedGroup {
         }
     }
 
-    /// Makes the content durable, before the segment is installed.
+    /// Syncs the compacted segment's `.log` and indexes, before the segment is installed.
     pub(crate) fn sync_files(files: &LogFiles, output: &ActiveSegment, with_aborted: bool) -> Result<(), LogError> {
         output.file(files.fs())?.sync_data().during("sync", output.path())?;
         for suffix in [INDEX, TIME_INDEX].into_iter().chain(with_aborted.then_some(TXN_INDEX)) {
@@ -87,12 +88,14 @@ impl CleanedGroup {
 }
 
 impl Log {
-    /// Replaces old segments by the compacted one. Only renames files. The returned task removes the old segments' files.
+    /// Replaces old segments by the compacted one. Only renames files. The returned task removes the old segments'
+    /// files.
     ///
-    /// Returns false when the old segments have changed meanwhile. The caller must abandon the group then.
+    /// Returns false if the old segments have changed since compaction read them. The caller must then abandon the
+    /// group.
     ///
     /// # Errors
-    /// `Storage`, `Poisoned`.
+    /// `Storage` if a file can't be renamed or removed. `Poisoned` if an earlier write or sync failed.
     pub fn install_cleaned(&mut self, group: &CleanedGroup) -> Result<(bool, Option<DeletionTask>), LogError> {
         self.check_not_poisoned()?;
         let Some(first) = self.position_of(group) else {
@@ -127,7 +130,8 @@ impl Log {
     }
 
     fn swap(&mut self, group: &CleanedGroup, first: usize, end: Offset) -> Result<Option<DeletionTask>, LogError> {
-        // Drops the cached read positions, which are invalid in the compacted file. Running reads may open it (READ-3).
+        // Drops the cached read positions, which are invalid in the compacted file. Reads that are already running may
+        // open that file (READ-3).
         self.reads.replace();
         let (files, base_offset) = (self.files.clone(), group.closed.base_offset);
         let rename = |from: PathBuf, to: PathBuf| files.fs().rename(&from, &to).during("rename", &from);
@@ -164,7 +168,7 @@ fn install_txn_index(files: &LogFiles, base_offset: Offset) -> Result<(), LogErr
     ignore_not_found(files.fs().rename(&cleaned, &files.path(base_offset, TXN_INDEX))).during("rename", &cleaned)
 }
 
-/// Finishes interrupted replacements (SWAP-1). Returns the names in the directory.
+/// Finishes the segment swaps that a crash interrupted (SWAP-1). Returns the file names in the directory afterwards.
 pub(crate) fn finish_swaps(files: &LogFiles) -> Result<Vec<String>, LogError> {
     let found = files.names()?;
     let swaps: Vec<Offset> = found
@@ -216,7 +220,8 @@ fn rebuild_indexes(files: &LogFiles, base_offset: Offset) -> Result<Offset, LogE
         }
     }
     match segment.write_indexes(fs) {
-        // A start must succeed on a full disk. Without index entries, reads scan the segment.
+        // Ignore temporary errors, because startup must succeed on a full disk. Without index entries, reads scan the
+        // segment.
         Err(error) if error.is_passing() => {}
         written => written?,
     }

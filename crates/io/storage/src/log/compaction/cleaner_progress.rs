@@ -11,9 +11,11 @@ use types::Offset;
 #[derive(Debug)]
 pub(crate) struct CleanerProgress {
     first_dirty: Offset,
-    /// The directory must be synced up to this count of renames before `first_dirty` may be checkpointed (CLEAN-6).
+    /// The log's count of file name changes when the last pass ended. `first_dirty` may be checkpointed only after a
+    /// directory sync has covered these changes (CLEAN-6).
     names_version: u64,
-    /// Counts installed compacted segments. Copies and look-ups outside the lock use it to detect a compaction.
+    /// Counts installed compacted segments. Log copies and timestamp look-ups run outside the log's lock, and use this
+    /// count to detect a compaction.
     installed: u64,
 }
 
@@ -47,7 +49,8 @@ impl CleanerProgress {
         self.installed += 1;
     }
 
-    /// Records that a pass has ended at `end`. Its renames are durable once `names_version` is synced.
+    /// Records that a compaction pass has ended at `end`. Its renames are durable once a directory sync has covered
+    /// `names_version`.
     pub(crate) fn on_cleaned(&mut self, end: Offset, names_version: u64) {
         self.first_dirty = self.first_dirty.max(end);
         self.names_version = names_version;

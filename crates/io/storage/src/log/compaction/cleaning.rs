@@ -1,14 +1,16 @@
 //! Compaction: rewrites closed segments without the records that a later record of the same key has replaced.
 //!
-//! A pass ([`Cleaning`]) is planned under the owner's lock and runs outside it, in steps. It rewrites each group of neighbouring segments
-//! into one ([`CleanedGroup`]), which the owner installs under the lock.
+//! A pass ([`Cleaning`]) is planned under the log's lock and runs outside it, in steps. It rewrites each group of
+//! neighbouring segments into one ([`CleanedGroup`]), which the owner installs under the lock.
 //!
-//! - CLEAN-1: a pass only rewrites closed segments below the last stable offset and the checkpointed recovery point. Batches that a start
-//!   has to scan, above all for their epochs, stay as they were appended.
-//! - CLEAN-2: a rewritten segment keeps the base offset of its group, and the end offset. So segments still join (REC-2).
-//! - CLEAN-3: a pass that fails, or whose segments retention or a truncation removes, has replaced whole groups only.
+//! - CLEAN-1: a pass only rewrites closed segments below the last stable offset and the checkpointed recovery point. So
+//!   the batches that recovery scans at startup, mainly for their leader epochs, stay as they were appended.
+//! - CLEAN-2: a rewritten segment keeps the base offset and the end offset of its group. So each segment still starts
+//!   where the previous one ends (REC-2).
+//! - CLEAN-3: a pass only replaces whole groups. That also holds if it fails, or if retention or a truncation removes
+//!   its segments.
 //! - CLEAN-4: a damaged batch ends the pass and is kept.
-//! - CLEAN-5: a pass leaves room on the disk for records.
+//! - CLEAN-5: a pass leaves free disk space for new records.
 //! - CLEAN-6: the progress is checkpointed only when no power cut can bring the old segments back. Otherwise a later
 //!   pass would treat their records as compacted, and remove the tombstones that hide them.
 
@@ -33,7 +35,8 @@ use crate::segment::{AbortedTransaction, ActiveSegment, ClosedSegment, aborted_t
 
 /// Size of one write to the compacted segment.
 const WRITE_BYTES: usize = 256 << 10;
-/// Bytes between two syncs. A sync of a whole segment could take so long that the disk seems to hang.
+/// The compacted segment is synced each time this many bytes have been written. One sync of a whole segment could take
+/// so long that the disk seems to hang.
 const SYNC_BYTES: u64 = 8 << 20;
 
 /// One compaction pass over a log. See the module for its invariants.
@@ -48,7 +51,8 @@ pub struct Cleaning {
     pub(crate) transactions: TransactionCompaction,
     /// The aborted transactions that begin below the pass's end, in the order of their markers.
     pub(crate) aborted: Vec<AbortedTransaction>,
-    /// The last offset of each producer's newest batch. These batches keep their headers, which have the producers' last sequences.
+    /// The last offset of each producer's newest batch. Compaction keeps the headers of these batches, because they
+    /// hold the producers' last sequence numbers.
     pub(crate) last_of_producers: HashMap<ProducerId, Offset>,
     /// All segments below the pass's end, oldest first.
     pub(crate) segments: Vec<Source>,
@@ -69,7 +73,7 @@ pub(crate) struct Source {
 
 #[derive(Debug)]
 pub(crate) enum Stage {
-    /// Reads dirty segments for the last offset of each key.
+    /// Reads the dirty segments to find the last offset of each key.
     Note(Option<SegmentScan>),
     /// Rewrites groups of segments.
     Write(Option<Box<Writing>>),
@@ -92,7 +96,7 @@ pub(crate) struct Writing {
     removes_markers: bool,
 }
 
-/// The result of a step.
+/// The result of one step of a compaction pass.
 #[derive(Debug)]
 #[must_use = "install the group"]
 pub enum CleaningStep {
@@ -107,10 +111,11 @@ pub enum CleaningStep {
 }
 
 impl Cleaning {
-    /// Reads and writes about `bytes`. Blocks on the disk.
+    /// Runs one step of the pass, which reads and writes about `bytes` bytes. Blocks on the disk.
     ///
     /// # Errors
-    /// `Storage`, also without room; `Corrupt`, `Uncleanable`. The pass is over then. Installed groups stay.
+    /// `Storage` if the disk fails or has too little free space. `Corrupt` if a batch is damaged. `Uncleanable` if the
+    /// keys of one batch don't fit into the key map. Any error ends the pass, but installed groups stay.
     pub fn step(&mut self, bytes: u64) -> Result<CleaningStep, LogError> {
         let step = match &self.stage {
             Stage::Note(_) => self.note(bytes),
@@ -124,7 +129,8 @@ impl Cleaning {
         }
     }
 
-    /// Removes the files of an unfinished group. Blocks on the disk. Those that can't be removed are removed at the next start.
+    /// Removes the files of an unfinished group. Blocks on the disk. Files that can't be removed now are removed at the
+    /// next startup.
     pub fn abandon(self) {
         if let Stage::Write(Some(writing)) = &self.stage {
             CleanedGroup::remove_files(&self.files, writing.output.base_offset);
@@ -137,7 +143,7 @@ impl Cleaning {
         Ok(SegmentScan::new(file, path, 0, segment.size_bytes, segment.base_offset).sequential())
     }
 
-    /// Notes the last offset of each key in the dirty segments.
+    /// Collects the last offset of each key in the dirty segments.
     fn note(&mut self, bytes: u64) -> Result<CleaningStep, LogError> {
         let mut read = 0;
         while let Some(segment) = self.segments.get(self.done).copied() {
@@ -148,7 +154,7 @@ impl Cleaning {
             while let Some(batch) = next_batch(&mut scan)? {
                 read += batch.bytes.len() as u64;
                 if batch.header.last_offset() >= self.first_dirty && !self.note_batch(&batch)? {
-                    // No room for more keys: the pass ends before this batch.
+                    // The key map is full, so the pass ends before this batch.
                     self.pass.end = batch.header.base_offset;
                     let end = self
                         .segments
@@ -166,7 +172,7 @@ impl Cleaning {
         Ok(self.begin_writing(read))
     }
 
-    /// Notes the keys of one batch. Returns false when the memory for keys is full.
+    /// Adds the keys of one batch to the key map. Returns false when the map is full.
     fn note_batch(&mut self, batch: &Batch) -> Result<bool, LogError> {
         if !self.transactions.supersedes(&batch.header) {
             return Ok(true);
@@ -262,8 +268,8 @@ impl Cleaning {
         Ok(group.map_or(CleaningStep::More(0), |group| CleaningStep::Group(Box::new(group))))
     }
 
-    /// Continues to rewrite the group. Returns the bytes read and written once they reach `bytes`, or `None` at its
-    /// end.
+    /// Continues to rewrite the group. Returns the bytes read and written once they reach `bytes`, or `None` when the
+    /// group is finished.
     fn write_group(&mut self, writing: &mut Writing, bytes: u64) -> Result<Option<u64>, LogError> {
         let mut read = 0;
         loop {
@@ -360,7 +366,7 @@ impl Cleaning {
             file.set_changed(output.last_append)
                 .during("set the time of", output.path())?;
             if writing.had_aborted {
-                // Even an empty index has to replace the old one (SWAP-2).
+                // Create the `.txnindex` even if it is empty, because it has to replace the old one (SWAP-2).
                 aborted_transactions::write(
                     self.files.fs(),
                     &self.files.cleaned_path(base_offset, TXN_INDEX),
@@ -391,7 +397,7 @@ impl Cleaning {
     }
 }
 
-/// The next batch. Its CRC is checked, so that damage isn't copied.
+/// Reads the next batch and checks its CRC, so that compaction doesn't copy a damaged batch.
 fn next_batch(scan: &mut SegmentScan) -> Result<Option<Batch>, LogError> {
     let Some(located): Option<Located> = scan.next_checked()? else {
         return Ok(None);

@@ -23,9 +23,9 @@ pub struct CleaningInput {
     pub high_watermark: Offset,
     /// Whether all replicas of the partition are in the ISR. Otherwise transaction markers are kept.
     pub all_in_sync: bool,
-    /// The recovery point in the directory's checkpoint: a start scans from there on.
+    /// The recovery point in the directory's checkpoint file. Recovery at startup scans the log from this offset.
     pub checkpointed: Offset,
-    /// The maximum memory for keys, in bytes.
+    /// The memory limit for the map of keys to their last offsets, in bytes.
     pub key_bytes_max: usize,
 }
 
@@ -37,7 +37,8 @@ impl Log {
         first_dirty.max(self.log_start_offset).min(self.log_end_offset)
     }
 
-    /// [`Log::first_dirty_offset`] for the checkpoint (CLEAN-6). `None` when nothing is compacted, or a power cut could undo it.
+    /// Returns [`Log::first_dirty_offset`] if it may be checkpointed (CLEAN-6). Returns `None` if nothing is compacted,
+    /// or if a power cut could still undo the compaction.
     #[must_use]
     pub fn cleaned_up_to(&self) -> Option<Offset> {
         let cleaned = self.first_dirty_offset();
@@ -52,7 +53,8 @@ impl Log {
         self.cleaner.set_first_dirty(first_dirty);
     }
 
-    /// Whether the active segment has reached [`CompactionConfig::roll_bytes`]. Roll and sync it, so that it can be compacted.
+    /// Whether the active segment has reached [`CompactionConfig::roll_bytes`]. If so, the caller should roll and sync
+    /// it, so that it can be compacted.
     #[must_use]
     pub fn wants_roll_for_cleaning(&self, high_watermark: Offset) -> bool {
         let limit = self.config.compaction.as_ref().and_then(|config| config.roll_bytes);
@@ -60,8 +62,8 @@ impl Log {
         limit.is_some_and(|limit| active.size_bytes >= limit) && high_watermark > active.base_offset
     }
 
-    /// Plans a pass when one is due. It reads no file. A segment of unknown age counts as too young, so run [`Log::ages_for_cleaning`]
-    /// before.
+    /// Plans a compaction pass if one is due, without reading any file. A segment of unknown age counts as too young to
+    /// compact, so run [`Log::ages_for_cleaning`] first.
     #[must_use]
     pub fn plan_cleaning(&self, input: CleaningInput) -> Option<Cleaning> {
         let rules = self.config.compaction.as_ref().filter(|_| !self.is_poisoned())?;
@@ -110,7 +112,7 @@ impl Log {
         })
     }
 
-    /// A pass has ended: everything below `end` is compacted. The checkpoint gets `end` after the next flush.
+    /// Records that a pass has compacted everything below `end`. That offset can be checkpointed after the next flush.
     pub fn on_cleaned(&mut self, cleaning: &Cleaning, end: Offset) {
         if self.is_cleaned_by(cleaning) {
             self.cleaner.on_cleaned(end, self.durability.names_version());
@@ -150,7 +152,7 @@ impl Log {
         segments
     }
 
-    /// Whether the segment's first record has waited for `max.compaction.lag.ms`.
+    /// Whether the segment's first record is older than `max.compaction.lag.ms`.
     fn is_overdue(&self, base_offset: Offset, rules: &CompactionConfig, now: TimestampMs) -> bool {
         let mut closed = self.segments.closed().iter();
         let segment = closed.find(|segment| segment.base_offset == base_offset);

@@ -19,7 +19,8 @@ pub enum CachedReads {
 }
 
 impl MemoryFileSystem {
-    /// Sets the time of later changes of files. Without a clock, files have no time.
+    /// Sets the modification time that later writes give to files. Until this is called, files have no modification
+    /// time.
     pub fn set_clock(&self, now: TimestampMs) {
         self.state.lock().clock = Some(now);
     }
@@ -29,13 +30,13 @@ impl MemoryFileSystem {
         self.state.lock().stalled = Some(path_part.to_owned());
     }
 
-    /// The number of calls that hang.
+    /// The number of calls that are hanging now.
     #[must_use]
     pub fn stalled_calls(&self) -> usize {
         self.state.lock().stalled_calls
     }
 
-    /// Ends [`MemoryFileSystem::stall`].
+    /// Resumes the calls that [`MemoryFileSystem::stall`] has blocked.
     pub fn resume(&self) {
         self.state.lock().stalled = None;
         self.resumed.notify_all();

@@ -25,7 +25,8 @@ impl SeededRandom {
     }
 }
 
-/// Added to the creation time of a copied file. Creation times are file numbers, and no disk has this many files.
+/// Added to the creation time of a copied file. Fake creation times are file sequence numbers, which never get this
+/// high, so a copy's time is unique.
 const COPIED_LATER_NS: u64 = 1 << 40;
 
 #[derive(Debug, Clone)]
@@ -72,7 +73,7 @@ impl FileNode {
 
     pub(super) fn set_len(&mut self, length: usize) {
         self.allocated = self.allocated.min(length as u64);
-        // Reserved room takes no memory.
+        // Don't grow the content into preallocated space, so that this space takes no memory.
         if length < self.current.len() || self.allocated < length as u64 {
             self.current.resize(length, 0);
             self.unsynced.push(FileChange::SetLen(length));
@@ -93,8 +94,8 @@ impl FileNode {
         }
     }
 
-    /// A failed sync: the bytes can be read, but no later sync writes them (fsync(2), EIO). Changes of the length stay, because they are
-    /// in the journal.
+    /// Simulates a failed sync. The unsynced bytes stay readable, but no later sync writes them (fsync(2), EIO).
+    /// Changes of the length stay, because they are in the journal.
     pub(super) fn fail_sync(&mut self) {
         self.unsynced.retain(|change| matches!(change, FileChange::SetLen(_)));
     }
@@ -111,8 +112,8 @@ impl FileNode {
         }
     }
 
-    /// Keeps the durable content and a prefix of the other changes. The first lost write may leave some bytes, followed
-    /// by zeroes, as if the file's length had reached the disk before its content.
+    /// Simulates a power cut. Keeps the durable content and a prefix of the other changes. The first lost write may
+    /// leave some bytes, followed by zeroes, as if the file's length had reached the disk before its content.
     pub(super) fn power_cut(&mut self, random: &mut SeededRandom) {
         let changes = std::mem::take(&mut self.unsynced);
         let kept = random.up_to(changes.len());
@@ -188,7 +189,8 @@ impl DirectoryNode {
         }
     }
 
-    /// Keeps the durable names and a prefix of the other changes, because a journal writes names in order.
+    /// Simulates a power cut. Keeps the durable names and a prefix of the other changes, because a journal writes names
+    /// in order.
     pub(super) fn power_cut(&mut self, random: &mut SeededRandom) {
         let changes = std::mem::take(&mut self.unsynced);
         let kept = random.up_to(changes.len());

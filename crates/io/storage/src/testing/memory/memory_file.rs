@@ -12,7 +12,7 @@ use super::inodes::FileNode;
 use super::memory_file_system::{MemoryFileSystem, Operation, State};
 use crate::file_system::{File, OpenMode};
 
-/// A handle. Its calls fail after the end of the process that opened it.
+/// An open file on the simulated disk. Its calls fail once the simulated process that opened it has ended.
 #[derive(Debug)]
 pub(super) struct MemoryFile {
     pub(super) disk: MemoryFileSystem,

@@ -1,4 +1,4 @@
-//! A file system in memory. Tests end its process, cut its power, make calls fail, and limit its room.
+//! A file system in memory. Tests can simulate a killed process, a power cut, failing calls and a full disk.
 //!
 //! It is stricter than any real file system, so that a power cut reveals every missing sync. Syncing a file doesn't
 //! make its name durable, and syncing a directory doesn't make its files' content durable. Names in one directory
@@ -49,7 +49,7 @@ impl Operation {
     }
 }
 
-/// A call at which the process ends; see [`MemoryFileSystem::stop_at`].
+/// A file system call at which the simulated process ends. See [`MemoryFileSystem::stop_at`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Step {
     /// The kind of call.
@@ -104,7 +104,8 @@ impl MemoryFileSystem {
         Self::default()
     }
 
-    /// Ends the process: its handles fail, its locks are free, and injected faults end. All written bytes stay.
+    /// Simulates `kill -9`. Open handles fail from now on, locks are released, and injected faults are cleared. All
+    /// written bytes stay.
     pub fn kill(&self) {
         let mut state = self.state.lock();
         state.life += 1;
@@ -114,7 +115,8 @@ impl MemoryFileSystem {
         state.faults.clear();
     }
 
-    /// Cuts the power: as [`MemoryFileSystem::kill`], but of the unsynced changes only some stay. `seed` selects them.
+    /// Simulates a power cut. It is like [`MemoryFileSystem::kill`], but only some of the unsynced changes survive.
+    /// `seed` selects them.
     pub fn power_cut(&self, seed: u64) {
         self.kill();
         self.state.lock().root.power_cut(&mut SeededRandom(seed));
@@ -132,25 +134,28 @@ impl MemoryFileSystem {
         copy
     }
 
-    /// Makes all calls fail after `calls` more changing calls, as if the process had ended there. Half of a write at the limit is done.
-    /// Ends with [`MemoryFileSystem::kill`] or [`MemoryFileSystem::power_cut`].
+    /// Simulates that the process ends at the `calls`-th call from now that changes the disk. That call and all later
+    /// ones fail. If that call is a write, half of its bytes are written. Calls work again after
+    /// [`MemoryFileSystem::kill`] or [`MemoryFileSystem::power_cut`].
     pub fn stop_after(&self, calls: u64) {
         self.state.lock().calls_left = Some(calls);
     }
 
-    /// Makes all calls fail from this step on, as if the process had ended there. Ends as [`MemoryFileSystem::stop_after`] does. Replaces
-    /// an earlier step.
+    /// Makes all calls fail from this step on, as if the process had ended there. Calls work again after a kill or
+    /// power cut, as with [`MemoryFileSystem::stop_after`]. Replaces an earlier step.
     pub fn stop_at(&self, step: Option<Step>) {
         self.state.lock().step = step;
     }
 
-    /// Whether the process has reached the limit of [`MemoryFileSystem::stop_after`] or the step of [`MemoryFileSystem::stop_at`].
+    /// Whether the process has reached the limit of [`MemoryFileSystem::stop_after`] or the step of
+    /// [`MemoryFileSystem::stop_at`].
     #[must_use]
     pub fn is_stopped(&self) -> bool {
         self.state.lock().calls_left == Some(0)
     }
 
-    /// The number of changing calls so far, to choose a limit for [`MemoryFileSystem::stop_after`].
+    /// The number of calls that have changed the disk so far. Tests use it to choose a limit for
+    /// [`MemoryFileSystem::stop_after`].
     #[must_use]
     pub fn calls_made(&self) -> u64 {
         self.state.lock().calls_made
@@ -170,7 +175,7 @@ impl MemoryFileSystem {
         self.state.lock().faults.clear();
     }
 
-    /// Limits the bytes of all files. Writes beyond the limit fail with `StorageFull`.
+    /// Limits the total size of all files. Writes beyond the limit fail with `StorageFull`.
     pub fn set_capacity(&self, bytes: Option<u64>) {
         self.state.lock().capacity_bytes = bytes;
     }
@@ -271,7 +276,7 @@ impl State {
         })
     }
 
-    /// How many of `more` bytes don't fit.
+    /// How many of `more` additional bytes would exceed the disk's capacity.
     pub(super) fn lacking_room(&self, more: u64) -> u64 {
         match self.capacity_bytes {
             Some(capacity) if more > 0 => (self.root.size_bytes() + more).saturating_sub(capacity).min(more),

@@ -1,4 +1,4 @@
-//! A disk in memory: its power can be cut, its processes can end, its calls can fail, and it can be full.
+//! A disk in memory that can simulate power cuts, killed processes, failing calls and lack of space.
 
 mod conditions;
 mod inodes;

@@ -1,7 +1,7 @@
 //! Schemas of requests about configurations and quotas.
 //!
-//! They follow Kafka's `DescribeConfigsRequest.json` and the two requests that alter configurations, in the supported
-//! versions. In Kafka those two have structures with the same names, but with different fields.
+//! They follow Kafka's `DescribeConfigsRequest.json` and so on, in the supported versions. In Kafka, AlterConfigs and
+//! IncrementalAlterConfigs have structures with the same names, but with different fields.
 
 use super::super::schema::{Field, Schema, boolean, int8, int8s, int64, string, strings, structs};
 

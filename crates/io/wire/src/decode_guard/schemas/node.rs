@@ -1,7 +1,8 @@
 //! Schemas of requests about nodes and the cluster.
 //!
 //! They follow Kafka's `ApiVersionsRequest.json`, `DescribeClusterRequest.json` and so on, in the supported versions.
-//! `ApiVersions` requests of newer versions aren't checked, because they always get the fallback response.
+//! An `ApiVersions` request of a newer version isn't checked. The broker answers it with `UNSUPPORTED_VERSION` without
+//! reading the body.
 
 use super::super::schema::{Field, Schema, boolean, bytes, int8, int16, int32, int32s, string, structs, uuid};
 

@@ -1,11 +1,13 @@
-//! The members of a classic group and their votes. The decisions are those of Kafka's `ClassicGroup`.
+//! The members of a classic group, and their vote on the group's protocol. The behaviour follows Kafka's
+//! `ClassicGroup`.
 //!
 //! Invariants, checked by `violated_invariant`:
 //! - SHARD-5: a group has members unless it is Empty or PreparingRebalance, and its leader is one of them.
 //! - SHARD-6: each instance id belongs to exactly one member.
 //! - SHARD-7: `supported` counts the members that support each protocol, and all members have at least one protocol in
 //!   common.
-//! - SHARD-8: a member waits for a join only in PreparingRebalance, for a sync only in CompletingRebalance.
+//! - SHARD-8: a member waits for a JoinGroup response only in PreparingRebalance, and for a SyncGroup response only in
+//!   CompletingRebalance.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -46,7 +48,7 @@ pub struct ClassicGroup {
     pub(crate) subscribed_topics: Option<BTreeSet<String>>,
     pub(super) join_timer: Option<JoinTimer>,
     pub(super) sync_deadline: Option<TimestampMs>,
-    /// Only in CompletingRebalance: the offset of the record with the leader's assignment.
+    /// The offset of the record that holds the leader's assignment. It is only set in CompletingRebalance.
     pub(crate) assignment_at: Option<Offset>,
     /// The deadline for the commit of the record at `assignment_at`.
     pub(super) commit_deadline: Option<TimestampMs>,
@@ -77,7 +79,8 @@ impl ClassicGroup {
         }
     }
 
-    /// Restores a group from its last record, as Stable or, without members, as Empty. Sessions start at `now`.
+    /// Restores a group from its last record. The group is Stable if it has members, and Empty otherwise. The members'
+    /// sessions start at `now`.
     pub(crate) fn from_record(id: GroupId, record: &GroupMetadata, now: TimestampMs) -> Self {
         let mut group = Self::new(id, now);
         group.state = if record.members.is_empty() {
@@ -90,7 +93,7 @@ impl ClassicGroup {
         group.protocol = record.protocol.clone();
         group.current_state_timestamp = record.current_state_timestamp;
         for persisted in &record.members {
-            // A record that Klamm didn't write could name a member id or instance id twice. The later entry counts.
+            // A record that Klamm didn't write could name a member id or instance id twice. The later entry wins.
             group.remove(&persisted.member_id);
             if let Some(taken) = persisted
                 .group_instance_id
@@ -114,7 +117,7 @@ impl ClassicGroup {
         group
     }
 
-    /// The group's record, with the given assignments.
+    /// Builds the group's metadata record. `assignment_of` supplies each member's assignment.
     pub(crate) fn to_record(&self, assignment_of: impl Fn(&str, &Member) -> Bytes) -> CoordinatorRecord {
         let protocol = self.protocol.as_deref();
         let members = self.members.iter();
@@ -144,7 +147,8 @@ impl ClassicGroup {
         self.current_state_timestamp = Some(now);
     }
 
-    /// Adds a member whose protocols were checked. Its id is no longer pending.
+    /// Adds a member, and removes its id from `pending`. The caller has checked that the group supports the member's
+    /// protocols.
     pub(crate) fn insert(&mut self, member_id: String, member: Member) {
         if let Some(instance) = &member.group_instance_id {
             self.static_members.insert(instance.clone(), member_id.clone());
@@ -212,7 +216,8 @@ impl ClassicGroup {
         winner.map(|(name, _)| name.to_owned())
     }
 
-    /// Checks the member id and instance id of a request (fencing by KIP-345).
+    /// Checks that a request comes from a current member. A static member is fenced if its instance id now belongs to
+    /// another member id (KIP-345).
     pub(crate) fn validate_member(&self, member_id: &str, instance_id: Option<&str>) -> Result<(), ErrorCode> {
         if let Some(instance_id) = instance_id {
             match self.static_members.get(instance_id) {
@@ -239,7 +244,7 @@ impl ClassicGroup {
         self.pending.is_empty() && self.members.values().all(|member| member.awaiting_join.is_some())
     }
 
-    /// The longest rebalance timeout of all members. Milliseconds.
+    /// The longest rebalance timeout of any member, in milliseconds.
     pub(super) fn rebalance_timeout_ms(&self) -> i64 {
         let longest = self.members.values().map(|member| member.rebalance_timeout_ms).max();
         i64::from(longest.unwrap_or(0).max(0))
@@ -255,7 +260,7 @@ impl ClassicGroup {
         self.members.iter().map(of_member).collect()
     }
 
-    /// The first invariant of the module header that doesn't hold.
+    /// Checks the invariants listed at the top of this file. Returns the id and a description of the first violation.
     pub(crate) fn violated_invariant(&self) -> Option<(&'static str, &'static str)> {
         let members = &self.members;
         let preparing = self.state == GroupState::PreparingRebalance;

@@ -1,5 +1,5 @@
-//! The rebalance of a classic group: the join phase, the choice of protocol and leader, the assignment. The decisions
-//! are those of Kafka's `GroupMetadataManager`.
+//! The rebalance of a classic group: the join phase, the choice of protocol and leader, and the assignment. The
+//! behaviour follows Kafka's `GroupMetadataManager`.
 //!
 //! The shard's operations and timers call these functions. They don't write to the log, but add records to the effects
 //! that `Turn` collects.
@@ -38,7 +38,8 @@ impl Turn {
 }
 
 impl ClassicGroup {
-    /// Adds a new member, or one that returns with its assigned id. It waits for the next generation.
+    /// Adds a member that is new, or that repeats JoinGroup with the member id it was given. Its JoinGroup is answered
+    /// when the next generation starts.
     pub(crate) fn add_joining(&mut self, turn: &mut Turn, token: ReplyToken, member_id: String, mut member: Member) {
         if self.state == GroupState::PreparingRebalance && self.previous_state == GroupState::Empty {
             self.new_member_added = true;
@@ -50,7 +51,7 @@ impl ClassicGroup {
         self.rebalance_or_complete_join(turn);
     }
 
-    /// A member joins again, possibly with other protocols and timeouts.
+    /// Handles the JoinGroup of an existing member, whose protocols and timeouts may have changed.
     pub(crate) fn rejoin(
         &mut self,
         turn: &mut Turn,
@@ -80,8 +81,8 @@ impl ClassicGroup {
         self.count_protocols(protocols, true);
     }
 
-    /// Holds the member's JoinGroup until the join phase ends. An earlier JoinGroup of the member is answered, although
-    /// its client has given up, because every request gets a reply (SHARD-3).
+    /// Holds the member's JoinGroup until the join phase ends. If an earlier JoinGroup of the member is still waiting,
+    /// it gets REBALANCE_IN_PROGRESS. The client has given up on it, but every request must get a reply (SHARD-3).
     pub(crate) fn park_join(&mut self, turn: &mut Turn, token: ReplyToken, member_id: &str) {
         if let Some(member) = self.members.get_mut(member_id)
             && let Some(replaced) = member.awaiting_join.replace(token)
@@ -123,7 +124,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Removes a member that left or whose session ended, and replies to its parked requests.
+    /// Removes a member that left or whose session expired. Its waiting JoinGroup or SyncGroup gets UNKNOWN_MEMBER_ID.
     pub(crate) fn expel(&mut self, turn: &mut Turn, member_id: &str) {
         let Some(removed) = self.remove(member_id) else {
             return;
@@ -185,8 +186,8 @@ impl ClassicGroup {
         }
     }
 
-    /// Starts a rebalance after a member was removed. If one is running, ends the join phase once all others have
-    /// joined.
+    /// Starts a rebalance after a member was removed. If the join phase is already running, ends it if all remaining
+    /// members have joined.
     fn on_member_removed(&mut self, turn: &mut Turn) {
         match self.state {
             GroupState::Stable | GroupState::CompletingRebalance => self.prepare_rebalance(turn),
@@ -301,7 +302,7 @@ impl ClassicGroup {
         found
     }
 
-    /// The leader's assignment was appended at `offset` and isn't committed yet.
+    /// Notes that the record with the leader's assignment was appended at `offset`. It isn't committed yet.
     pub(crate) fn on_assignment_appended(&mut self, offset: Offset) {
         if self.state == GroupState::CompletingRebalance {
             self.assignment_at = Some(offset);
@@ -325,7 +326,7 @@ impl ClassicGroup {
         self.transition_to(GroupState::Stable, turn.now);
     }
 
-    /// Drops the assignment of this generation.
+    /// Discards this generation's assignment, and answers all waiting SyncGroup requests with `error`.
     pub(crate) fn fail_assignment(&mut self, turn: &mut Turn, error: ErrorCode) {
         self.assignment_at = None;
         self.commit_deadline = None;

@@ -1,11 +1,12 @@
-//! The subscribed topics of a classic group of consumers. Their offsets don't expire and can't be deleted.
+//! The topics that a classic group of consumers subscribes to. Committed offsets of these topics don't expire and can't
+//! be deleted.
 
 use std::collections::BTreeSet;
 
 use super::ClassicGroup;
 use crate::group::consumer::decode_topics;
 
-/// The protocol type of consumers. The coordinator can read their metadata.
+/// The protocol type of consumers. The coordinator can parse the subscriptions in their JoinGroup metadata.
 pub(crate) const CONSUMER: &str = "consumer";
 
 impl ClassicGroup {

@@ -4,13 +4,13 @@ use types::TimestampMs;
 
 use super::ClassicGroup;
 
-/// The end of the join phase.
+/// The deadline that ends the join phase of a rebalance.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum JoinTimer {
     /// The join phase ends when the members' rebalance timeout expires.
     Rebalance { at: TimestampMs },
-    /// The initial delay of a new group, which waits for more members (KIP-134). It may be extended by
-    /// `remaining_ms`.
+    /// The initial delay of a new group, which waits for more members (KIP-134). If more members join, it is extended
+    /// by up to `remaining_ms`.
     Initial {
         at: TimestampMs,
         delay_ms: i64,
@@ -31,9 +31,9 @@ impl JoinTimer {
 pub(crate) enum Due {
     /// The deadline for a client to join with the member id that it was given.
     Pending(String),
-    /// The session of a member.
+    /// The session timeout of this member.
     Session(String),
-    /// The end of the join phase.
+    /// The deadline that ends the join phase of a rebalance.
     Join,
     /// The deadline for all members to send SyncGroup.
     Sync,

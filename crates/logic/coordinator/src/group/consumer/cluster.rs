@@ -11,7 +11,7 @@ pub struct TopicView {
     pub partitions: i32,
 }
 
-/// The settings of one group (KIP-848). Where one is `None`, the broker's setting applies.
+/// The per-group overrides of the broker's settings (KIP-848). If a field is `None`, the broker's setting applies.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct GroupOverrides {
     /// `consumer.session.timeout.ms`

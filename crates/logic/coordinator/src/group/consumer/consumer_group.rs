@@ -1,8 +1,8 @@
 //! A consumer group, as replayed from its records. Invariants, checked by `violated_invariant`:
 //! - CGR-1: at most one member holds a partition.
 //! - CGR-2: each instance id belongs to exactly one member.
-//! - CGR-3: neither the target's epoch nor a member's epoch is above the group's.
-//! - CGR-4: targets are disjoint, and each belongs to a member.
+//! - CGR-3: neither the target assignment's epoch nor any member epoch is above the group epoch.
+//! - CGR-4: the members' target assignments don't overlap, and each belongs to a current member.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -36,7 +36,7 @@ impl ConsumerMember {
         self.subscription.instance_id.is_some()
     }
 
-    /// The error for an OffsetCommit or OffsetFetch in another epoch than the member's.
+    /// The error for an OffsetCommit or OffsetFetch whose epoch differs from the member's epoch.
     pub(crate) fn wrong_epoch(&self) -> ErrorCode {
         match self.subscription.classic {
             Some(_) => ErrorCode::IllegalGeneration,
@@ -64,7 +64,7 @@ impl ConsumerGroup {
     pub(crate) fn new(id: GroupId) -> Self {
         Self {
             id,
-            // The first member raises the epoch to 2, as in Kafka 4.4.
+            // The epoch starts at 1, so that the first member's join raises it to 2, as in Kafka 4.4.
             epoch: GroupEpoch {
                 epoch: 1,
                 metadata_hash: 0,
@@ -241,7 +241,7 @@ impl ConsumerGroup {
             || instance_id.is_some_and(|instance| self.static_members.contains_key(instance))
     }
 
-    /// The first invariant of the module header that doesn't hold.
+    /// Checks the invariants listed at the top of this file. Returns the id and a description of the first violation.
     pub(crate) fn violated_invariant(&self) -> Option<(&'static str, &'static str)> {
         let mut held = BTreeSet::new();
         for member in self.members.values() {

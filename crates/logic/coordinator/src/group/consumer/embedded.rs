@@ -18,7 +18,7 @@ pub(crate) struct EmbeddedSubscription {
     /// The version of the subscription's format. The member's assignment is encoded in the same version.
     pub(crate) version: i16,
     pub(crate) topics: Vec<TopicName>,
-    /// The partitions that the member holds. Cooperative members send them, since v1.
+    /// The partitions that the member holds. Members that rebalance cooperatively send them, since v1.
     pub(crate) owned: NamedPartitions,
     /// The member's `client.rack`, sent since v3.
     pub(crate) rack_id: Option<String>,
@@ -49,7 +49,7 @@ pub(crate) fn decode_subscription(bytes: &[u8]) -> Result<EmbeddedSubscription, 
     })
 }
 
-/// Reads only the topics of a subscription. They stand at its beginning in every version.
+/// Reads only the topics of a subscription. They are the first field in every version.
 pub(crate) fn decode_topics(bytes: &[u8]) -> Result<Vec<TopicName>, RecordError> {
     topics(&mut Reader::new(bytes)).map(|(_, topics)| topics)
 }
@@ -83,7 +83,7 @@ pub(crate) fn encode_assignment(version: i16, assigned: &NamedPartitions) -> Byt
             writer = writer.i32(partition.0);
         }
     }
-    // No user data.
+    // The length -1 encodes null user data.
     writer.i32(-1).finish()
 }
 

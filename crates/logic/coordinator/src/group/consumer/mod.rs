@@ -1,8 +1,8 @@
 //! Groups of the consumer protocol (KIP-848): the coordinator computes a target assignment, and heartbeats take each
 //! member towards its target.
 //!
-//! Durable state changes only when records are replayed ([`ConsumerGroup`]'s `set_…` and `remove_…`). Timers are stored
-//! separately, so that only the timers have to be restored after a refused append.
+//! Durable state changes only when records are replayed ([`ConsumerGroup`]'s `set_…` and `remove_…`). Timers aren't
+//! durable, and are kept outside of the group. So after a refused append, only the timers need restoring.
 
 mod assignor;
 mod cluster;

@@ -1,4 +1,5 @@
-//! A member's next step towards its target. The decisions are those of Kafka's `CurrentAssignmentBuilder`.
+//! Computes a member's next step towards its target assignment. The behaviour follows Kafka's
+//! `CurrentAssignmentBuilder`.
 //!
 //! A member first revokes partitions, and then gets those that are free. It never gets a partition that another
 //! member still holds. It moves to the target's epoch when it has nothing left to revoke.
@@ -11,7 +12,7 @@ use crate::group::record::{Assignment, CurrentAssignment, HeldPartitions, Member
 
 /// The inputs for computing a member's next assignment on the way to its target (KIP-848).
 pub(crate) struct Reconciliation<'a> {
-    /// The target's epoch.
+    /// The epoch of the target assignment.
     pub(crate) target_epoch: i32,
     /// The member's target assignment.
     pub(crate) target: &'a Assignment,
@@ -19,14 +20,15 @@ pub(crate) struct Reconciliation<'a> {
     pub(crate) owned: Option<&'a Assignment>,
     /// Whether another member holds a partition.
     pub(crate) is_held_by_another: &'a dyn Fn(TopicId, PartitionIndex) -> bool,
-    /// Whether the member is subscribed to a topic. Its partitions of other topics are revoked at once.
+    /// Whether the member is subscribed to a topic. Partitions of unsubscribed topics are revoked at once.
     pub(crate) subscribed: &'a dyn Fn(TopicId) -> bool,
 }
 
 /// The member's next assignment. It equals the current one while the member must wait.
 ///
 /// # Errors
-/// FENCED_MEMBER_EPOCH: a later version wrote a member state that is unknown here. The member must join again.
+/// FENCED_MEMBER_EPOCH if a later release wrote a member state that this release doesn't know. The member must join
+/// again.
 pub(crate) fn next_assignment(
     current: &CurrentAssignment,
     step: &Reconciliation<'_>,
@@ -42,7 +44,8 @@ pub(crate) fn next_assignment(
 }
 
 impl Reconciliation<'_> {
-    /// Whether the member may still read some of these partitions. True if the request omits the owned partitions.
+    /// Whether the member may still be consuming any of the `pending` partitions. True if the request omits the owned
+    /// partitions.
     fn still_owns(&self, pending: &HeldPartitions) -> bool {
         let Some(owned) = self.owned else { return true };
         pending.iter().any(|(topic, partitions)| {

@@ -7,9 +7,9 @@ pub enum ConsumerGroupState {
     Empty,
     /// The target assignment is older than the group's epoch.
     Assigning,
-    /// Some members don't have their target yet.
+    /// Some members haven't reached their target assignment yet.
     Reconciling,
-    /// Every member has its target.
+    /// Every member has reached its target assignment.
     Stable,
     /// The group doesn't exist. Only responses show this state.
     Dead,

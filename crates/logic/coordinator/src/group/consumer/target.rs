@@ -31,10 +31,10 @@ pub(crate) fn metadata_hash<'a>(topics: impl IntoIterator<Item = &'a TopicName>,
     }
 }
 
-/// The topics that a regular expression matches as a whole, as with RE2.
+/// Finds the topics whose whole name matches a regular expression, as with RE2.
 ///
 /// # Errors
-/// INVALID_REGULAR_EXPRESSION.
+/// INVALID_REGULAR_EXPRESSION if the pattern is malformed or too large to compile.
 pub(crate) fn resolve_pattern(
     pattern: &str,
     cluster: &dyn ClusterView,
@@ -51,7 +51,7 @@ pub(crate) fn resolve_pattern(
     })
 }
 
-/// The target of each member. The assignor moves as few partitions as it can.
+/// Computes the target assignment of each member. The assignor moves as few partitions as it can.
 pub(crate) fn new_targets(
     group: &ConsumerGroup,
     assignor: AssignorKind,

@@ -1,4 +1,4 @@
-//! The timers of a consumer group. They aren't durable: a new coordinator gives every member a full session.
+//! The timers of a consumer group. They aren't durable: a new coordinator gives every member a full session timeout.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,9 +7,10 @@ use types::TimestampMs;
 /// The kinds of timers of a consumer group.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ConsumerDue {
-    /// The session of a member.
+    /// The session timeout of this member.
     Session(String),
-    /// The deadline for a member to advance from `epoch`. It must revoke partitions or, if classic, join again.
+    /// The deadline for a member to advance from `epoch`. To advance, it must revoke partitions, or join again if it
+    /// uses the classic protocol.
     Rebalance {
         /// The member.
         member_id: String,
@@ -63,13 +64,13 @@ impl ConsumerTimers {
         self.of.get(member_id).is_some_and(|of| of.session.is_some())
     }
 
-    /// Removes the timers of all members that `keep` doesn't select.
+    /// Removes the timers of every member for which `keep` returns false.
     pub(crate) fn retain(&mut self, keep: impl Fn(&str) -> bool) {
         let gone: Vec<String> = self.of.keys().filter(|member_id| !keep(member_id)).cloned().collect();
         gone.iter().for_each(|member_id| self.forget(member_id));
     }
 
-    /// Whether the member's rebalance timeout runs.
+    /// Whether the member's rebalance timer is running.
     pub(crate) fn is_rebalancing(&self, member_id: &str) -> bool {
         self.of.get(member_id).is_some_and(|of| of.rebalance.is_some())
     }
@@ -91,7 +92,7 @@ impl ConsumerTimers {
         }
     }
 
-    /// The next timer.
+    /// The timer that expires next, with its deadline.
     pub(crate) fn next_due(&self) -> Option<(TimestampMs, &ConsumerDue)> {
         self.queue.first().map(|(at, due)| (*at, due))
     }

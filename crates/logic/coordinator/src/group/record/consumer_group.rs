@@ -1,4 +1,4 @@
-//! The records of consumer groups (KIP-848). All are flexible, and of version 0.
+//! The records of consumer groups (KIP-848). All values have version 0 and use the flexible encoding.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use types::{PartitionIndex, TimestampMs, TopicId, TopicName, Uuid};
 use crate::JoinProtocol;
 use crate::encoding::{Reader, RecordError, Writer};
 
-/// Partitions of topics.
+/// A set of partitions, grouped by topic id.
 pub type Assignment = BTreeMap<TopicId, BTreeSet<PartitionIndex>>;
 
 /// Partitions that a member holds, each with the epoch in which it was assigned (KIP-1251).
@@ -67,11 +67,11 @@ pub struct MemberSubscription {
     pub topics: BTreeSet<TopicName>,
     /// The regular expression for subscribed topics.
     pub pattern: Option<String>,
-    /// How long the member may take to revoke partitions. Milliseconds, -1 if it didn't say.
+    /// How long the member may take to revoke partitions, in milliseconds. -1 if the member sent no timeout.
     pub rebalance_timeout_ms: i32,
     /// The assignor that the member prefers.
     pub assignor: Option<String>,
-    /// Set for a classic member.
+    /// Only set for a member that uses the classic protocol.
     pub classic: Option<ClassicMember>,
 }
 
@@ -81,7 +81,7 @@ pub enum MemberState {
     /// The member has reached the target assignment of its epoch.
     #[default]
     Stable,
-    /// The member must revoke partitions, and hasn't confirmed that.
+    /// The member must revoke partitions, and hasn't confirmed the revocation yet.
     Unrevoked,
     /// The member waits for partitions that other members still hold.
     Unreleased,
@@ -146,7 +146,7 @@ impl GroupEpoch {
     /// Reads a value.
     ///
     /// # Errors
-    /// An unknown version, or bytes that don't fit it.
+    /// The value has an unknown version, or is malformed.
     pub fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
         let mut reader = value(bytes)?;
         let epoch = reader.i32()?;
@@ -172,7 +172,7 @@ impl TargetEpoch {
     /// Reads a value.
     ///
     /// # Errors
-    /// An unknown version, or bytes that don't fit it.
+    /// The value has an unknown version, or is malformed.
     pub fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
         let mut reader = value(bytes)?;
         let epoch = reader.i32()?;
@@ -198,7 +198,7 @@ impl MemberSubscription {
     /// Reads a value.
     ///
     /// # Errors
-    /// An unknown version, or bytes that don't fit it.
+    /// The value has an unknown version, or is malformed.
     pub fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
         let mut reader = value(bytes)?;
         let instance_id = reader.nullable_string()?.map(str::to_owned);
@@ -282,8 +282,8 @@ impl ClassicMember {
     }
 }
 
-// Kafka stores these states as 0 to 2, Klamm as 1 to 3. The codes can't change, because Klamm 0.1 uses them in the same
-// record version.
+// Kafka stores these states as 0 to 2, Klamm as 1 to 3. The codes can't be changed to Kafka's, because Klamm 0.1 writes
+// 1 to 3 under the same record version.
 impl MemberState {
     fn from_code(code: i8) -> Self {
         match code {
@@ -305,10 +305,10 @@ impl MemberState {
 }
 
 impl CurrentAssignment {
-    /// Reads a value. A partition without an epoch was assigned in the member's epoch (KIP-1251).
+    /// Reads a value. If a partition has no stored assignment epoch (KIP-1251), the member epoch is used.
     ///
     /// # Errors
-    /// An unknown version, or bytes that don't fit it.
+    /// The value has an unknown version, or is malformed.
     pub fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
         let mut reader = value(bytes)?;
         let epoch = reader.i32()?;
@@ -341,7 +341,7 @@ impl CurrentAssignment {
 /// Reads a `ConsumerGroupTargetAssignmentMemberValue`.
 ///
 /// # Errors
-/// An unknown version, or bytes that don't fit it.
+/// The value has an unknown version, or is malformed.
 pub fn decode_target(bytes: &[u8]) -> Result<Assignment, RecordError> {
     let mut reader = value(bytes)?;
     let mut target = Assignment::new();
@@ -373,7 +373,7 @@ impl ResolvedPattern {
     /// Reads a value.
     ///
     /// # Errors
-    /// An unknown version, or bytes that don't fit it.
+    /// The value has an unknown version, or is malformed.
     pub fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
         let mut reader = value(bytes)?;
         let topics = names(&mut reader)?;

@@ -5,15 +5,16 @@ use types::TimestampMs;
 
 use crate::encoding::{Reader, RecordError, Writer};
 
-/// The smallest encoded size of a member in any version: v4's six one-byte lengths, two timeouts and no tags.
+/// The smallest encoded size of a member in any version. In v4, that is six one-byte lengths, two timeouts and an empty
+/// list of tags.
 const LEAST_MEMBER_BYTES: usize = 15;
 
 /// The record of a classic group. Written as v3.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupMetadata {
-    /// `consumer`, `connect`, … Empty for a group that never had members.
+    /// The protocol type, such as `consumer` or `connect`. Empty for a group that never had members.
     pub protocol_type: String,
-    /// Grows with each rebalance.
+    /// The generation id. It grows with each rebalance.
     pub generation: i32,
     /// The chosen protocol. `None` if the group is empty.
     pub protocol: Option<String>,
@@ -50,7 +51,7 @@ impl GroupMetadata {
     /// Reads a value, v0 to v4.
     ///
     /// # Errors
-    /// An unknown version, or bytes that don't fit it.
+    /// The value has an unknown version, or is malformed.
     pub fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
         let mut reader = Reader::new(bytes);
         let version = reader.i16()?;

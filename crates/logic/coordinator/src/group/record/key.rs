@@ -39,7 +39,7 @@ pub enum RecordKey {
         /// The group.
         group_id: String,
     },
-    /// `ConsumerGroupTargetAssignmentMemberKey`, v7: a member's target.
+    /// `ConsumerGroupTargetAssignmentMemberKey`, v7: a member's target assignment.
     TargetMember {
         /// The group.
         group_id: String,
@@ -155,7 +155,7 @@ impl RecordKey {
         Writer::new(8).string(group_id).string(member_id).finish()
     }
 
-    /// The key of a regular expression's topics.
+    /// The key of the record that lists the topics that a regular expression matches.
     #[must_use]
     pub fn encode_regular_expression(group_id: &str, pattern: &str) -> Bytes {
         Writer::new(16).string(group_id).string(pattern).finish()

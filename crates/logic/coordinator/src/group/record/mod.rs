@@ -6,8 +6,9 @@
 //! - 3 to 8, and 16: consumer groups (KIP-848), of which 4 is obsolete;
 //! - others, such as those of share and streams groups, are skipped.
 //!
-//! A value starts with its own version. We write the versions of Kafka 4: values v3, or v1 where a client set an
-//! expiry. We read v0 to v4. Nothing here panics, or allocates more than the record's bytes justify.
+//! A value starts with its own version. Like Kafka 4, Klamm writes offsets and classic groups as v3, and an offset with
+//! a client's expiry time as v1. It reads v0 to v4. Decoding never panics, and its allocations are bounded by the
+//! record's size.
 
 mod consumer_group;
 mod group_metadata;

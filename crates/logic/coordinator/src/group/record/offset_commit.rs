@@ -5,7 +5,7 @@ use types::{LeaderEpoch, Offset, TimestampMs, TopicId, Uuid};
 
 use crate::encoding::{Reader, RecordError, Writer};
 
-/// A committed offset. Written as v3, or as v1 (without a leader epoch) where an expiry is set, as Kafka does.
+/// A committed offset. As in Kafka, it is written as v3, or as v1 if it has an expiry time. v1 has no leader epoch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CommittedOffset {
     /// The next offset to read.
@@ -26,7 +26,7 @@ impl CommittedOffset {
     /// Reads a value, v0 to v4.
     ///
     /// # Errors
-    /// An unknown version, or bytes that don't fit it.
+    /// The value has an unknown version, or is malformed.
     pub fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
         let mut reader = Reader::new(bytes);
         let version = reader.i16()?;

@@ -1,4 +1,4 @@
-//! DeleteGroups (KIP-229): empty groups and all their offsets.
+//! DeleteGroups (KIP-229): deletes empty groups and all their offsets.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -26,7 +26,8 @@ impl CoordinatorResponse for DeleteGroupsResponse {
 }
 
 impl GroupShard {
-    /// Deletes groups without members. The tombstones of the offsets precede that of the group.
+    /// Deletes groups without members. The tombstones for a group's offsets are written before the group's own
+    /// tombstone.
     pub fn delete_groups(&self, token: ReplyToken, group_ids: Vec<String>) -> GroupEffects {
         let mut effects = GroupEffects::default();
         let mut results = Vec::with_capacity(group_ids.len());

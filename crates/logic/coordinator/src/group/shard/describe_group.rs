@@ -9,7 +9,8 @@ use crate::{CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
 /// DescribeGroups (key 15) for one group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DescribeGroupRequest {
-    /// The request's version. Since v6 an unknown group is `GROUP_ID_NOT_FOUND`. Earlier versions describe a dead group.
+    /// The request's version. Since v6 an unknown group is `GROUP_ID_NOT_FOUND`. Earlier versions report it with the
+    /// state `Dead` and no error.
     pub api_version: i16,
     /// The group.
     pub group_id: String,
@@ -37,7 +38,7 @@ pub struct DescribedMember {
 pub struct DescribeGroupResponse {
     /// The group.
     pub group_id: String,
-    /// See [`crate::DescribeGroupRequest::api_version`].
+    /// The error. For an unknown group it depends on [`crate::DescribeGroupRequest::api_version`].
     pub error: ErrorCode,
     /// The group's state, or `Dead` if the group doesn't exist.
     pub state: GroupState,
@@ -85,7 +86,7 @@ impl GroupShard {
             };
             return GroupEffects::read(token, response);
         };
-        // Before the group is stable, its members may have no protocol in common.
+        // The protocol is only reported for a Stable group, because a rebalance may still change it.
         let protocol = group.protocol.as_deref().filter(|_| group.state == GroupState::Stable);
         let members = group.members.iter().map(|(member_id, member)| DescribedMember {
             member_id: member_id.clone(),

@@ -7,7 +7,7 @@ use types::{ErrorCode, Offset, PartitionIndex, TopicName};
 use super::GroupShard;
 use crate::{CoordinatorResponse, GroupEffects, ReplyToken};
 
-/// How far a group has read.
+/// The member count and the committed offsets of one group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupProgress {
     /// The group.
@@ -29,7 +29,8 @@ impl CoordinatorResponse for GroupProgressResponse {
 }
 
 impl GroupShard {
-    /// Responds without waiting for the log, because metrics are needed most while replication stalls.
+    /// Reports the members and offsets of all groups. It doesn't wait for records to be committed, because metrics are
+    /// needed most while replication stalls.
     pub fn group_progress(&self, token: ReplyToken) -> GroupEffects {
         let ids: BTreeSet<_> = self.groups.keys().chain(self.consumer_groups.keys()).collect();
         let groups = ids.into_iter().map(|id| {

@@ -1,11 +1,11 @@
 //! The groups of one partition of `__consumer_offsets`.
 //!
-//! Durable state (`metadata`, `offsets`, `pending_offsets`) changes only by replay. Everything else is rebuilt from it
-//! when another broker becomes the coordinator. Invariants, checked by `check_invariants`:
+//! Durable state (`metadata`, `offsets`, `pending_offsets`) changes only by replay. All other state is rebuilt from the
+//! durable state when another broker becomes the coordinator. Invariants, checked by `check_invariants`:
 //! - SHARD-1: a group's generation is never below the one in its last record.
 //! - SHARD-2: the committed offset of a partition is that of its last record outside of open and aborted transactions.
-//!   Every committed or pending offset has a group.
-//! - SHARD-3: every parked token gets exactly one reply, and no token is parked twice.
+//!   Every committed or pending offset belongs to an existing group.
+//! - SHARD-3: every request that waits in a group gets exactly one reply, and no two of them have the same reply token.
 //! - SHARD-4: members of a Stable group have exactly the assignment of the group's last record, of the same generation.
 //! - SHARD-5 to SHARD-8 are in `group/classic/classic_group.rs`.
 //! - SHARD-9: the shard's timer never runs out later than the timer of any group.
@@ -25,7 +25,7 @@ use crate::{GroupConfig, GroupEffects};
 /// The committed offsets of a group.
 pub(crate) type GroupOffsets = BTreeMap<TopicName, BTreeMap<PartitionIndex, CommittedOffset>>;
 
-/// All groups whose id hashes to one partition. The crate's documentation says how it is driven.
+/// All groups whose id hashes to one partition. The crate's documentation describes how the broker calls a shard.
 #[derive(Debug)]
 pub struct GroupShard {
     pub(super) config: GroupConfig,
@@ -43,7 +43,7 @@ pub struct GroupShard {
     pub(super) consumer_timers: BTreeMap<GroupId, ConsumerTimers>,
     /// Assignments that aren't committed yet, by the offset of their record.
     pub(super) uncommitted: BTreeSet<(Offset, GroupId)>,
-    /// When each group's timers are checked next. This may be before any of them expires.
+    /// When each group's timers are checked next. A check may come before any timer has expired.
     timers: BTreeSet<(TimestampMs, GroupId)>,
     armed: BTreeMap<GroupId, TimestampMs>,
     /// When the shard next checks for expired offsets.
@@ -125,7 +125,8 @@ impl GroupShard {
         turn.effects
     }
 
-    /// Removes a group that has neither members nor offsets nor a record. Kafka keeps it until the next expiry check.
+    /// Removes a group that has neither members nor offsets nor a record. Kafka keeps such a group until its next check
+    /// for expired offsets.
     pub(super) fn remove_if_unused(&mut self, group_id: &str) {
         if self.groups.get(group_id).is_some_and(|group| self.is_unused(group)) {
             self.groups.remove(group_id);

@@ -1,4 +1,4 @@
-//! Checks the invariants of the shard. Tests do so after every step.
+//! Checks the invariants of the shard. Tests run these checks after every step.
 
 use std::collections::BTreeSet;
 

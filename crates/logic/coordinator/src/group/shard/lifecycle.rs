@@ -1,4 +1,5 @@
-//! How the runtime drives a shard of groups: load, decide, commit, refuse, unload, deleted topics.
+//! The calls from the broker's runtime to a group shard. They handle loading, requests, commits, refused appends,
+//! unloading and deleted topics.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -63,8 +64,9 @@ impl CoordinatorShard for GroupShard {
         let mut turn = self.turn(now);
         let max_size = usize::try_from(self.config.max_size).unwrap_or(0);
         for group in self.groups.values_mut() {
-            // A group above a lowered size limit rebalances, and keeps the members that join first. So does a group
-            // without a leader: it was converted from a consumer group, and its members haven't joined again yet.
+            // A group that exceeds a lowered `group.max.size` rebalances, and keeps the members that join first. A
+            // group without a leader rebalances, too. It was converted from a consumer group, and its members haven't
+            // joined again yet.
             let record = self.metadata.get(&group.id);
             let leaderless = record.is_some_and(|record| record.leader.is_none() && !record.members.is_empty());
             if group.members.len() > max_size || leaderless {
@@ -134,7 +136,8 @@ impl CoordinatorShard for GroupShard {
         cluster: &dyn ClusterView,
     ) -> GroupEffects {
         let error = append_error_for_clients(error);
-        // Delays the next check for expired offsets. If its tombstones were just refused, it would retry in a loop.
+        // Delays the next check for expired offsets. If the refused records were that check's tombstones, it would
+        // otherwise retry in a busy loop.
         let pause = now.plus_ms(REFUSED_PAUSE_MS);
         self.expiry_at = self.expiry_at.map(|at| at.max(pause));
         let mut effects = GroupEffects {

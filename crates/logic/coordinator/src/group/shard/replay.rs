@@ -67,8 +67,8 @@ impl GroupShard {
         topics.entry(topic).or_default().insert(partition, offset);
     }
 
-    /// Removes a committed offset. Pending transactional offsets of the same key go too, because compaction will remove
-    /// their earlier records.
+    /// Removes a committed offset. Pending transactional offsets with the same key are removed too, because compaction
+    /// will drop their records, which precede the tombstone.
     fn replay_offset_tombstone(&mut self, group_id: &str, key: &ReadPartition) {
         self.pending_offsets.remove(group_id, key);
         let (topic, partition) = key;
@@ -105,7 +105,7 @@ impl GroupShard {
         }
     }
 
-    /// Keeps a removed consumer group's offsets in a group without members, until they expire.
+    /// Creates an empty classic group if a removed consumer group has left offsets. It holds them until they expire.
     pub(super) fn materialize_if_offsets(&mut self, group_id: &str) {
         if self.active && self.has_offsets(group_id) && !self.groups.contains_key(group_id) {
             let id = self.group_id(group_id);
@@ -145,7 +145,8 @@ impl GroupShard {
         self.metadata.insert(id, record);
     }
 
-    /// Applies the deletion of a group, which is always empty. Clients that were about to join must start again.
+    /// Applies a classic group's tombstone to an empty group. Clients that hold a pending member id must start their
+    /// join again.
     fn replay_group_tombstone(&mut self, group_id: &str) {
         self.metadata.remove(group_id);
         if self

@@ -1,4 +1,4 @@
-//! The shard's timer.
+//! Handles the expired timers of a group shard.
 
 use types::TimestampMs;
 
@@ -8,7 +8,8 @@ use crate::group::consumer::ClusterView;
 use crate::group::undo::Undo;
 
 impl GroupShard {
-    /// Handles all timers that have run out: sessions, join phases, missing syncs, late commits, expired offsets.
+    /// Handles all expired timers. They cover sessions, join phases, missing SyncGroup requests, uncommitted
+    /// assignments and the expiry of offsets.
     pub(super) fn run_timers(&mut self, now: TimestampMs, cluster: &dyn ClusterView) -> GroupEffects {
         let mut effects = GroupEffects::default();
         let mut consumers = Vec::new();

@@ -12,8 +12,8 @@ use crate::image::{MetadataImage, PartitionRegistration};
 use crate::proto::metadata_record::Record;
 use crate::proto::{BrokerChange, ControlledShutdownRequest, ControlledShutdownResponse, MetadataRecord};
 
-/// Decides on a shutdown. The broker repeats the request until the response is `ready_to_stop`, or until its own
-/// timeout.
+/// Marks a broker as shutting down, and moves its leaderships. The broker repeats the request until the response has
+/// `ready_to_stop`, or until its own timeout expires.
 ///
 /// # Errors
 /// The broker has registered again, with a newer epoch.

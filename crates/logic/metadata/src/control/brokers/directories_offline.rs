@@ -1,8 +1,8 @@
 //! Handles failed log directories of a broker. The replicas there lose their leaderships and leave the ISRs (KIP-112).
 //!
 //! In Kafka the metadata has the directory of every replica (KIP-858). In Klamm the broker lists the replicas in the
-//! failed directory, so the metadata only grows when a disk fails. In both systems this state ends when the broker
-//! registers again.
+//! failed directory, so the metadata only grows when a disk fails. In both systems, the replicas stop counting as
+//! offline when the broker registers again.
 
 use std::collections::BTreeSet;
 
@@ -18,11 +18,11 @@ use crate::record::uuid_bytes;
 /// The most offline replicas that one decision handles. The broker reports the remaining ones again.
 const REPLICAS_MAX: usize = 2_000;
 
-/// Decides on failed directories. A replica that is the last member of its ISR stays in it, but doesn't lead (META-3).
-/// Its records are available again when the disk is back.
+/// Takes the replicas in a broker's failed log directories offline. A replica that is the last member of its ISR stays
+/// in it, but doesn't lead (META-3). Its records are available again when the disk is back.
 ///
-/// The broker's record comes last. If only a part of the records is committed, the broker reports the other replicas
-/// again.
+/// The record that changes the broker comes after the partition changes. So if only some of the records are committed,
+/// the broker reports the replicas again.
 ///
 /// # Errors
 /// The broker has registered again, with a newer epoch.

@@ -8,10 +8,10 @@ use crate::control::{BrokerEpochError, ControlContext, Decision};
 use crate::image::MetadataImage;
 use crate::proto::{BrokerChange, FenceBrokerRequest, FenceBrokerResponse, MetadataRecord};
 
-/// Decides on fencing. The cost depends only on the broker's own partitions.
+/// Decides on fencing a broker. The work grows with the broker's own partitions, not with the size of the cluster.
 ///
-/// The broker's record comes last. If only a part of the records is committed, the broker is still unfenced. The next
-/// active controller finds no session, and fences it again.
+/// The record that fences the broker comes after the partition changes. If only some of the records are committed, the
+/// broker is still unfenced. The next active controller finds no session, and fences it again.
 ///
 /// # Errors
 /// The broker has registered again, with a newer epoch. The new incarnation must not be fenced.

@@ -1,8 +1,9 @@
 //! Registers a broker (KIP-631, KIP-966).
 //!
-//! A new incarnation loses all leaderships in the same decision, with a new leader epoch, even if the old one was never
-//! fenced. Otherwise records that only the old incarnation had would seem to belong to the current leadership. After an
-//! unclean shutdown, the broker also leaves ISR and ELR, because its log may lack acknowledged records.
+//! When a new process (incarnation) registers, the same decision removes the broker's leaderships and raises their
+//! leader epochs. This happens even if the old process was never fenced. Otherwise records that only the old process
+//! had would seem to belong to the current leader epoch. After an unclean shutdown, the broker also leaves ISR and ELR,
+//! because its log may lack acknowledged records.
 
 use std::collections::BTreeSet;
 
@@ -32,7 +33,7 @@ pub enum RegisterBrokerError {
     /// Another running process has this broker id.
     #[error("another broker is registered with that broker id ({0}) and its session is alive")]
     Duplicate(BrokerId),
-    /// A negative id, no listeners, or a malformed id or listener.
+    /// The broker id is negative, the broker has no listeners, or an id or listener is malformed.
     #[error("{0}")]
     Invalid(String),
     /// The broker's release doesn't support the formats that the cluster writes (its level).
@@ -168,7 +169,7 @@ enum Unclean {
 fn unclean_partitions(image: &MetadataImage, request: &RegisterBrokerRequest) -> Result<Unclean, RegisterBrokerError> {
     let registered = image.broker(BrokerId(request.broker_id)).map(|broker| broker.epoch.0);
     // The log directories should remember the broker epoch of the last registration. If they don't, they were restored,
-    // exchanged or wiped, or missed that registration. They may then lack acknowledged records (KIP-966).
+    // replaced or wiped, or missed that registration. They may then lack acknowledged records (KIP-966).
     let other_epoch = registered.is_some() && request.previous_broker_epoch != registered;
     if request.unclean_shutdown || other_epoch {
         return Ok(Unclean::All);

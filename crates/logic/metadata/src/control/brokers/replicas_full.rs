@@ -1,7 +1,8 @@
-//! Handles log directories of a broker that are full, or have room again. Full replicas lose their leaderships.
+//! Handles log directories of a broker that are full, or have room again. Replicas in a full directory ("full
+//! replicas") lose their leaderships.
 //!
-//! Kafka's broker stops instead. A full replica can still be read, so it stays leader if no other member has room
-//! (META-11). Preferred leaders return when they have room again.
+//! A Kafka broker with a full disk stops instead. A full replica can still be read, so it stays leader if no other ISR
+//! member has room (META-11). Preferred leaders return when they have room again.
 
 use std::collections::BTreeSet;
 
@@ -13,14 +14,14 @@ use crate::control::{BrokerEpochError, ControlContext, Decision};
 use crate::image::{MetadataImage, replica_records};
 use crate::proto::{BrokerChange, MetadataRecord, PartitionId, ReplicasFullRequest, ReplicasFullResponse};
 
-/// One decision handles at most this many full replicas, and as many with room again. The broker reports the rest
-/// again.
+/// One decision marks at most this many replicas as full, and clears the mark of at most as many. The broker reports
+/// the rest again.
 const REPLICAS_MAX: usize = 2_000;
 
 /// Decides on a broker's report of replicas whose log directory is full, or has free space again.
 ///
-/// The broker's record comes last. If only a part of the records is committed, the broker reports the same replicas
-/// again.
+/// The record that changes the broker comes after the partition changes. So if only some of the records are committed,
+/// the broker reports the same replicas again.
 ///
 /// # Errors
 /// The broker has registered again, with a newer epoch.

@@ -1,4 +1,4 @@
-//! Unfences a broker when it has applied its own registration.
+//! Unfences a broker once it has replayed the metadata log up to its own registration.
 
 use types::{BrokerEpoch, BrokerId, TopicIdPartition};
 
@@ -46,7 +46,8 @@ pub fn unfence_broker(
     if image.broker(id).is_some_and(|broker| !broker.fenced) {
         return Ok(Decision::unchanged(UnfenceBrokerResponse { unfenced: true }));
     }
-    // The broker epoch is the offset of the registration's record. A broker that has applied it reports a higher one.
+    // The broker epoch is the offset of the registration's record. A broker that has applied this record reports a
+    // higher metadata offset.
     if request.metadata_offset <= request.broker_epoch {
         return Ok(Decision::unchanged(UnfenceBrokerResponse { unfenced: false }));
     }

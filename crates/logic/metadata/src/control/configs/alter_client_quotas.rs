@@ -28,7 +28,7 @@ const LONG_MAX: f64 = 9_223_372_036_854_775_808.0;
 const INT_MAX: f64 = 2_147_483_647.0;
 /// A value this close to a whole number counts as whole, as in Kafka.
 const FRACTION: f64 = 1e-6;
-/// The longest text in Kafka's records.
+/// The longest entity name, in bytes. It is the limit for strings in Kafka's records.
 const MAX_NAME_BYTES: usize = 32_767;
 
 /// Why the quotas of an entity can't change. The code is always `INVALID_REQUEST`.

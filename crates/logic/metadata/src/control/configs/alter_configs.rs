@@ -64,8 +64,8 @@ pub fn alter_configs(
             error_message: error.map(ToString::to_string).unwrap_or_default(),
         });
         if let Ok(decided) = decided {
-            // The result can be ignored. If a record didn't apply, the later replay of the batch would refuse the whole
-            // request.
+            // A replay error can be ignored here. The controller later replays all records together, and refuses the
+            // request if one fails.
             let _fits = so_far.replay_all(&decided);
             records.extend(decided);
         }
@@ -94,11 +94,11 @@ fn alter(
     Ok(records)
 }
 
-/// The resource, and its configuration after the change. A broker calls this for its own configuration, because the
-/// controller doesn't know the broker's properties file.
+/// The resource, and its configuration after the change. A broker also calls this to check changes of its own
+/// configuration, because the controller doesn't know the broker's properties file.
 ///
 /// # Errors
-/// The change isn't allowed.
+/// The resource is unknown, or a key, value or operation is invalid.
 pub fn altered(
     image: &MetadataImage,
     item: &AlterConfigsItem,
@@ -121,8 +121,8 @@ pub fn altered(
         }
         apply(&mut after, &resource, alteration, rules)?;
     }
-    // An earlier release may have stored values that are invalid here. They have no effect, and must not prevent other
-    // changes.
+    // An earlier release may have stored values that this release considers invalid. They have no effect, so they are
+    // left out of the validation and don't block other changes.
     let mut judged = after.clone();
     judged.retain(|key, value| keys.contains(key.as_str()) || rules.holds(&resource, key, value));
     rules.validate(&resource, &judged)?;

@@ -1,14 +1,14 @@
-//! The interface for the rules of configurations.
+//! The interface through which the controller validates configuration changes.
 
 use crate::control::AlterConfigsError;
 use crate::image::{ConfigMap, ConfigResource};
 
-/// The deciding node's rules for configuration keys and values.
+/// The rules for configuration keys and values, on the node that checks a change.
 pub trait ConfigRules {
     /// Checks the whole configuration of a resource after a change.
     ///
     /// # Errors
-    /// The first error, with Kafka's code.
+    /// A key or value is invalid. The first such error is returned, with Kafka's error code.
     fn validate(&self, resource: &ConfigResource, configs: &ConfigMap) -> Result<(), AlterConfigsError>;
 
     /// Whether a stored value has an effect. An invalid value, which an earlier release accepted, has none.

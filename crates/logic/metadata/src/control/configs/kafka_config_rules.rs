@@ -28,7 +28,7 @@ impl KafkaConfigRules {
         }
     }
 
-    /// Rules for changes of the broker that has this configuration.
+    /// Rules with which a broker checks changes of its own configuration. `broker` holds its current values.
     #[must_use]
     pub fn for_own(broker: BrokerDefaults) -> Self {
         Self {
@@ -56,8 +56,8 @@ pub fn stored_value_error(resource: &ConfigResource, key: &str, value: &str) -> 
         ConfigResource::Broker(_) => validate_broker_config(key, value, BrokerScope::Broker),
         ConfigResource::DefaultBroker => validate_broker_config(key, value, BrokerScope::Cluster),
         ConfigResource::Group(_) => validate_group_config(key, value),
-        // A stored metrics subscription keeps all its values. Without its invalid `match`, it would apply to every
-        // client.
+        // No value of a stored metrics subscription is ignored. If an invalid `match` were ignored, the subscription
+        // would apply to every client.
         ConfigResource::ClientMetrics(_) => Ok(()),
     };
     checked.err()
@@ -67,7 +67,7 @@ impl ConfigRules for KafkaConfigRules {
     fn validate(&self, resource: &ConfigResource, configs: &ConfigMap) -> Result<(), AlterConfigsError> {
         let invalid = |error: ConfigError| AlterConfigsError::InvalidConfig(error.to_string());
         let texts = || configs.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-        // Kafka's brokers return INVALID_REQUEST for their own configuration.
+        // As in Kafka, an invalid broker configuration gets INVALID_REQUEST instead of INVALID_CONFIG.
         let of_broker = |scope| {
             self.validate_broker(scope, configs)
                 .map_err(|error| AlterConfigsError::Invalid(error.to_string()))

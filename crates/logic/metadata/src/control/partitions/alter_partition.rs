@@ -1,14 +1,15 @@
-//! Changes the ISR of partitions for their leader (KIP-497, KIP-841, KIP-903, KIP-704).
+//! Changes the ISR of partitions at their leader's request (KIP-497, KIP-841, KIP-903, KIP-704).
 //!
 //! The request must have the current partition epoch. New members must be active, and registered with the broker epoch
-//! that the leader knows. So a replica that restarted with an older log isn't accepted under its old id.
+//! that the leader knows. So a replica can't join if it has restarted since the leader saw it catch up. Its log may
+//! have lost records.
 //!
-//! ISR-4: the refusal of a member also raises the partition epoch. After the refusal, the leader commits without that
-//! member. A delayed copy of the request must then not be accepted, even if the member has become eligible. Kafka's
-//! leader relies on the response alone.
+//! ISR-4: refusing a proposed ISR member also raises the partition epoch. After the refusal, the leader advances the
+//! high watermark without that member. A delayed copy of the request must then not be accepted, even if the member has
+//! become eligible. Kafka's leader relies on the response alone.
 //!
-//! A replica with a full log directory can't join while another member has room, because it couldn't follow that leader
-//! (META-11).
+//! A replica with a full log directory can't join while another member has room, because it couldn't store the records
+//! that the leader appends (META-11).
 
 use std::collections::BTreeSet;
 
@@ -38,7 +39,7 @@ pub enum AlterPartitionError {
     /// Another leader has been elected.
     #[error("leader epoch {requested} is fenced, the partition has {present}")]
     FencedLeaderEpoch {
-        /// The partition's epoch.
+        /// The partition's current value of this epoch.
         present: LeaderEpoch,
         /// The epoch in the request.
         requested: LeaderEpoch,
@@ -46,7 +47,7 @@ pub enum AlterPartitionError {
     /// Another change of the partition came first.
     #[error("partition epoch {requested} is stale, the partition has {present}")]
     InvalidUpdateVersion {
-        /// The partition's epoch.
+        /// The partition's current value of this epoch.
         present: PartitionEpoch,
         /// The epoch in the request.
         requested: PartitionEpoch,

@@ -104,8 +104,8 @@ fn reassign(
                 return Err(ReassignmentError::OtherReplicationFactor { from, to: target.len() });
             }
             // As in Kafka, a replica that an earlier reassignment has added to the ISR stays until the new reassignment
-            // is complete, because writes may wait for it. A replica in the ELR stays too, because it can be elected
-            // (KIP-966).
+            // is complete, because writes may be waiting for it. A replica in the ELR stays too, because it can be
+            // elected (KIP-966).
             let not_in_sync = difference(&partition.adding, &partition.isr);
             let not_there_yet = difference(&not_in_sync, &partition.elr);
             let present = difference(&partition.replicas, &not_there_yet);

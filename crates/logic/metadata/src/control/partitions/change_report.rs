@@ -1,6 +1,7 @@
 //! Describes a decision's changes of leaders and ISRs, for the active controller's log.
 //!
-//! A failed broker changes thousands of partitions at once. So a report counts all partitions, and names only the first.
+//! A failed broker changes thousands of partitions at once. So a report counts all partitions, and names only the first
+//! few.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,19 +13,20 @@ use crate::proto::control_request::Request;
 use crate::proto::metadata_record::Record;
 use crate::record::partition_from;
 
-/// The most partitions that a report names.
+/// The limit for the number of partitions that a report lists by name.
 const NAMED: usize = 5;
-/// The most partitions that a report of unclean elections names. It is high, because they may have lost records.
+/// The same limit for a report of unclean elections. It is high, because each of these partitions may have lost
+/// records.
 const NAMED_UNCLEAN: usize = 1_000;
 
-/// What has happened to a partition. If several kinds apply, the first one counts.
+/// What has happened to a partition. If several kinds apply, the one listed first here is reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ChangeKind {
     /// The new leader may lack acknowledged records.
     UncleanElection,
     /// No replica can lead.
     LeaderLost,
-    /// Another replica leads.
+    /// A different replica has become the leader.
     LeaderElected,
     /// A replica has left the ISR.
     IsrShrank,
@@ -88,8 +90,8 @@ fn changed_partition(record: &MetadataRecord) -> Option<TopicIdPartition> {
 
 fn kind_of(old: &PartitionRegistration, new: &PartitionRegistration) -> Option<ChangeKind> {
     let has_lost_member = |from: &[BrokerId], to: &[BrokerId]| from.iter().any(|replica| !to.contains(replica));
-    // The partition may still be recovering from an earlier unclean election. Then only a leader from outside ISR and
-    // ELR shows that there was another one.
+    // The partition may still be recovering from an earlier unclean election. In that case, a new unclean election is
+    // recognised by a leader from outside the ISR and ELR.
     let was_ineligible = |leader: BrokerId| !old.isr.contains(&leader) && !old.elr.contains(&leader);
     let is_recovering = |partition: &PartitionRegistration| partition.recovery == LeaderRecovery::Recovering;
     if is_recovering(new) && (!is_recovering(old) || new.leader.is_some_and(was_ineligible)) {
@@ -103,7 +105,7 @@ fn kind_of(old: &PartitionRegistration, new: &PartitionRegistration) -> Option<C
     }
 }
 
-/// For example `leader 1 -> 2, ISR [1,2,3] -> [2,3]`.
+/// Describes a partition's change, for example `leader 1 -> 2, ISR [1,2,3] -> [2,3]`.
 fn describe(old: &PartitionRegistration, new: &PartitionRegistration) -> String {
     let leader = |partition: &PartitionRegistration| partition.leader.map_or("none".to_owned(), |id| id.to_string());
     let isr = |partition: &PartitionRegistration| {

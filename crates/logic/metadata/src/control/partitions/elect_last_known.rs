@@ -1,7 +1,8 @@
 //! Elects a leader for a partition without eligible replicas: the member of the last known ISR with the longest log.
 //!
-//! *Every* member must have registered again and reported its log end. A missing one could have acknowledged records
-//! that no other replica has. Until then the partition has no leader, unless an operator starts an unclean election.
+//! *Every* member must have registered again and reported its log end. A missing member could be the only replica that
+//! holds some acknowledged records. Until then the partition has no leader, unless an operator starts an unclean
+//! election.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +22,7 @@ pub fn is_waiting_for_reports(partition: &PartitionRegistration) -> bool {
         && !partition.last_known_elr.is_empty()
 }
 
-/// Elects by the log ends that the replicas have reported. The response leaves out partitions that lack reports.
+/// Elects the replica that has reported the longest log. The response leaves out partitions that lack reports.
 pub fn elect_last_known(
     image: &MetadataImage,
     request: &ElectLastKnownRequest,
@@ -81,7 +82,8 @@ fn farthest(image: &MetadataImage, partition: &PartitionRegistration, item: &Las
     if !complete {
         return None;
     }
-    // Of equal logs, the first in replica order wins. `max_by_key` returns the last maximum, so the order is reversed.
+    // If several logs are equally long, the first replica in assignment order wins. `max_by_key` returns the last
+    // maximum, so the order is reversed.
     let members = partition
         .replicas
         .iter()

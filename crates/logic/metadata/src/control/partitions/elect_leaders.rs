@@ -1,4 +1,5 @@
-//! Elects leaders for an operator: preferred ones, or unclean ones for partitions without eligible replicas (KIP-460).
+//! Runs the leader elections that an operator requests (KIP-460): preferred elections, or unclean ones for partitions
+//! without eligible replicas.
 
 use std::collections::BTreeSet;
 

@@ -12,8 +12,8 @@
 //!   that consumers have seen.
 //! - META-10: an unreachable broker is only elected if no reachable replica of the ISR or ELR is active.
 //! - META-11: a replica with a full log directory is only elected if no other active and reachable member of the ISR
-//!   has room. It stays in the ISR until it lacks a record. Then its leader proposes an ISR without it (ISR-5 of
-//!   `partition`).
+//!   has room. It stays in the ISR until it misses a record that the leader has. Then its leader proposes an ISR
+//!   without it (ISR-5 of `partition`).
 
 use types::{BrokerId, TopicIdPartition};
 
@@ -64,7 +64,7 @@ impl<'a> Liveness<'a> {
         }
     }
 
-    /// For the partitions of a broker that has become reachable.
+    /// The state after the broker has become reachable.
     pub(crate) fn with_reachable(image: &'a MetadataImage, reachable: BrokerId) -> Self {
         Self {
             reachable: Some(reachable),
@@ -72,7 +72,7 @@ impl<'a> Liveness<'a> {
         }
     }
 
-    /// For partitions whose replica on the broker was in a failed log directory.
+    /// The state after the broker's replica has gone offline, because its log directory failed.
     pub(crate) fn without_replica(image: &'a MetadataImage, broker: BrokerId) -> Self {
         Self {
             offline: Some(broker),
@@ -80,7 +80,7 @@ impl<'a> Liveness<'a> {
         }
     }
 
-    /// For partitions whose replica on the broker has become full, or has room again.
+    /// The state after the log directory of the broker's replica has become full, or has room again.
     pub(crate) fn with_full_replica(image: &'a MetadataImage, broker: BrokerId, full: bool) -> Self {
         Self {
             full: Some((broker, full)),
@@ -192,13 +192,14 @@ impl<'a> PartitionChangeBuilder<'a> {
         self
     }
 
-    /// `min.insync.replicas` after this decision.
+    /// Sets the `min.insync.replicas` that applies after this decision.
     pub(crate) fn min_isr(mut self, min_isr: usize) -> Self {
         self.min_isr = min_isr;
         self
     }
 
-    /// Removes a replica from the ISR, unless it is the last member (META-3). For replicas that have lost no records.
+    /// Removes a replica from the ISR, unless it is the last member (META-3). Use it only for a replica that has lost
+    /// no records.
     pub(crate) fn without_in_sync(mut self, id: BrokerId) -> Self {
         if self.isr != [id] {
             self.isr.retain(|member| *member != id);
@@ -206,20 +207,20 @@ impl<'a> PartitionChangeBuilder<'a> {
         self
     }
 
-    /// Removes a replica that may have lost the end of its log from ISR and ELR.
+    /// Removes a replica from the ISR and the ELR, because it may have lost the end of its log.
     pub(crate) fn without_unclean(mut self, id: BrokerId) -> Self {
         self.isr.retain(|member| *member != id);
         self.unclean_shutdown = Some(id);
         self
     }
 
-    /// The ISR that the leader proposed.
+    /// Sets the ISR that the leader proposed.
     pub(crate) fn isr(mut self, isr: Vec<BrokerId>) -> Self {
         self.isr = isr;
         self
     }
 
-    /// The leader has recovered from its unclean election.
+    /// Marks the leader as recovered from its unclean election.
     pub(crate) fn recovered(mut self) -> Self {
         self.recovered = true;
         self
@@ -231,7 +232,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         self
     }
 
-    /// The new replicas, and those of them that are being added or removed.
+    /// Sets the new replicas, and those of them that are being added or removed.
     pub(crate) fn replicas(mut self, replicas: Vec<BrokerId>, adding: Vec<BrokerId>, removing: Vec<BrokerId>) -> Self {
         self.isr.retain(|member| replicas.contains(member));
         self.replicas = replicas;
@@ -274,7 +275,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         recovering: bool,
     ) -> Option<MetadataRecord> {
         let now = self.partition;
-        // A removed replica must not continue to fetch with the current leader epoch.
+        // Removing a replica raises the leader epoch, so that the replica can't keep fetching with the current one.
         let removes_replicas = now.replicas.iter().any(|replica| !self.replicas.contains(replica));
         let new_leadership = leader != now.leader || removes_replicas;
         let recovering_now = now.recovery == LeaderRecovery::Recovering;

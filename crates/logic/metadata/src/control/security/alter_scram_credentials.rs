@@ -1,4 +1,5 @@
-//! Sets and deletes SCRAM credentials (KIP-554). Each user succeeds or fails by itself, and may have one change.
+//! Sets and deletes SCRAM credentials (KIP-554). A request may have one change per user. Each change succeeds or fails
+//! independently.
 
 use std::collections::BTreeMap;
 

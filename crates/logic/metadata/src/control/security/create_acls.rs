@@ -1,4 +1,4 @@
-//! Creates ACLs. Each succeeds or fails by itself. One that exists already succeeds without a record.
+//! Creates ACLs. Each ACL succeeds or fails independently. Creating an existing ACL succeeds and writes no record.
 
 use access::{Acl, InvalidAcl};
 use types::ErrorCode;

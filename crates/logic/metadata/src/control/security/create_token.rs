@@ -1,4 +1,5 @@
-//! Creates a delegation token (KIP-48). Every user may do so without an ACL, so the limits are tight.
+//! Creates a delegation token (KIP-48). Any user may do so without an ACL, so the number and size of tokens are
+//! limited.
 
 use types::TimestampMs;
 

@@ -10,8 +10,8 @@ use crate::control::{ApiError, Decision};
 use crate::image::MetadataImage;
 use crate::proto::{AclResult, DeleteAclsRequest, DeleteAclsResponse, RemoveAccessControlEntry};
 
-/// The most comparisons of a filter with an ACL in one request. The controller decides one request at a time, so a slow
-/// one would delay leader elections.
+/// The most comparisons of a filter with an ACL in one request. The controller handles one request at a time, so a slow
+/// request would delay leader elections.
 const COMPARISONS_MAX: usize = 10_000_000;
 
 pub(crate) fn delete_acls(

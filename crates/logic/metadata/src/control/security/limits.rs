@@ -1,4 +1,4 @@
-//! The limits that all decisions about security share.
+//! The limits that apply to all requests for ACLs, SCRAM credentials and delegation tokens.
 
 use types::ErrorCode;
 
@@ -9,11 +9,11 @@ use crate::levels::Level;
 /// The most changes in one request, as Kafka's `MAX_RECORDS_PER_USER_OP`.
 pub(super) const CHANGES_MAX: usize = 10_000;
 
-/// Checks that the cluster's level allows security requests. A broker calls this before it sends one, because a
-/// controller of release 0.1 wouldn't know the request.
+/// Checks that the cluster's format level allows requests for ACLs, SCRAM credentials and delegation tokens. A broker
+/// calls this before it sends one, because a controller of release 0.1 doesn't support them.
 ///
 /// # Errors
-/// The cluster's level is too low.
+/// `UNSUPPORTED_VERSION` if the cluster's level is below `Level::SECURITY`.
 pub fn check_security_level(image: &MetadataImage) -> Result<(), ApiError> {
     if image.level() >= Level::SECURITY {
         return Ok(());

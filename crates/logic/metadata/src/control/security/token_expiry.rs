@@ -1,4 +1,4 @@
-//! Moves the expiry time of delegation tokens, and removes expired ones. The checks have Kafka's order.
+//! Changes the expiry time of delegation tokens, and removes expired ones. The checks run in the same order as Kafka's.
 
 use types::{ErrorCode, TimestampMs};
 

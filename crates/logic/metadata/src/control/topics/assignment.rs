@@ -11,16 +11,16 @@ use crate::proto::MetadataRecord;
 /// Why a manual assignment is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum AssignmentError {
-    /// No replicas.
+    /// The replica list is empty.
     #[error("the manual partition assignment includes an empty replica list")]
     Empty,
-    /// A broker twice.
+    /// The replica list names a broker twice.
     #[error("the manual partition assignment includes the broker {0} more than once")]
     Twice(BrokerId),
     /// A broker that isn't registered.
     #[error("the manual partition assignment includes broker {0}, but no such broker is registered")]
     UnknownBroker(BrokerId),
-    /// Another number of replicas than the other partitions of the topic have.
+    /// The partition has a different number of replicas than the topic's other partitions.
     #[error(
         "the manual partition assignment includes a partition with {actual} replica(s), but this is not consistent with previous partitions, which have {expected} replica(s)"
     )]
@@ -35,7 +35,7 @@ pub enum AssignmentError {
     NoActiveBroker,
 }
 
-/// Checks a list of replicas: registered brokers, no duplicates, and the expected number.
+/// Checks that a replica list names only registered brokers, has no duplicates, and has the expected length.
 pub(crate) fn check_replicas(
     image: &MetadataImage,
     replicas: &[BrokerId],
@@ -62,8 +62,8 @@ pub(crate) fn check_replicas(
     }
 }
 
-/// The records of new partitions, from index `first` on. Only active brokers start in the ISR. The first of them that
-/// is reachable becomes leader (META-10).
+/// Builds the records for new partitions, numbered from `first`. Only active brokers start in the ISR. The first
+/// reachable ISR member becomes the leader (META-10).
 pub(crate) fn partition_records(
     image: &MetadataImage,
     topic_id: TopicId,

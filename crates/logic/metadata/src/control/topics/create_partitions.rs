@@ -24,7 +24,7 @@ pub enum CreatePartitionsError {
     /// The topic is named twice.
     #[error("Duplicate topic name.")]
     Duplicate,
-    /// The request has a list of assignments without any.
+    /// The request has an assignment list, but the list is empty.
     #[error("Attempted to add partitions, but only 0 assignment(s) were specified.")]
     NoAssignments,
     /// The requested number isn't higher than the current one.
@@ -35,7 +35,7 @@ pub enum CreatePartitionsError {
         /// The requested number of partitions.
         wanted: i32,
     },
-    /// The number of assignments isn't that of the new partitions.
+    /// The number of assignments differs from the number of new partitions.
     #[error("attempted to add {added} additional partition(s), but {assignments} assignment(s) were specified")]
     WrongAssignments {
         /// The number of new partitions.
@@ -49,7 +49,7 @@ pub enum CreatePartitionsError {
     /// Not enough brokers.
     #[error(transparent)]
     Placement(#[from] PlacementError),
-    /// The client's quota is used up.
+    /// The client has exceeded its `controller_mutation_rate` quota.
     #[error(transparent)]
     QuotaUsedUp(#[from] QuotaUsedUp),
     /// Too many partitions.
@@ -57,10 +57,10 @@ pub enum CreatePartitionsError {
     Budget(#[from] BudgetError),
 }
 
-/// Decides on new partitions. With `validate_only` there are no records, but the same response.
+/// Handles CreatePartitions. With `validate_only`, the response is the same, but no records are produced.
 ///
-/// The response begins with the duplicate names and the topics with an empty assignment list. A duplicate has one
-/// result.
+/// The response first lists the topics that are named twice or have an empty assignment list. A topic that is named
+/// twice gets only one result.
 pub fn create_partitions(
     image: &MetadataImage,
     request: &CreatePartitionsRequest,

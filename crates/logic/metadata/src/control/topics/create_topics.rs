@@ -1,4 +1,4 @@
-//! Creates topics: for clients, automatically at first use, and internal ones.
+//! Creates topics. This covers client requests, automatic creation at first use, and internal topics.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,10 +33,10 @@ pub enum CreateTopicError {
     /// The request contradicts itself.
     #[error("{0}")]
     InvalidRequest(&'static str),
-    /// No valid number of partitions, and no assignments.
+    /// The request has neither a valid number of partitions nor a manual assignment.
     #[error("number of partitions was set to an invalid non-positive value")]
     InvalidPartitions,
-    /// No valid replication factor, and no assignments.
+    /// The request has neither a valid replication factor nor a manual assignment.
     #[error("replication factor was set to an invalid non-positive value")]
     InvalidReplicationFactor,
     /// An invalid manual assignment.
@@ -62,7 +62,7 @@ pub enum CreateTopicError {
     /// Too many partitions.
     #[error(transparent)]
     Budget(#[from] BudgetError),
-    /// The client's quota is used up.
+    /// The client has exceeded its `controller_mutation_rate` quota.
     #[error(transparent)]
     QuotaUsedUp(#[from] QuotaUsedUp),
     /// An unknown configuration key, or an invalid value.
@@ -70,11 +70,11 @@ pub enum CreateTopicError {
     InvalidConfig(String),
 }
 
-/// Decides on new topics. Each succeeds or fails by itself. With `validate_only` there are no records, and the same
-/// response without topic ids.
+/// Handles CreateTopics. Each topic succeeds or fails independently. With `validate_only`, no records are produced and
+/// the response has no topic ids.
 ///
-/// The response begins with the duplicate names and the metadata log's name, which are refused. A duplicate has one
-/// result.
+/// Topics that are named twice, and `__cluster_metadata`, are refused and come first in the response. A topic that is
+/// named twice gets only one result.
 pub fn create_topics(
     image: &MetadataImage,
     request: &CreateTopicsRequest,
@@ -102,8 +102,8 @@ pub fn create_topics(
         .topics
         .iter()
         .filter(|item| !refused.contains(item.name.as_str()));
-    // As in Kafka, the limit applies to the whole request before any topic is created. Otherwise a client that sends
-    // the topics again in smaller requests would find some that exist already.
+    // As in Kafka, the partition limit is checked for the whole request before any topic is created. Otherwise a client
+    // that retries with smaller requests would find that some of its topics already exist.
     let requested = acceptable.clone().fold(0, |sum: usize, item| {
         sum.saturating_add(requested_partitions(item, context))
     });

@@ -1,5 +1,5 @@
-//! Deletes topics by name or by id (KIP-516). Brokers delete the directories of a topic id, so a new topic with the
-//! same name never has old data.
+//! Deletes topics by name or by id (KIP-516). Brokers delete log directories by topic id, so a new topic with the same
+//! name never inherits old data.
 
 use std::collections::BTreeMap;
 
@@ -20,15 +20,15 @@ pub enum DeleteTopicError {
     /// No topic of that id.
     #[error("no topic of that id")]
     UnknownId,
-    /// Neither a name nor an id, or both, or the same topic twice.
+    /// The request gives neither a name nor an id, gives both, or names the same topic twice.
     #[error("{0}")]
     Invalid(&'static str),
-    /// The client's quota is used up.
+    /// The client has exceeded its `controller_mutation_rate` quota.
     #[error(transparent)]
     QuotaUsedUp(#[from] QuotaUsedUp),
 }
 
-/// Decides on deletions. Each topic succeeds or fails by itself.
+/// Handles DeleteTopics. Each topic succeeds or fails independently.
 pub fn delete_topics(
     image: &MetadataImage,
     request: &DeleteTopicsRequest,

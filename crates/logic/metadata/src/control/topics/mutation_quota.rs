@@ -6,13 +6,13 @@ use types::TimestampMs;
 use crate::image::MetadataImage;
 use crate::proto::MutationClient;
 
-/// Measures the clients' use of the quota over many decisions.
+/// Tracks each client's use of the `controller_mutation_rate` quota across requests.
 pub trait MutationMeter {
     /// Charges a client for created or deleted partitions. Returns its throttle time in milliseconds.
     ///
     /// # Errors
-    /// The client is already throttled, and its request is strict: it is refused instead of delayed. Nothing is
-    /// charged.
+    /// The client is already throttled, and its request is *strict*, which means that it is refused instead of delayed.
+    /// Nothing is charged.
     fn charge(
         &mut self,
         image: &MetadataImage,
@@ -21,7 +21,7 @@ pub trait MutationMeter {
         now: TimestampMs,
     ) -> Result<i64, QuotaUsedUp>;
 
-    /// Takes back the charge for a change that isn't carried out.
+    /// Refunds the charge for a change that wasn't carried out.
     fn take_back(&mut self, image: &MetadataImage, client: &MutationClient, partitions: usize);
 }
 
@@ -45,7 +45,7 @@ impl MutationMeter for Unmetered {
     fn take_back(&mut self, _: &MetadataImage, _: &MutationClient, _: usize) {}
 }
 
-/// The client of the current request, and its charges so far.
+/// The client of the current request, and what the request has charged to its quota so far.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct MutationAccount {
     pub(crate) client: Option<MutationClient>,

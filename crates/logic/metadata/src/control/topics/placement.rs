@@ -4,8 +4,8 @@
 //! - A broker never has two replicas of a partition.
 //! - The replicas of a partition are in as many racks as possible.
 //! - Leaders and replicas are spread evenly over the brokers. Ties are broken at random.
-//! - Fenced, stopping and full brokers only get replicas if the others aren't enough.
-//! - An unreachable broker only leads if all active ones are unreachable.
+//! - Brokers that are fenced, shutting down or out of disk space get replicas only if there are too few others.
+//! - An unreachable broker becomes the leader only if all active brokers are unreachable.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ pub enum PlacementError {
     /// A replication factor below one.
     #[error("replication factor must be larger than 0")]
     NotPositive,
-    /// More replicas than brokers.
+    /// The replication factor is higher than the number of registered brokers.
     #[error("unable to replicate the partition {wanted} time(s): the cluster has {registered} broker(s)")]
     TooFewBrokers {
         /// The replication factor.
@@ -44,7 +44,7 @@ struct Candidate<'a> {
     holds: u32,
 }
 
-/// Chooses the replicas of `partitions` new partitions, the leader first.
+/// Chooses the replicas of `partitions` new partitions. Each replica list starts with the leader.
 ///
 /// # Errors
 /// There are fewer brokers than replicas, or none is active.

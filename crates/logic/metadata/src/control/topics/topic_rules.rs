@@ -5,7 +5,7 @@ use thiserror::Error;
 use crate::control::ControlDefaults;
 use crate::image::MetadataImage;
 
-/// The most partitions that one request can create, as in Kafka. A larger request would block all others.
+/// The most partitions that one request can create, as in Kafka. A larger request would block the controller.
 pub(crate) const MAX_PARTITIONS_PER_REQUEST: usize = 10_000;
 
 /// A request exceeds a limit on partitions or replicas.
@@ -14,7 +14,7 @@ pub enum BudgetError {
     /// More partitions than one request can create.
     #[error("excessively large number of partitions per request: the limit is {MAX_PARTITIONS_PER_REQUEST}")]
     PerRequest,
-    /// More replicas than the brokers can have.
+    /// The new replicas would exceed the cluster's limit on replicas.
     #[error(
         "{wanted} new replicas exceed the limit: the cluster has {present} and can have {limit} \
          ({per_broker} on each of {brokers} broker(s)); add brokers or delete topics"
@@ -51,7 +51,7 @@ impl Budget {
         }
     }
 
-    /// Adds new partitions and their replicas, or fails without adding any.
+    /// Counts new partitions and their replicas against the limits. If a limit is exceeded, nothing is counted.
     pub(crate) fn take(
         &mut self,
         image: &MetadataImage,

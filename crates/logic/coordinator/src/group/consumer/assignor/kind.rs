@@ -1,4 +1,4 @@
-//! The assignors by name, and their input.
+//! Selects a server-side assignor by name, and defines the input that assignors get.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,12 +7,13 @@ use types::TopicId;
 use super::{range, uniform};
 use crate::group::record::Assignment;
 
-/// The assignors of Kafka.
+/// Kafka's built-in server-side assignors.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AssignorKind {
-    /// `uniform`: equal numbers of partitions, with few moves.
+    /// `uniform`: spreads the partitions evenly over the members, and moves few of them.
     Uniform,
-    /// `range`: a range of each topic's partitions. Topics of equal size are split alike.
+    /// `range`: gives each member a contiguous range of each topic's partitions. Topics with the same partition count
+    /// are split in the same way.
     Range,
 }
 

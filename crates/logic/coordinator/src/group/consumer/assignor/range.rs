@@ -1,5 +1,5 @@
 //! `range`: each topic's partitions are split into one range for each subscriber. Static members come first, ordered
-//! by instance id, so that a restart under another member id changes nothing.
+//! by instance id, so that they keep their partitions when they restart with a new member id.
 
 use std::collections::BTreeMap;
 

@@ -1,9 +1,9 @@
-//! `uniform`: members with equal subscriptions get numbers of partitions that differ by at most one. Otherwise the
-//! numbers are as even as the subscriptions allow. Members keep their partitions as far as possible.
+//! `uniform`: if all members have the same subscription, their partition counts differ by at most one. Otherwise the
+//! counts are as even as the subscriptions allow. Members keep their partitions as far as possible.
 //!
-//! There are two steps. First, each member keeps its previous partitions, up to its share. Then the free partitions
-//! go to the members with the fewest. With different subscriptions, a third step moves partitions from members with
-//! many to members with few.
+//! There are two steps. First, each member keeps its previous partitions, up to its share. Then each unassigned
+//! partition goes to the member with the fewest partitions. With different subscriptions, a third step moves partitions
+//! from members with many to members with few.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -109,7 +109,7 @@ impl<'a> Plan<'a> {
     }
 
     fn give_to_least(&mut self) {
-        // Topics with the fewest subscribers first, because their partitions have the fewest choices.
+        // Topics with the fewest subscribers are assigned first, because the fewest members can take their partitions.
         let mut free: Vec<Key> = self.free.iter().copied().collect();
         free.sort_by_key(|(topic, partition)| (self.readers.get(topic).map_or(0, Vec::len), *topic, *partition));
         for key in free {
@@ -120,8 +120,9 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// Moves one partition at a time from the subscriber with the most to the one with the fewest, while they differ by
-    /// two or more. The loop ends, because each move lowers the sum of the squared partition counts.
+    /// Moves one partition at a time from the most loaded subscriber of a topic to the least loaded one, while their
+    /// partition counts differ by two or more. The loop ends, because each move lowers the sum of the squared partition
+    /// counts.
     fn balance(&mut self) {
         let topics: Vec<TopicId> = self.partitions.keys().copied().collect();
         let mut moved = true;

@@ -79,9 +79,9 @@ impl GroupShard {
         }
     }
 
-    /// Renews a member's session without rescheduling the group's timer. This keeps a heartbeat at two look-ups,
-    /// whatever the group's size. In return, the timer fires too early once per session timeout, and is rescheduled
-    /// then.
+    /// Renews a member's session without rescheduling the group's timer. So a heartbeat costs two map look-ups,
+    /// whatever the group's size. The timer then fires early once per session timeout, and is rescheduled at that
+    /// point.
     pub(in crate::group::shard) fn restart_session(&mut self, now: TimestampMs, group_id: &str, member_id: &str) {
         let armed_at = self.armed_at(group_id);
         let member = self

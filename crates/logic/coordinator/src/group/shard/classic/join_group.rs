@@ -71,11 +71,11 @@ pub struct JoinGroupResponse {
     pub generation_id: i32,
     /// The group's protocol type.
     pub protocol_type: Option<String>,
-    /// The protocol that most members prefer.
+    /// The protocol that the members chose by vote.
     pub protocol_name: Option<String>,
     /// The member id of the group's leader. Empty if there is an error.
     pub leader: String,
-    /// Whether the leader keeps the existing assignment (KIP-814, v9).
+    /// Whether the leader must skip computing an assignment, because the existing one stays (KIP-814, v9).
     pub skip_assignment: bool,
     /// The member's id. With `MEMBER_ID_REQUIRED`, the id that the client must join with.
     pub member_id: String,
@@ -100,8 +100,8 @@ impl JoinGroupResponse {
 
 impl CoordinatorResponse for JoinGroupResponse {
     fn with_error(self, error: ErrorCode) -> Self {
-        // The error has no member id, because a static member's new id may not be stored. The client joins again
-        // without an id and gets another one.
+        // The error response has no member id, because a static member's new id may not have been written to the log.
+        // The client joins again without an id and gets another one.
         Self::error(error, "")
     }
 }
@@ -120,7 +120,7 @@ const MAX_PENDING_MEMBERS: usize = 10_000;
 pub(in crate::group::shard) const FIRST_VERSION_REQUIRING_MEMBER_ID: i16 = 4;
 
 impl GroupShard {
-    /// Joins a member. The response comes at the end of the join phase, or at once if nothing changed or the request
+    /// Handles JoinGroup. The response comes at the end of the join phase, or at once if nothing changed or the request
     /// is refused.
     pub fn join_group(
         &mut self,
@@ -300,9 +300,11 @@ fn join_known(group: &mut ClassicGroup, turn: &mut Turn, token: ReplyToken, requ
         .get(member_id)
         .is_some_and(|member| member.protocols == request.protocols);
     let answer_from_memory = match group.state {
-        // An unchanged join means that the member missed this generation's response, so it is sent again.
+        // A JoinGroup with unchanged protocols means that the member missed this generation's response. The response is
+        // sent again.
         GroupState::CompletingRebalance => unchanged,
-        // A follower without changes gets the current generation. A join of the leader requests a rebalance.
+        // A follower with unchanged protocols gets the current generation. A JoinGroup from the leader always starts a
+        // rebalance.
         GroupState::Stable => unchanged && !group.is_leader(member_id),
         GroupState::PreparingRebalance | GroupState::Empty | GroupState::Dead => false,
     };

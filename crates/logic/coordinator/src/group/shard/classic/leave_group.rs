@@ -16,7 +16,8 @@ pub struct LeavingMember {
     pub group_instance_id: Option<String>,
 }
 
-/// LeaveGroup (key 13). Before v3 it has one member, and the API reports that member's error as the request's.
+/// LeaveGroup (key 13). Before v3 it names one member, and the broker reports that member's error as the top-level
+/// error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeaveGroupRequest {
     /// The group.
@@ -125,7 +126,7 @@ fn leave(
     instance_id: Option<&str>,
 ) -> Result<(), ErrorCode> {
     if member_id.is_empty() {
-        // An administrator names the instance only.
+        // An administrator removes a static member by its instance id, without a member id.
         let holder = instance_id.and_then(|id| group.static_members.get(id)).cloned();
         group.expel(turn, &holder.ok_or(ErrorCode::UnknownMemberId)?);
     } else if group.pending.contains_key(member_id) {

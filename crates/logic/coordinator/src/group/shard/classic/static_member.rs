@@ -11,7 +11,7 @@ const FIRST_VERSION_SKIPPING_ASSIGNMENT: i16 = 9;
 
 impl ClassicGroup {
     /// Replaces `old_member_id` by the request's new id. A Stable group whose protocol stays the same needs no
-    /// rebalance: the new id is stored, and the response waits for that record.
+    /// rebalance. Then the new id is written to the log, and the response waits until that record is committed.
     pub(crate) fn replace_static_member(
         &mut self,
         turn: &mut Turn,
@@ -38,7 +38,8 @@ impl ClassicGroup {
         }
         self.park_join(turn, token, member_id);
         if self.state == GroupState::CompletingRebalance {
-            // The leader may already be assigning partitions to the old id. Then the new id would get none.
+            // Rebalances again, because the leader may already be assigning partitions to the old member id. The new id
+            // would then get none.
             self.prepare_rebalance(turn);
         } else {
             self.maybe_complete_join(turn);

@@ -70,8 +70,8 @@ impl CoordinatorResponse for SyncGroupResponse {
 }
 
 impl GroupShard {
-    /// Requests a member's assignment. In CompletingRebalance the response waits until the leader's assignment is
-    /// committed.
+    /// Handles SyncGroup, which returns the member's assignment. In CompletingRebalance the response waits until the
+    /// leader's assignment is committed.
     pub fn sync_group(
         &mut self,
         now: TimestampMs,
@@ -149,8 +149,8 @@ fn sync(
                 protocol_name: group.protocol.clone(),
                 assignment: member.assignment.clone(),
             };
-            // The response waits for the log, because after loading, the record that made the group Stable may be
-            // uncommitted.
+            // The response waits until the log is committed. Just after the shard has loaded, the record that made the
+            // group Stable may still be uncommitted.
             turn.effects.reply_committed(token, response);
             Ok(())
         }

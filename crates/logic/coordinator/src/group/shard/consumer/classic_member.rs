@@ -25,7 +25,7 @@ use crate::{
 };
 
 impl GroupShard {
-    /// Joins a classic member to a consumer group that has members.
+    /// Handles a classic member's JoinGroup for a consumer group that isn't empty.
     pub(in crate::group::shard) fn join_consumer_group(
         &mut self,
         now: TimestampMs,
@@ -203,7 +203,8 @@ impl GroupShard {
         Ok((response, classic.session_timeout_ms))
     }
 
-    /// The classic member that sent the request. Its generation must be the current one.
+    /// Looks up the classic member that sent a request. Fails unless the request's generation equals the member's
+    /// epoch.
     fn classic_in_generation(
         &self,
         group_id: &str,
@@ -264,7 +265,8 @@ impl GroupShard {
         }
     }
 
-    /// Removes classic members: they leave, or an administrator removes them.
+    /// Handles LeaveGroup for a consumer group. Classic members send it to leave, and administrators send it to remove
+    /// members.
     pub(in crate::group::shard) fn leave_consumer_group(
         &mut self,
         now: TimestampMs,
@@ -319,7 +321,7 @@ impl GroupShard {
 
 fn leaving(group: &ConsumerGroup, member_id: &str, instance_id: Option<&str>) -> Result<String, ErrorCode> {
     let member_id = match instance_id {
-        // An administrator names the instance only.
+        // An administrator removes a static member by its instance id, without a member id.
         Some(instance) if member_id.is_empty() => {
             let holder = group.static_members.get(instance);
             holder.ok_or(ErrorCode::UnknownMemberId)?.clone()
@@ -386,7 +388,7 @@ pub(super) fn embedded(classic: &ClassicMember) -> Option<EmbeddedSubscription> 
     decode_subscription(&classic.protocols.first()?.metadata).ok()
 }
 
-/// The partitions by topic id. Topics that don't exist are left out.
+/// Converts topic names to topic ids. Topics that don't exist are left out.
 pub(super) fn by_id(named: &NamedPartitions, cluster: &dyn ClusterView) -> Assignment {
     let mut assignment = Assignment::new();
     for (name, partitions) in named {

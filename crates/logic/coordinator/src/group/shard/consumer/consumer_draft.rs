@@ -13,7 +13,7 @@ use crate::group::record::{
     encode_target,
 };
 
-/// The group after the changes, with the records for them.
+/// A working copy of a consumer group, with the records that describe the changes made to it.
 pub(in crate::group::shard) struct Draft<'a> {
     pub(super) group: Cow<'a, ConsumerGroup>,
     pub(in crate::group::shard) records: Vec<CoordinatorRecord>,
@@ -72,8 +72,8 @@ impl<'a> Draft<'a> {
         self.group.to_mut().remove_member(member_id);
     }
 
-    /// Raises the group's epoch after members were removed. The next heartbeat computes the hash of the remaining
-    /// topics.
+    /// Raises the group's epoch after members were removed. The metadata hash is cleared, and the next heartbeat
+    /// computes it for the topics that are still subscribed.
     pub(super) fn end_removal(&mut self) {
         self.forget_patterns();
         self.bump_epoch(0);
@@ -116,7 +116,7 @@ impl<'a> Draft<'a> {
     /// Resolves the members' regular expressions again. Returns whether the matched topics have changed.
     ///
     /// # Errors
-    /// INVALID_REGULAR_EXPRESSION.
+    /// INVALID_REGULAR_EXPRESSION if a member's pattern is malformed or too large to compile.
     pub(super) fn resolve_patterns(
         &mut self,
         cluster: &dyn ClusterView,

@@ -102,7 +102,7 @@ pub(super) type Refusal = (ErrorCode, String);
 struct Outcome {
     response: ConsumerGroupHeartbeatResponse,
     records: Vec<CoordinatorRecord>,
-    /// The static member that this member replaces.
+    /// The member id of the static member that this member replaces.
     replaced: Option<String>,
     /// Whether this heartbeat converted a classic group to a consumer group.
     upgraded: bool,
@@ -237,8 +237,8 @@ impl GroupShard {
             if bump {
                 draft.bump_epoch(hash);
             } else if unknown {
-                // The change that cleared the hash has already raised the group's epoch. So only the new hash is
-                // stored.
+                // The hash was cleared when members were removed or the group was converted. That change already set
+                // the group's epoch, so only the new hash is stored.
                 let epoch = draft.group.epoch.epoch;
                 draft.set_epoch(GroupEpoch {
                     epoch,
@@ -250,7 +250,8 @@ impl GroupShard {
         reconcile(draft, member_id, owned, cluster)
     }
 
-    /// The group that the request names. A joining member may replace an empty classic group.
+    /// Starts a draft of the group that the request names. A joining member may create the group, replace an empty
+    /// classic group, or convert a classic group with members. The flag is true after such a conversion.
     fn consumer_draft(
         &self,
         request: &ConsumerGroupHeartbeatRequest,
@@ -261,8 +262,8 @@ impl GroupShard {
             return Ok((Draft::new(Cow::Borrowed(group)), false));
         }
         let classic = self.groups.get(group_id);
-        // An empty classic group is replaced even if it has pending member ids. Those clients may join the consumer
-        // group as classic members.
+        // An empty classic group is replaced even if it has pending member ids. The clients that hold these ids may
+        // join the consumer group as classic members.
         if let Some(classic) = classic.filter(|group| group.state != GroupState::Empty) {
             let upgraded = match request.member_epoch {
                 0 => self.upgraded(classic, cluster),
@@ -313,8 +314,8 @@ impl GroupShard {
             .assignment_interval_ms
             .unwrap_or(self.config.consumer_assignment_interval_ms);
         let made_at = group.target_epoch.made_at;
-        // Members that join within the interval get one common assignment (KIP-1263). `made_at` may be later than `now`
-        // if the previous coordinator's clock was ahead.
+        // Waiting for the interval lets one assignment cover all members that join during it (KIP-1263). `made_at` may
+        // be later than `now` if the previous coordinator's clock was ahead.
         let early = made_at <= now && now.since(made_at) < i64::from(interval);
         group.epoch.epoch > group.target_epoch.epoch && !early
     }
@@ -389,7 +390,8 @@ impl GroupShard {
         };
         match outcome.leaves {
             Some(LEAVES) => timers.forget(member_id),
-            // The session of a static member keeps running. The member must return before it expires.
+            // A static member leaves temporarily. Its session keeps running, and it must return before the session
+            // expires.
             Some(_) => timers.stop_rebalance(member_id),
             None => {
                 timers.seen_version = Some(cluster.version());
@@ -417,8 +419,8 @@ pub(super) struct Step {
     pub(super) current: CurrentAssignment,
 }
 
-/// Moves the member one step towards its target assignment. It writes the record but leaves the draft unchanged,
-/// because a change would copy the whole group for every heartbeat.
+/// Moves the member one step towards its target assignment. It adds the record without changing the draft's group,
+/// because any change would copy the whole group.
 fn reconcile(
     draft: &mut Draft<'_>,
     member_id: &str,

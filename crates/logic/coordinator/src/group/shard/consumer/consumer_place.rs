@@ -7,7 +7,8 @@ use crate::group::consumer::{AWAY, ConsumerMember};
 use crate::group::record::{Assignment, CurrentAssignment, HeldPartitions};
 use types::ErrorCode;
 
-/// Finds the heartbeat's member, or prepares the group for its join. Returns the static member that it replaces.
+/// Finds the heartbeat's member, or prepares the group for its join. If the member replaces a static member, returns
+/// the old member id.
 pub(super) fn find_member(
     draft: &mut Draft<'_>,
     request: &ConsumerGroupHeartbeatRequest,
@@ -64,7 +65,7 @@ pub(super) fn find_member(
         };
     };
     if joins {
-        // A member that joins again holds no partitions.
+        // A member that joins again with epoch 0 has given up its partitions, so its assignment is reset.
         if replaced.is_none() && member.current != CurrentAssignment::default() {
             let anew = CurrentAssignment {
                 previous_epoch: 0,

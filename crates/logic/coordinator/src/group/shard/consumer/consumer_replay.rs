@@ -66,7 +66,7 @@ impl GroupShard {
         Ok(())
     }
 
-    /// The group, created if missing. It replaces an empty classic group.
+    /// Returns the consumer group, and creates it if it is missing. A classic group with the same id is removed.
     fn consumer_group_mut(&mut self, group_id: &str) -> &mut ConsumerGroup {
         let id = self.group_id(group_id);
         if self.groups.remove(group_id).is_some() {

@@ -37,7 +37,8 @@ pub(super) fn updated(
     subscription
 }
 
-/// Whether the request has every field. The response then has the whole assignment.
+/// Whether the member joins, or sends its rebalance timeout, subscription and owned partitions. The response then
+/// includes the assignment even if it hasn't changed.
 pub(super) fn is_full(request: &ConsumerGroupHeartbeatRequest) -> bool {
     let subscribes = request.topics.is_some() || request.pattern.is_some();
     request.member_epoch == 0 || (request.rebalance_timeout_ms != -1 && subscribes && request.owned.is_some())
@@ -46,7 +47,7 @@ pub(super) fn is_full(request: &ConsumerGroupHeartbeatRequest) -> bool {
 /// From this version of ConsumerGroupHeartbeat on, the client generates its member id.
 const FIRST_VERSION_WITH_CLIENTS_IDS: i16 = 1;
 
-/// Refuses malformed requests, in Kafka's order.
+/// Refuses malformed requests. The checks run in the same order as in Kafka.
 pub(super) fn check(request: &ConsumerGroupHeartbeatRequest) -> Result<(), Refusal> {
     let invalid = |message: &str| Err((ErrorCode::InvalidRequest, message.to_owned()));
     let blank = |text: &Option<String>| text.as_deref() == Some("");

@@ -60,7 +60,7 @@ impl GroupShard {
         records
     }
 
-    /// Restores the timers after the group's records were refused.
+    /// Restores the group's timers after the append of its records was refused.
     pub(in crate::group::shard) fn restore_consumer_timers(
         &mut self,
         now: TimestampMs,
@@ -79,7 +79,7 @@ impl GroupShard {
         self.arm(group_id);
     }
 
-    /// Starts the timers after loading. Every member gets a full session, and a full rebalance timeout if it is
+    /// Starts the timers after loading. Every member gets a full session timeout, and a full rebalance timeout if it is
     /// revoking partitions.
     pub(in crate::group::shard) fn start_consumer_timers(&mut self, now: TimestampMs, cluster: &dyn ClusterView) {
         for (group_id, group) in &self.consumer_groups {

@@ -23,8 +23,8 @@ impl GroupShard {
     /// its partitions.
     ///
     /// # Errors
-    /// The members aren't consumers with a readable subscription, or they use an assignor that the coordinator
-    /// doesn't have.
+    /// The migration policy forbids the conversion, or the members aren't consumers with readable subscriptions. It
+    /// also fails if the members use a custom assignor that adds user data.
     pub(super) fn upgraded(&self, classic: &ClassicGroup, cluster: &dyn ClusterView) -> Result<Draft<'static>, String> {
         let protocol = classic.protocol.as_deref();
         let id = &classic.id;
@@ -62,7 +62,7 @@ impl GroupShard {
                 ));
             }
             let mut held = by_id(&assignment.assigned, cluster);
-            // A client's own assignor may have assigned a partition to several members.
+            // A client-side assignor may have assigned a partition to several members. Only the first of them keeps it.
             for (topic, partitions) in &mut held {
                 partitions.retain(|partition| taken.insert((*topic, *partition)));
             }
@@ -92,7 +92,7 @@ impl GroupShard {
         Ok(draft)
     }
 
-    /// Converts the group to a classic one if only classic members are left, in the generation that they already know.
+    /// Converts the group to a classic one if only classic members are left. The group epoch becomes the generation.
     /// All members must join again, and keep their partitions until then.
     pub(super) fn downgrade_if_classic(&self, draft: &mut Draft<'_>, now: TimestampMs, cluster: &dyn ClusterView) {
         let members = &draft.group.members;
@@ -126,15 +126,16 @@ impl GroupShard {
             );
         }
         group.protocol = group.select_protocol();
-        // No leader computed this assignment. A coordinator that replays a record without a leader starts a rebalance.
+        // The record names no leader, because no member computed this assignment. That also makes a coordinator start a
+        // rebalance when it replays the record.
         group.leader = None;
         let record = group.to_record(|_, member| member.assignment.clone());
         draft.remove_group();
         draft.records.push(record);
     }
 
-    /// Hands the members of a classic group over to the consumer group. Parked requests are answered with
-    /// REBALANCE_IN_PROGRESS, and every member gets a session.
+    /// Hands the members of a classic group over to the consumer group. Waiting JoinGroup and SyncGroup requests get
+    /// REBALANCE_IN_PROGRESS, and every member gets a new session timer.
     pub(super) fn hand_over_members(&mut self, now: TimestampMs, group_id: &str, effects: &mut GroupEffects) {
         let id = self.group_id(group_id);
         let Some(group) = self.groups.get_mut(group_id) else {

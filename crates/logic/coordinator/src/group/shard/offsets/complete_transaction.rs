@@ -1,11 +1,12 @@
-//! The marker that ends a transaction. It applies in every state of a group.
+//! Applies the marker that ends a transaction to the producer's pending offsets, whatever the state of their groups.
 
 use types::{ErrorCode, ProducerId};
 
 use crate::CoordinatorResponse;
 use crate::group::shard::GroupShard;
 
-/// The response to a marker, after the shard has replayed it and the log has committed it (KAFKA-17507).
+/// The response to a request that writes a transaction marker. It is sent after the marker is replayed and committed
+/// (KAFKA-17507).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CompleteTransactionResponse(pub Result<(), ErrorCode>);
 

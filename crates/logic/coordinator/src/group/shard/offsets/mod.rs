@@ -1,4 +1,4 @@
-//! Committed offsets: their commit, also in transactions, and their fetch, deletion and expiry.
+//! Commits, fetches, deletes and expires the offsets of groups. This includes commits in transactions.
 
 mod complete_transaction;
 mod offset_commit;

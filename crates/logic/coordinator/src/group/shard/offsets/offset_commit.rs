@@ -1,6 +1,6 @@
-//! OffsetCommit. Members of a classic group commit in the current generation, other clients only while the group is
-//! empty. Members of a consumer group may commit in an older epoch for partitions that they have held since then
-//! (KIP-1251).
+//! OffsetCommit. Members of a classic group must commit with the current generation. Other clients may only commit
+//! while the group is empty. Members of a consumer group may commit in an older epoch for partitions that they have
+//! held since then (KIP-1251).
 
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicName};
 
@@ -28,8 +28,8 @@ pub struct OffsetToCommit {
 /// OffsetCommit (key 8).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OffsetCommitRequest {
-    /// The request's version. Since v9 an unknown group is `GROUP_ID_NOT_FOUND`, in earlier ones
-    /// `ILLEGAL_GENERATION`.
+    /// The request's version. An unknown group gets `GROUP_ID_NOT_FOUND` since v9, and `ILLEGAL_GENERATION` in earlier
+    /// versions.
     pub api_version: i16,
     /// The group id. The empty string is a valid id here.
     pub group_id: String,
@@ -56,7 +56,7 @@ pub struct PartitionResult {
     pub error: ErrorCode,
 }
 
-/// The response to OffsetCommit, in the order of the request. The API groups it by topic.
+/// The response to OffsetCommit, in the order of the request. The broker's handler groups the partitions by topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OffsetCommitResponse {
     /// Every requested partition. An error of the whole request is repeated in each.
@@ -105,7 +105,8 @@ impl GroupShard {
         effects
     }
 
-    /// The records of a validated commit, and the result for each partition.
+    /// Builds the records of an offset commit, and the result for each partition. If `verdict` is an error, every
+    /// partition gets that error.
     pub(super) fn write_offsets(
         &mut self,
         now: TimestampMs,
@@ -220,8 +221,8 @@ impl GroupShard {
         Ok(())
     }
 
-    /// Members of a consumer group send their epoch as the generation. As in Kafka, the whole commit is refused if one
-    /// of its partitions fails the check.
+    /// Validates a commit for a consumer group, whose members send their epoch as the generation. As in Kafka, the
+    /// whole commit is refused if one of its partitions fails the check.
     fn validate_member_commit(
         &self,
         group: &ConsumerGroup,

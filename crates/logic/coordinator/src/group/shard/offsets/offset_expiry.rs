@@ -1,13 +1,14 @@
-//! Expiry of committed offsets, and of groups without any (KIP-211).
+//! Expires committed offsets, and empty groups that have no offsets left (KIP-211).
 //!
-//! An offset with an expiry timestamp of its own expires then. For all others the retention runs
-//! - for a simple group: from the commit;
-//! - for an empty group: from the time when it became empty;
-//! - for a stable group of consumers: from the commit, in topics that no member is subscribed to;
-//! - for a consumer group: from the commit, in topics that no member is subscribed to;
+//! An offset with its own expiry timestamp expires at that time. For all other offsets, the retention period counts:
+//! - for a group that only stores offsets: from the commit;
+//! - for an empty classic group: from the time when it became empty;
+//! - for a stable classic group of consumers: from the commit, in topics that no member is subscribed to;
+//! - for a consumer group (KIP-848): from the commit, in topics that no member is subscribed to;
 //! - for any other group: never.
 //!
-//! While a pending offset exists, neither its partition's committed offset nor its group expires (KAFKA-19163).
+//! While an open transaction has an offset for a partition, neither that partition's committed offset nor the group
+//! expires (KAFKA-19163).
 
 use std::borrow::Cow;
 
@@ -20,7 +21,8 @@ use crate::group::shard::GroupShard;
 use crate::group::shard::consumer::Draft;
 use crate::{CoordinatorRecord, GroupState};
 
-/// The most tombstones in one round of expiry, so that each append stays small. The next round follows after 1 ms.
+/// The limit for tombstones in one round of expiry, so that each append stays small. If a round reaches it, the next
+/// one follows after 1 ms.
 const MAX_TOMBSTONES: usize = 2_000;
 
 impl GroupShard {

@@ -15,7 +15,7 @@ pub struct TopicPartitions {
     pub partitions: Vec<PartitionIndex>,
 }
 
-/// OffsetFetch (key 9) for one group. The API splits a request for several groups.
+/// OffsetFetch (key 9) for one group. The broker's handler splits a request that names several groups.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OffsetFetchRequest {
     /// The group.
@@ -64,7 +64,7 @@ pub struct OffsetFetchResponse {
     pub group_id: String,
     /// The group's error.
     pub error: ErrorCode,
-    /// Ordered by topic, as in the request.
+    /// The offsets, grouped by topic, in the order of the request.
     pub offsets: Vec<FetchedOffset>,
 }
 
@@ -134,8 +134,8 @@ impl GroupShard {
             },
         );
         if request.stability == Stability::RequiredWithProof {
-            // Committing any record proves that this broker still leads. This tombstone changes nothing, because no
-            // topic has the empty name.
+            // Committing any record proves that this broker is still the coordinator. This tombstone changes nothing,
+            // because no topic has the empty name.
             let key = RecordKey::encode_offset_commit("", &TopicName::new(""), PartitionIndex(0));
             effects.records.push(CoordinatorRecord { key, value: None });
         }

@@ -21,7 +21,8 @@ impl CoordinatorResponse for TxnOffsetCommitResponse {
 }
 
 impl GroupShard {
-    /// Writes pending offsets. The request's version is that of TxnOffsetCommit.
+    /// Writes offsets that stay pending until the transaction ends. Here `request.api_version` is the version of
+    /// TxnOffsetCommit, not of OffsetCommit.
     pub fn txn_offset_commit(
         &mut self,
         now: TimestampMs,
