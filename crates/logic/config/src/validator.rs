@@ -88,8 +88,9 @@ impl Validator {
             }),
         }
         .map_err(|expected| match kind {
-            ConfigType::List => format!("each entry {expected}"),
-            ConfigType::Boolean
+            ConfigType::List if !text.is_empty() => format!("each entry {expected}"),
+            ConfigType::List
+            | ConfigType::Boolean
             | ConfigType::String
             | ConfigType::Int
             | ConfigType::Short
@@ -185,6 +186,13 @@ mod tests {
         assert!(allowed(policy, ConfigType::List, ""));
         assert!(!allowed(policy, ConfigType::List, "compress"));
         assert!(!allowed(policy, ConfigType::List, "compact,,delete"));
+    }
+
+    #[test]
+    fn the_error_of_an_empty_list_names_no_entry() {
+        let error = |text| Validator::NonEmptyList.check(ConfigType::List, text).unwrap_err();
+        assert_eq!(error(""), "must have at least one entry");
+        assert_eq!(error("a,,b"), "each entry must not be empty");
     }
 
     #[test]
