@@ -81,7 +81,7 @@ pub(crate) fn run(arguments: &ServerArguments) -> ExitCode {
     // A panic in any task ends the process. The node must not run on without that task, for example without Raft.
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
-        tracing::error!(%panic, "a task panicked, aborting the process");
+        tracing::error!(%panic, effect = "the process aborts", "a task panicked");
         report(panic);
         std::process::abort();
     }));

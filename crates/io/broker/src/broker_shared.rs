@@ -75,8 +75,12 @@ impl BrokerShared {
         let told = self.limit_warned_at.load(Ordering::Relaxed);
         let due = now.abs_diff(told) >= LIMIT_WARNING_MS;
         if due && self.limit_warned_at.swap(now, Ordering::Relaxed) == told {
-            tracing::warn!(%error,
-                "the broker is out of file descriptors or memory and rejects records; check ulimit -n");
+            tracing::warn!(
+                %error,
+                effect = "it rejects records",
+                hint = "check ulimit -n",
+                "the broker is out of file descriptors or memory"
+            );
         }
     }
 

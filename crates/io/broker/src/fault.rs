@@ -29,7 +29,7 @@ impl FaultSink {
         self.0.send_if_modified(|fault| {
             let first = fault.is_none();
             if first {
-                tracing::error!(%reason, "fatal fault, the process ends");
+                tracing::error!(%reason, "exiting after a fatal fault");
                 *fault = Some(Fault { reason });
             }
             first

@@ -56,7 +56,8 @@ impl FirstUsers {
             self.reported.call_once(|| {
                 tracing::warn!(
                     users = users.join(", "),
-                    "ignoring configured SCRAM users, because the cluster isn't new; add them with `klamm user create`"
+                    hint = "add them with `klamm user create`",
+                    "ignoring configured SCRAM users because the cluster isn't new"
                 );
             });
         }

@@ -145,7 +145,8 @@ impl Controller {
             tracing::warn!(
                 %broker,
                 address = text,
-                "a broker's advertised address refuses connections: the broker leads only partitions that no other replica can lead"
+                effect = "the broker leads only partitions that no other replica can lead",
+                "a broker's advertised address refuses connections"
             );
         } else {
             tracing::warn!(
@@ -166,7 +167,7 @@ impl Controller {
             unreachable,
         };
         if let Err(failure) = self.submit(Request::BrokerReachability(request)).await {
-            tracing::info!(broker = %broker.id, ?failure, "failed to write the broker's reachability");
+            tracing::info!(broker = %broker.id, ?failure, "failed to record whether the broker is reachable");
         }
     }
 }

@@ -187,7 +187,9 @@ impl ControllerService for Controller {
             return Err(CallRefused("the call carries no request".to_owned()));
         };
         let Some(kind) = &request.request else {
-            return Err(CallRefused("the call carries a request of an unknown kind".to_owned()));
+            return Err(CallRefused(
+                "the controller received a request of an unknown kind".to_owned(),
+            ));
         };
         let sender = sender(kind);
         if sender == Sender::Controller {

@@ -99,7 +99,7 @@ impl Waiting {
     /// the batch was discarded, the requests can be retried on the next active controller.
     async fn answer_by_outcome(self, quorum: MetadataQuorum, term: u64, decided_on: MetadataOffset) {
         let fate = quorum.write_outcome(term, decided_on, &self.decision.records).await;
-        tracing::info!(term, %decided_on, ?fate, "leadership was lost while a batch was in flight");
+        tracing::info!(term, %decided_on, ?fate, "leadership was lost while metadata records were being committed");
         self.answer(match fate {
             Some(WriteOutcome::Written(_)) => Ok(()),
             Some(WriteOutcome::Discarded) => Err(WriteFailure::NotActive),
@@ -232,7 +232,13 @@ fn log_changes(report: &ChangeReport) {
     let (partitions, reason, first) = (report.partitions, &report.reason, report.first.join("; "));
     match report.kind {
         ChangeKind::UncleanElection => {
-            tracing::warn!(partitions, reason, first, "unclean election: records may be lost");
+            tracing::warn!(
+                partitions,
+                reason,
+                first,
+                effect = "records may be lost",
+                "unclean election"
+            );
         }
         ChangeKind::LeaderLost => tracing::info!(partitions, reason, first, "partitions have no leader"),
         ChangeKind::LeaderElected => tracing::info!(partitions, reason, first, "elected leaders"),

@@ -102,11 +102,11 @@ impl<P: Ports> BrokerRole<P> {
         tokio::select! {
             fault = faults.wait_for(Option::is_some) => match fault.as_deref() {
                 Ok(Some(fault)) => NodeFault::Broker(fault.reason.clone()),
-                _ => NodeFault::Broker("the broker ended".to_owned()),
+                _ => NodeFault::Broker("the broker stopped unexpectedly".to_owned()),
             },
             state = session.wait_for(|state| state.rejected.is_some()) => match state.as_deref() {
                 Ok(state) => rejection(state, self.broker.context().host.local),
-                _ => NodeFault::Broker("the broker's session ended".to_owned()),
+                _ => NodeFault::Broker("the broker's controller session ended".to_owned()),
             },
         }
     }
@@ -115,7 +115,10 @@ impl<P: Ports> BrokerRole<P> {
     pub(crate) async fn stop(mut self, ports: &P) -> Result<(), NodeError> {
         self.broker.begin_shutdown();
         if timeout(CONTROLLED_SHUTDOWN, leaderships_moved(&mut self.session)).await != Ok(true) {
-            tracing::warn!("some leaderships could not be moved; stopping anyway");
+            tracing::warn!(
+                effect = "the broker stops anyway",
+                "some leaderships could not be moved"
+            );
         }
         ports.stop(self.serving).await;
         self.broker.close().await?;

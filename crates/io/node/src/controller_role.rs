@@ -124,7 +124,7 @@ fn write_cluster_id(config: &Arc<ServerConfig>, files: &Arc<dyn FileSystem>, quo
         };
         let written = directories::write_quorum_identity(&config, files.as_ref(), directory, cluster.as_ref());
         if let Err(error) = written {
-            tracing::error!(%error, "the cluster's id could not be written beside the metadata log");
+            tracing::error!(%error, "failed to write the cluster id to meta.properties in metadata.log.dir");
         }
     });
 }

@@ -134,7 +134,11 @@ impl Endpoint {
         };
         let (stores, config) = (Arc::clone(client), config.clone());
         if let Ok(Err(error)) = tokio::task::spawn_blocking(move || stores.refresh(&config)).await {
-            tracing::warn!(%error, "can't reload the TLS stores for the identity provider, keeping the old ones");
+            tracing::warn!(
+                %error,
+                effect = "the old stores stay in use",
+                "can't reload the TLS stores for the identity provider"
+            );
         }
         client
             .connect(host, tcp)

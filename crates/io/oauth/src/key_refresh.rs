@@ -91,7 +91,7 @@ async fn run(
                 interval
             }
             Err(error) => {
-                tracing::warn!(%error, "can't refresh the JWKS, keeping its old keys");
+                tracing::warn!(%error, effect = "its old keys stay in use", "can't refresh the JWKS");
                 // This read also answers all queued requests. Otherwise each waiting login would cause another read,
                 // which may take a whole timeout.
                 (0..requests.len()).for_each(|_| drop(requests.try_recv()));

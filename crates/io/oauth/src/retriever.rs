@@ -132,7 +132,12 @@ impl Grant {
         let cached = match (self.request(now_ms).await, cache.take()) {
             (Ok(new), _) => new,
             (Err(error), Some(old)) if now_ms < old.expires_at_ms => {
-                tracing::warn!(endpoint = %self.endpoint, %error, "can't renew the OAuth token, using the old one");
+                tracing::warn!(
+                    endpoint = %self.endpoint,
+                    %error,
+                    effect = "the old token stays in use",
+                    "can't renew the OAuth token"
+                );
                 old
             }
             (Err(error), _) => Cached {

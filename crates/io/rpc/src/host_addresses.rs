@@ -44,8 +44,11 @@ pub(crate) fn look_up(connections: &Arc<ConnectionLimits>, by_host: &[(String, u
                     Err(error) => {
                         if is_first {
                             tracing::warn!(
-                                host, %error,
-                                "can't resolve a host in max.connections.per.ip.overrides, so its limit doesn't apply yet; use its IP address"
+                                host,
+                                %error,
+                                effect = "the host's limit doesn't apply yet",
+                                hint = "use the host's IP address",
+                                "can't resolve a host in max.connections.per.ip.overrides"
                             );
                         }
                         missing.push((host, limit));

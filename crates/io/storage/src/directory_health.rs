@@ -209,7 +209,12 @@ impl DirectoryHealth {
 
     fn remove_mark(&self) -> bool {
         if let Err(error) = Incarnation::remove(&*self.file_system, &self.path) {
-            tracing::warn!(path = %self.path.display(), %error, "failed data directory can't be marked as unclean");
+            tracing::warn!(
+                path = %self.path.display(),
+                %error,
+                effect = "the next startup may not notice lost writes",
+                "can't remove klamm.incarnation from the failed data directory"
+            );
             return false;
         }
         self.mark.store(MARK_GONE, Ordering::Release);
@@ -220,7 +225,12 @@ impl DirectoryHealth {
     fn sync_names(&self) -> bool {
         let synced = self.file_system.sync_dir(&self.path);
         if let Err(error) = &synced {
-            tracing::warn!(path = %self.path.display(), %error, "failed data directory is marked as unclean, but the mark may not be durable");
+            tracing::warn!(
+                path = %self.path.display(),
+                %error,
+                effect = "the next startup may not notice lost writes",
+                "can't sync the removal of klamm.incarnation from the failed data directory"
+            );
             self.mark.store(MARK_WRONG, Ordering::Release);
         }
         synced.is_ok()
@@ -242,7 +252,7 @@ impl DirectoryHealth {
             .compare_exchange(ONLINE, FULL, Ordering::AcqRel, Ordering::Acquire)
             .is_ok()
         {
-            tracing::warn!(path = %self.path.display(), "data directory is full, records are refused");
+            tracing::warn!(path = %self.path.display(), effect = "records are refused", "data directory is full");
             self.changed();
         }
     }
@@ -260,7 +270,7 @@ impl DirectoryHealth {
             Err(error) if crate::room::is_full(&error) => self.note_full(),
             Err(error) => {
                 // This doesn't take the directory offline. If the disk has failed, the next write will fail, too.
-                tracing::warn!(path = %self.path.display(), %error, "could not allocate the reserve for small writes to a full disk");
+                tracing::warn!(path = %self.path.display(), %error, "can't reserve the disk space that checkpoints and indexes need when the disk is full");
             }
         }
     }

@@ -46,7 +46,7 @@ impl Suites {
         cipher_suites.retain(|suite| versions.contains(&suite.version()));
         versions.retain(|&version| cipher_suites.iter().any(|suite| suite.version() == version));
         if versions.is_empty() {
-            let problem = format!("no suite belongs to a protocol of {}", config.protocols.key);
+            let problem = format!("no suite belongs to a TLS version in {}", config.protocols.key);
             return Err(TlsError::new(&config.cipher_suites.key, problem));
         }
         Ok(Self {

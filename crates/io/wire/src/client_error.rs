@@ -35,7 +35,7 @@ pub enum ClientError {
     },
     /// The broker closed the connection without a response.
     #[error(
-        "{address} closed the connection; it may have stopped, or this listener wants TLS or SASL: check the port and security.protocol"
+        "{address} closed the connection; it may have stopped, or this listener requires TLS or SASL: check the port and security.protocol"
     )]
     Closed {
         /// The address.
@@ -119,7 +119,7 @@ pub enum ClientError {
         error: ErrorCode,
     },
     /// An earlier call failed or was cancelled, so responses may not match requests.
-    #[error("the connection to {address} is broken by an earlier failure; connect again")]
+    #[error("the connection to {address} is unusable after an earlier failure; connect again")]
     Broken {
         /// The address.
         address: String,

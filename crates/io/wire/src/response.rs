@@ -71,7 +71,7 @@ pub enum EncodeError {
         length_bytes: usize,
     },
     /// A string above Kafka's limit of 32767 bytes.
-    #[error("response (api key {api_key}) has a string of {length_bytes} bytes")]
+    #[error("response (api key {api_key}) has a string of {length_bytes} bytes, but the limit is 32767")]
     StringTooLong {
         /// The API key.
         api_key: i16,

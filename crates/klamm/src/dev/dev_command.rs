@@ -76,7 +76,7 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
     } else {
         arguments.data.clone()
     };
-    fs::create_dir_all(&data).with_context(|| format!("can't make {}", data.display()))?;
+    fs::create_dir_all(&data).with_context(|| format!("can't create {}", data.display()))?;
     let choice = match arguments.port {
         _ if arguments.free_ports => PortChoice::Free,
         Some(port) => PortChoice::From(port),

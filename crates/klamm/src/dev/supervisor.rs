@@ -64,7 +64,10 @@ impl Supervisor {
                 }
             }
         }
-        ensure!(!running_servers(cluster).is_empty(), "no node can start");
+        ensure!(
+            !running_servers(cluster).is_empty(),
+            "no node is running: all of them failed to start"
+        );
         Ok(())
     }
 

@@ -165,7 +165,7 @@ impl Format {
                 "Log directory {name} is already formatted. Use --ignore-formatted to ignore this directory and format the others."
             );
             if let Some(cluster) = found.cluster_id.filter(|cluster| cluster.0 != self.cluster_id) {
-                other_cluster = Some(format!("{name} keeps its cluster id {cluster}"));
+                other_cluster = Some(format!("{name} is already formatted with cluster id {cluster}"));
             }
         }
         // Many start scripts generate a new cluster id at every start. An id that differs from the stored one is

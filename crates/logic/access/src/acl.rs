@@ -72,7 +72,7 @@ pub enum InvalidAcl {
     #[error("The principal `{0}` has no type: write `User:{0}`")]
     Principal(String),
     /// A host with `/` that isn't a valid CIDR range.
-    #[error("The host `{0}` is no CIDR range such as 10.0.0.0/8 or 2001:db8::/32")]
+    #[error("The host `{0}` isn't a valid CIDR range such as 10.0.0.0/8 or 2001:db8::/32")]
     Range(String),
 }
 

@@ -1,7 +1,7 @@
 //! Configuration errors and warnings. Each names the key, its value and what is allowed.
 //!
-//! A start reports all errors at once (`ConfigErrors`), so that correcting them takes a single restart. Operators see
-//! these messages, and Kafka clients see those about topics.
+//! At startup, a node reports all errors at once (`ConfigErrors`), so that correcting them takes a single restart.
+//! Operators see these messages, and Kafka clients see those about topics.
 
 use std::fmt;
 
@@ -72,8 +72,9 @@ impl ConfigError {
     }
 }
 
-/// Hides a key that looks like Base64 or a quoted value. Such a key may be part of a secret: if a backslash is missing,
-/// each further line of a private key or of a JAAS entry is read as a key.
+/// Returns the key for use in a message, or `[hidden]` if it looks like Base64 or a quoted value. Such a key may be
+/// part of a secret. If a line continuation is missing, each further line of a private key or a JAAS entry is read as a
+/// key.
 #[must_use]
 pub fn shown_key(key: &str) -> &str {
     let is_base64 = key
@@ -119,7 +120,7 @@ pub enum Warning {
         /// The known key with the most similar name, if there is one.
         nearest: Option<String>,
     },
-    /// These keys of Kafka's are set, but have no effect in Klamm.
+    /// These Kafka keys are set, but have no effect in Klamm.
     NotActedOn {
         /// The keys, separated by commas.
         keys: String,

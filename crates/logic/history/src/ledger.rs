@@ -25,15 +25,15 @@ pub enum MalformedHistory {
     #[error("the history must have exactly one Begin event, as its first event")]
     Begin,
     /// An event has a partition, client or group that the `Begin` event didn't declare.
-    #[error("{what} {number} isn't in this run")]
+    #[error("the history refers to an unknown {what} {number}")]
     Unknown {
         /// Whether it is a partition, a client or a group.
         what: &'static str,
         /// The number of that partition, client or group.
         number: u64,
     },
-    /// A record out of sequence, or a response to a record that wasn't sent or already has one.
-    #[error("{what}: record {producer}/{partition}/{sequence}")]
+    /// A record was sent out of sequence, or a response refers to a record that wasn't sent or was already answered.
+    #[error("record {what}: producer {producer}, partition {partition}, sequence {sequence}")]
     Record {
         /// The error.
         what: &'static str,

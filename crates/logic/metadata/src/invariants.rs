@@ -118,7 +118,10 @@ fn check_partition(partition: &PartitionRegistration) -> Result<(), BrokenInvari
             ));
         }
         if partition.recovery == LeaderRecovery::Recovering && partition.isr.len() > 1 {
-            return Err(("META-1", format!("a recovering leader with ISR {:?}", partition.isr)));
+            return Err((
+                "META-1",
+                format!("a recovering leader must be alone in the ISR {:?}", partition.isr),
+            ));
         }
     }
     let mut once = BTreeSet::new();
@@ -132,7 +135,10 @@ fn check_partition(partition: &PartitionRegistration) -> Result<(), BrokenInvari
             return Err(("META-3", format!("{id} is in ISR or ELR, but isn't a replica")));
         }
         if !once.insert(id) {
-            return Err(("META-5", format!("{id} is twice in ISR, ELR and last known ELR")));
+            return Err((
+                "META-5",
+                format!("{id} appears twice across ISR, ELR and last known ELR"),
+            ));
         }
     }
     if once.is_empty() {
@@ -158,10 +164,10 @@ fn check_change(
         return Err(("META-2", "an epoch went back".to_owned()));
     }
     if new.leader != old.leader && new.leader_epoch == old.leader_epoch {
-        return Err(("META-2", "another leader with the same leader epoch".to_owned()));
+        return Err(("META-2", "the leader changed without a new leader epoch".to_owned()));
     }
     if new != old && new.partition_epoch == old.partition_epoch {
-        return Err(("META-2", "a change with the same partition epoch".to_owned()));
+        return Err(("META-2", "the partition changed without a new epoch".to_owned()));
     }
     if let Some(leader) = new.leader {
         if new.leader != old.leader && !after.is_active(leader) {
@@ -231,7 +237,10 @@ fn check_indexes(image: &MetadataImage) -> Result<(), Violation> {
     if partitions != image.partition_count() {
         return Err(overall(
             "META-7",
-            format!("{partitions} partitions, {} counted", image.partition_count()),
+            format!(
+                "the topics have {partitions} partitions, but the stored count is {}",
+                image.partition_count()
+            ),
         ));
     }
     if !image.leaderless_partitions().eq(leaderless.iter().copied()) {
@@ -249,7 +258,7 @@ fn check_indexes(image: &MetadataImage) -> Result<(), Violation> {
         Some((broker, _)) => Err(overall("META-7", format!("the index of broker {broker} is wrong"))),
         None if indexed != counted => Err(overall(
             "META-7",
-            format!("{indexed} replicas indexed, {counted} counted"),
+            format!("the index has {indexed} replicas, but the topics have {counted}"),
         )),
         None => Ok(()),
     }

@@ -191,7 +191,9 @@ impl BatchBuilder {
     #[must_use]
     pub fn delete_horizon(mut self, horizon: TimestampMs) -> Self {
         if self.records > 0 {
-            self.failure = self.failure.or(Some("delete horizon after the first record"));
+            self.failure = self
+                .failure
+                .or(Some("the delete horizon was set after the first record"));
         }
         self.header.attributes = self.header.attributes.with_delete_horizon(true);
         self.base_timestamp = Some(horizon);
@@ -238,7 +240,7 @@ impl BatchBuilder {
             _ => {
                 self.failure = self
                     .failure
-                    .or(Some("offset below the last record's or outside the batch"))
+                    .or(Some("a retained record's offset is out of order or outside the batch"))
             }
         }
     }
@@ -259,7 +261,7 @@ impl BatchBuilder {
         fits &= put_headers(&mut body);
         match i32::try_from(body.len()) {
             Ok(length) if fits => put_varint(&mut self.payload, length),
-            _ => self.failure = self.failure.or(Some("a record of 2 GiB or more")),
+            _ => self.failure = self.failure.or(Some("a record is 2 GiB or larger")),
         }
         self.payload.append(&mut body);
         self.records += 1;

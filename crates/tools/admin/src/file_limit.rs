@@ -15,5 +15,5 @@ pub fn raise_file_limit() {
             },
         );
     }
-    tracing::debug!(files = ?getrlimit(Resource::Nofile).current, "file limit");
+    tracing::debug!(files = ?getrlimit(Resource::Nofile).current, "running with this limit of open files");
 }

@@ -155,7 +155,7 @@ impl EndToEnd {
             if since.elapsed() > GIVE_UP_AFTER {
                 self.sender.delivered(since).check(&session.topic.name)?;
                 bail!(
-                    "a record of {} couldn't be read within {} s",
+                    "the consumer didn't receive a record sent to {} within {} s",
                     session.topic.name,
                     GIVE_UP_AFTER.as_secs()
                 );

@@ -172,7 +172,7 @@ impl FanOutArgs {
                 progress = (read, Instant::now());
             } else if progress.1.elapsed() > GIVE_UP_AFTER {
                 bail!(
-                    "{} of {} records of {} were read, then none for {} s",
+                    "the consumers read {} of {} expected records from {}, then received nothing for {} s",
                     thousands(read),
                     thousands(wanted),
                     session.topic.name,

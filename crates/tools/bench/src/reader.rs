@@ -54,7 +54,7 @@ pub(super) fn limits(consumer: &BaseConsumer<Quiet>, session: &Session) -> Resul
     let limits = session.partitions()?.map(|partition| {
         consumer
             .fetch_watermarks(topic, partition, REQUEST_TIMEOUT)
-            .with_context(|| format!("partition {partition} of {topic} has no end offset"))
+            .with_context(|| format!("can't get the offsets of partition {partition} of {topic}"))
     });
     limits.collect()
 }

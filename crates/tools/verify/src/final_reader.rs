@@ -31,7 +31,7 @@ pub(super) fn note_ends(plan: &Plan, recorder: &Recorder) -> Result<Vec<u64>> {
             match consumer.fetch_watermarks(&plan.topic, i32::try_from(partition)?, REQUEST_TIMEOUT) {
                 Ok((_, end)) => break u64::try_from(end).context("the end offset is negative")?,
                 Err(error) if Instant::now() > deadline => {
-                    bail!("partition {partition} has no end offset: {error}");
+                    bail!("can't get the end offset of partition {partition}: {error}");
                 }
                 Err(_) => std::thread::park_timeout(POLL),
             }

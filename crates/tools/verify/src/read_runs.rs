@@ -77,7 +77,7 @@ impl ReadRuns {
         }
         if identity.partition != partition {
             return Err(format!(
-                "a record of partition {}, producer {}, sequence {}",
+                "a record belongs to another partition: partition {}, producer {}, sequence {}",
                 identity.partition, identity.producer, identity.sequence
             ));
         }

@@ -453,7 +453,7 @@ impl VerifyArgs {
 fn parse_other_binary(text: &str) -> Result<PathBuf> {
     let path = std::fs::canonicalize(text)?;
     ensure!(path.is_file(), "it isn't a file");
-    ensure!(path != std::env::current_exe()?, "it is this binary");
+    ensure!(path != std::env::current_exe()?, "it is the running binary");
     Ok(path)
 }
 

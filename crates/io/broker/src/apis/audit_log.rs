@@ -51,8 +51,12 @@ impl AuditLog {
                 };
                 tracing::info!(target: TARGET, "{entry}");
                 if lines == LINES_MAX {
-                    tracing::warn!(target: TARGET, lines,
-                        "too many denied operations: no more are logged during this second");
+                    tracing::warn!(
+                        target: TARGET,
+                        lines,
+                        effect = "no more are logged during this second",
+                        "too many denied operations"
+                    );
                 }
             }
         }

@@ -100,7 +100,7 @@ pub(super) fn replay(
     offset: Offset,
 ) {
     let Some(key) = key else {
-        tracing::warn!(%offset, "coordinator record without a key skipped");
+        tracing::warn!(%offset, "skipping a coordinator record without a key");
         return;
     };
     let result = match transaction {
@@ -108,6 +108,6 @@ pub(super) fn replay(
         None => shard.replay(key, value, offset),
     };
     if let Err(error) = result {
-        tracing::error!(%offset, %error, "unreadable coordinator record skipped");
+        tracing::error!(%offset, %error, "skipping an unreadable coordinator record");
     }
 }

@@ -43,7 +43,7 @@ impl PartitionLog {
 
     fn offset_of(&self, result: Result<Appended, AppendError>) -> Result<Offset, ErrorCode> {
         result.map(|appended| appended.base_offset).map_err(|error| {
-            tracing::debug!(topic = %self.partition.topic(), %error, "coordinator records not appended");
+            tracing::debug!(topic = %self.partition.topic(), %error, "failed to append coordinator records");
             code_of(&error)
         })
     }

@@ -148,8 +148,11 @@ pub(crate) fn load(
     // shutdown is complete.
     let is_copy = !last_end.clean && directory.is_copy()?;
     if is_copy {
-        tracing::warn!(path = %directory.path().display(),
-            "this data directory was copied while it was in use: assuming an unclean shutdown");
+        tracing::warn!(
+            path = %directory.path().display(),
+            effect = "the broker assumes an unclean shutdown",
+            "this data directory was copied while it was in use"
+        );
     }
     let mut loaded = LoadedDirectory {
         // Without an incarnation file, the clean-shutdown marker doesn't prove that the data is complete. A wiped
@@ -239,7 +242,7 @@ fn open_place(
     let remembered = checkpoints.remembered(&place.partition, last_end, now);
     let log = match open_log(directory, place, topic_id, &remembered) {
         Err(error) if error.is_full() => {
-            tracing::warn!(path = %place.path.display(), %error, "the disk is too full to open the log: it is opened when there is space");
+            tracing::warn!(path = %place.path.display(), %error, "postponing opening the log until the full disk has space");
             None
         }
         log => Some(log?),

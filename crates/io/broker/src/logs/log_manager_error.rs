@@ -35,7 +35,7 @@ pub enum LogManagerError {
     },
     /// The directory belongs to another cluster.
     #[error(
-        "{path} belongs to cluster {found}, this is cluster {ours}: use the directory with its own cluster, or an empty one here (file {path}/meta.properties)"
+        "{path} belongs to cluster {found}, this is cluster {ours}: connect this node to the directory's cluster, or give it an empty directory (see {path}/meta.properties)"
     )]
     OtherCluster {
         /// The directory.

@@ -64,9 +64,11 @@ impl LogManager {
         if let Ok(directory) = self.open_directory(at)
             && let Err(error) = directory.remove_incarnation()
         {
-            tracing::warn!(%error,
-                "the incarnation file could not be removed: the next start may not notice that another data \
-                 directory has lost writes");
+            tracing::warn!(
+                %error,
+                effect = "the next startup may not notice that another data directory has lost writes",
+                "the incarnation file could not be removed"
+            );
         }
     }
 }

@@ -88,8 +88,12 @@ impl LogManager {
             && !self.awaits_rewriting(at)
             && let Err(error) = self.catch_up(at)
         {
-            tracing::warn!(path = %self.path(at).display(), %error,
-                "the incarnation file could not be written: the next start assumes an unclean shutdown");
+            tracing::warn!(
+                path = %self.path(at).display(),
+                %error,
+                effect = "the next startup assumes an unclean shutdown",
+                "the incarnation file could not be written"
+            );
         }
     }
 

@@ -294,7 +294,8 @@ impl BrokerSession {
             {
                 tracing::warn!(
                     address,
-                    "the active controller can't connect to an address that this broker advertises: check advertised.listeners"
+                    hint = "check advertised.listeners",
+                    "the active controller can't connect to an address that this broker advertises"
                 );
             }
         }

@@ -37,8 +37,9 @@ impl ImageListener for SharedAddressWatch {
             tracing::warn!(
                 address,
                 %other,
-                "another broker advertises an address of this broker, so clients reach only one of them: give each its own \
-                 advertised.listeners"
+                effect = "clients reach only one of the two brokers",
+                hint = "give each broker its own advertised.listeners",
+                "another broker advertises an address of this broker"
             );
         }
     }

@@ -20,7 +20,12 @@ pub(crate) fn warn_of_ignored(local: BrokerId, defaults: &BrokerDefaults, image:
         let is_own = matches!(resource, ConfigResource::Topic(name) if name.as_str().starts_with("__"));
         for (key, value) in image.config(resource) {
             if let Some(reason) = stored_value_error(resource, key, value) {
-                tracing::warn!(entity = %entity(resource), %reason, "a stored configuration value is ignored: set it again or delete it");
+                tracing::warn!(
+                    entity = %entity(resource),
+                    %reason,
+                    hint = "set it again or delete it",
+                    "a stored configuration value is ignored"
+                );
             } else if let Some(instead) = stored_without_effect(key, value, defaults).filter(|_| !is_own) {
                 let idle = idle.entry(instead).or_default();
                 idle.keys.insert(key);

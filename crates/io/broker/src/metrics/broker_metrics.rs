@@ -302,7 +302,7 @@ impl BrokerMetrics {
         );
         registry.register(
             "klamm_group_coordinator_load_seconds",
-            "Seconds that loading a partition of the offsets topic took",
+            "Seconds to load a partition of the offsets topic",
             self.group_load_seconds.clone(),
         );
         self.transactions.register(registry);

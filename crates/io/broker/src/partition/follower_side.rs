@@ -59,10 +59,10 @@ pub enum PushError {
     #[error("this replica is not a follower")]
     NotFollower,
     /// A damaged batch arrived. Nothing was written.
-    #[error("a pushed batch is invalid: {0}")]
+    #[error("the leader sent an invalid batch: {0}")]
     Invalid(#[from] BatchError),
     /// A batch has a later epoch than the leader, or an earlier one than the batch before it.
-    #[error("a pushed batch at {at} has epoch {epoch}, the leader is at {leader_epoch}")]
+    #[error("the leader's batch at offset {at} has unexpected epoch {epoch} (the leader epoch is {leader_epoch})")]
     Epoch {
         /// Base offset of the batch.
         at: Offset,

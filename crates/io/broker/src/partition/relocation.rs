@@ -53,7 +53,7 @@ pub(crate) enum RelocationError {
     #[error("the move was cancelled")]
     NotWanted,
     /// More than [`REST_BYTES`] are left to copy.
-    #[error("the copy is behind")]
+    #[error("the future replica is too far behind the current log")]
     Behind,
     /// Copying failed. The log stays in its directory.
     #[error(transparent)]

@@ -120,7 +120,7 @@ impl Partition {
             now,
         );
         tracing::debug!(partition = %self.directory_name(), epoch = %registration.leader_epoch,
-            start = %state.log.log_end_offset(), "became leader");
+            log_end_offset = %state.log.log_end_offset(), "became leader");
         state.role = Role::Leader(leader);
         wakes.merge(state.settle(effects));
         (wakes, RoleChange::Leads { newly: true })

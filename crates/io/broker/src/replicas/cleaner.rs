@@ -148,7 +148,7 @@ impl ReplicaManager {
         if !due.is_empty()
             && let Err(error) = self.write_checkpoints(directory)
         {
-            tracing::warn!(%error, "compaction is postponed: the checkpoints could not be written");
+            tracing::warn!(%error, effect = "compaction is postponed", "the checkpoints could not be written");
             due.clear();
         }
         due
@@ -237,13 +237,22 @@ impl Partition {
     fn on_cleaning_failed(&self, error: &LogError) {
         if error.is_full() {
             if !self.wants_room_to_clean(true) {
-                tracing::warn!(partition = %self.id(), %error, "the disk is too full to compact the log: compaction is retried");
+                tracing::warn!(
+                    partition = %self.id(),
+                    %error,
+                    "the disk is too full to compact the log, retrying later"
+                );
             }
         } else if matches!(error, LogError::Storage { .. } | LogError::Poisoned { .. }) {
             tracing::warn!(partition = %self.id(), %error, "the disk failed during compaction");
         } else {
-            tracing::error!(topic = %self.topic(), partition = %self.id().partition, %error,
-                "this log can't be compacted and grows until its configuration changes or the broker restarts");
+            tracing::error!(
+                topic = %self.topic(),
+                partition = %self.id().partition,
+                %error,
+                effect = "the log grows until its configuration changes or the broker restarts",
+                "this log can't be compacted"
+            );
             self.mark_uncleanable();
         }
     }

@@ -129,7 +129,7 @@ impl ReplicaManager {
                     (wanted.id, log)
                 };
                 if let Err(error) = forgotten {
-                    tracing::warn!(%error, "the checkpoints still hold offsets of removed replicas");
+                    tracing::warn!(%error, "could not delete the offsets of removed replicas from the checkpoint files");
                 }
                 wanted.into_iter().map(make).collect::<Vec<_>>()
             };

@@ -288,7 +288,7 @@ impl ReplicaManager {
                 true
             }
             Err(error) => {
-                tracing::debug!(%error, "the directory stays full: its checkpoints could not be written");
+                tracing::debug!(%error, "the directory stays marked as full because its checkpoints could not be written");
                 false
             }
         }

@@ -225,7 +225,7 @@ async fn delete_files(replicas: Arc<ReplicaManager>, mut deletions: mpsc::Receiv
                 None => replicas.pool(),
             };
             if let Some(Err(error)) = pool.run(move || deletion.run()).await {
-                tracing::warn!(%error, "deleted segments' files could not be removed: the next start removes them");
+                tracing::warn!(%error, "could not remove the files of deleted segments, retrying at the next startup");
             }
         });
     }

@@ -32,7 +32,8 @@ impl ReplicaManager {
                 replicas = copied.len(),
                 partitions = first(&copied),
                 empty_directories,
-                "logs of this broker's replicas are missing and are copied from other brokers: check that all disks are mounted"
+                hint = "check that all disks are mounted",
+                "the missing logs of this broker's replicas are copied from other brokers"
             );
         }
         if !lost.is_empty() {
@@ -40,7 +41,8 @@ impl ReplicaManager {
                 replicas = lost.len(),
                 partitions = first(&lost),
                 empty_directories,
-                "logs are missing and no other broker has a replica, so the partitions start empty: check that all disks are mounted"
+                hint = "check that all disks are mounted",
+                "creating empty logs for missing partitions that have no other replica"
             );
         }
     }

@@ -295,7 +295,7 @@ impl ReplicaManager {
     async fn abandon(&self, moving: &Move, copy: LogCopy) {
         let abandoned = self.pool_of(moving.to).run(move || copy.abandon());
         if let Some(Err(error)) = self.unless_offline(moving.to, abandoned).await {
-            tracing::warn!(%error, "the copy of a cancelled move could not be deleted: the next start deletes it");
+            tracing::warn!(%error, "could not delete the future replica of a cancelled move, retrying at the next startup");
         }
     }
 
@@ -332,13 +332,13 @@ impl ReplicaManager {
     async fn leave(self: &Arc<Self>, moving: &Move, from: usize, name: TopicPartition, flushes: FlushesEnd) {
         let (to, partition) = (moving.to, &moving.partition);
         let paths = (self.logs.path(from).display(), self.logs.path(to).display());
-        tracing::info!(partition = %name, from = %paths.0, to = %paths.1, "a replica has moved");
+        tracing::info!(partition = %name, from = %paths.0, to = %paths.1, "moved a replica to another log directory");
         if !self.logs.health(to).is_offline() {
             let (replicas, topic_id) = (Arc::clone(self), partition.id().topic_id);
             let retire = move || {
                 flushes.run();
                 if let Err(error) = replicas.write_checkpoints(from) {
-                    tracing::warn!(%error, "the checkpoints could not be written after a move");
+                    tracing::warn!(%error, "the checkpoints could not be written after a replica left this log directory");
                 }
                 replicas.logs.retire(from, &[(name, topic_id)])
             };

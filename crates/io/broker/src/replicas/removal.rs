@@ -125,7 +125,7 @@ impl ReplicaManager {
                 }
                 let removed = replicas.pool_of(directory).run(move || removal.run()).await;
                 if let Some(Err(error)) = removed {
-                    tracing::warn!(%error, "a deleted partition's directory could not be removed: the next start removes it");
+                    tracing::warn!(%error, "a deleted partition's directory could not be removed, retrying at the next startup");
                 }
             }
         });

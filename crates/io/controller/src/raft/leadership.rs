@@ -180,7 +180,8 @@ impl Node {
             let missing: Vec<String> = missing.map(ToString::to_string).collect();
             tracing::warn!(
                 silent = missing.join(", "),
-                "the metadata quorum has lost its majority: {MAJORITY_REMEDY}"
+                hint = MAJORITY_REMEDY,
+                "the metadata quorum has lost its majority"
             );
         }
     }

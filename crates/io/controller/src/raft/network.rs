@@ -405,7 +405,8 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             }
             AppendOutcome::Reverted => tracing::warn!(
                 member = %self.address(),
-                "a member's metadata log lacks acknowledged entries (restored from a copy?): sending them again"
+                effect = "the entries are sent again",
+                "a member's metadata log lacks acknowledged entries (restored from a copy?)"
             ),
             AppendOutcome::Other => {}
         }

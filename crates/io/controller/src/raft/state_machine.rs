@@ -230,7 +230,11 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
                 // contains all entries.
                 Err(error) if storage::is_full(&error) => {
                     if !std::mem::replace(&mut told, true) {
-                        tracing::warn!(%error, "the disk is full: the snapshot of the metadata waits for room");
+                        tracing::warn!(
+                            %error,
+                            effect = "the metadata snapshot is postponed until there is free space",
+                            "the disk is full"
+                        );
                     }
                     tokio::time::sleep(ROOM_PAUSE).await;
                 }

@@ -89,7 +89,7 @@ impl LogDirectory {
         };
         let Some(text) = text else { return Ok(Vec::new()) };
         Ok(checkpoint_file::decode(&text, parse).unwrap_or_else(|| {
-            tracing::warn!(path = %path.display(), "invalid checkpoint ignored");
+            tracing::warn!(path = %path.display(), "ignoring an invalid checkpoint file");
             Vec::new()
         }))
     }

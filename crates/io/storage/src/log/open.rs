@@ -131,8 +131,11 @@ impl Log {
         self.log_start_offset = self.segments.first_base_offset().max(input.log_start_offset);
         if self.log_start_offset > self.log_end_offset {
             tracing::warn!(
-                directory = %self.directory().display(), log_start_offset = %self.log_start_offset,
-                log_end_offset = %self.log_end_offset, "log ends below its start offset, truncating it fully"
+                directory = %self.directory().display(),
+                log_start_offset = %self.log_start_offset,
+                log_end_offset = %self.log_end_offset,
+                effect = "the log is truncated fully",
+                "log ends below its start offset"
             );
             let outcome = self.truncate_fully_and_start_at(self.log_start_offset, input.now)?;
             return outcome.deletion.map_or(Ok(()), crate::DeletionTask::run);

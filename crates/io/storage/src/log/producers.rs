@@ -156,7 +156,7 @@ impl LogProducers {
                         return Ok(Some(offset));
                     }
                     Err(error) => {
-                        tracing::warn!(path = %path.display(), %error, "damaged producer snapshot removed");
+                        tracing::warn!(path = %path.display(), %error, "removing a damaged producer snapshot");
                     }
                 }
             }

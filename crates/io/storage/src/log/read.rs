@@ -206,8 +206,12 @@ impl FileRead {
                     };
                 }
                 Ok(_) | Err(LogError::Corrupt { .. }) => {
-                    tracing::warn!(segment = %self.path().display(), position = entry.position,
-                        "offset index entry doesn't match the log, scanning the segment");
+                    tracing::warn!(
+                        segment = %self.path().display(),
+                        position = entry.position,
+                        effect = "the segment is scanned",
+                        "offset index entry doesn't match the log"
+                    );
                 }
                 Err(error) => return Err(error),
             }

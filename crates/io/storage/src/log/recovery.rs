@@ -49,7 +49,8 @@ impl Log {
             }
             tracing::warn!(
                 directory = %self.directory().display(),
-                "log end is damaged after a clean shutdown, checking the last segment"
+                effect = "the last segment is checked",
+                "log end is damaged after a clean shutdown"
             );
         }
         let trusted = if input.clean_shutdown {
@@ -259,7 +260,7 @@ fn for_each_epoch(
 pub(super) fn skip_corrupt<T>(result: Result<Option<T>, LogError>) -> Result<Option<T>, LogError> {
     match result {
         Err(LogError::Corrupt { path, position, reason }) => {
-            tracing::warn!(path = %path.display(), position, reason, "damaged batch below the recovery point");
+            tracing::warn!(path = %path.display(), position, reason, "stopped scanning a segment at a damaged batch below the recovery point");
             Ok(None)
         }
         other => other,

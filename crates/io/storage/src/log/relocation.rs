@@ -304,7 +304,7 @@ impl LogCopy {
             let piece = piece.get_mut(..wanted).unwrap_or_default();
             let read = source.read_at(piece, at).during("read", &path)?;
             if read == 0 {
-                let short = io::Error::new(io::ErrorKind::UnexpectedEof, "the file is shorter than its log");
+                let short = io::Error::new(io::ErrorKind::UnexpectedEof, "the segment is shorter than expected");
                 return Err(short).during("read", &path);
             }
             copy.write_all_at(piece.get(..read).unwrap_or_default(), at)

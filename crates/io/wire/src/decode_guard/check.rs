@@ -52,10 +52,10 @@ pub enum Violation {
     #[error("the frame is shorter than a request header")]
     HeaderCut,
     /// The API has no schema.
-    #[error("no schema for this api")]
+    #[error("no request schema exists for this API")]
     NoSchema,
     /// A value is longer than the remaining bytes.
-    #[error("needs {needed_bytes} bytes, {left_bytes} are left")]
+    #[error("the value needs {needed_bytes} bytes, but only {left_bytes} are left")]
     Truncated {
         /// The size of the value.
         needed_bytes: usize,
@@ -63,7 +63,7 @@ pub enum Violation {
         left_bytes: usize,
     },
     /// The remaining bytes are too few for this number of elements.
-    #[error("{count} elements of at least {element_bytes} bytes are declared, {left_bytes} bytes are left")]
+    #[error("{count} elements of at least {element_bytes} bytes are declared, but only {left_bytes} bytes are left")]
     CountExceedsBytes {
         /// The declared number.
         count: usize,
@@ -93,8 +93,8 @@ pub enum Violation {
     /// A varint of more than 32 bits.
     #[error("a varint has more than 32 bits")]
     VarintTooLong,
-    /// A tagged field with another size than it declares.
-    #[error("tagged field {tag} declares {declared_bytes} bytes and takes {taken_bytes}")]
+    /// A tagged field's actual size differs from its declared size.
+    #[error("tagged field {tag} declares {declared_bytes} bytes but has {taken_bytes}")]
     TagSize {
         /// The tag.
         tag: u32,

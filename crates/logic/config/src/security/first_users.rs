@@ -1,7 +1,8 @@
 //! The SCRAM users of a new cluster, in the grammar of `kafka-storage format --add-scram` (KIP-900).
 //!
 //! An entry is `SCRAM-SHA-512=[name=alice,password=secret]`, optionally with `iterations` and `salt`. With a salt,
-//! `saltedpassword` can replace the password. Klamm also takes `storedkey` and `serverkey`, which aren't enough to log in.
+//! `saltedpassword` can replace the password. Klamm also accepts `storedkey` and `serverkey` instead. These two keys
+//! can verify a login, but aren't enough to log in.
 
 use std::collections::BTreeMap;
 
@@ -25,16 +26,18 @@ const FIELDS: [&str; 7] = [
 ];
 
 impl FirstUser {
-    /// Parses entries that are separated by commas or line breaks. Of two for the same user and mechanism, the later one counts.
+    /// Parses entries that are separated by commas or line breaks. If two entries have the same user and mechanism, the
+    /// later one wins.
     ///
     /// # Errors
-    /// The position of the wrong entry, and its mistake. The error doesn't quote the entry, which has a password.
+    /// An entry is invalid. The error gives the entry's number and the mistake, but doesn't quote the entry, because it
+    /// contains a password.
     pub fn parse_list(text: &str) -> Result<Vec<Self>, String> {
         let is_separator = |letter: char| letter == ',' || letter.is_whitespace();
         let (mut users, mut rest) = (Vec::<Self>::new(), text.trim_matches(is_separator));
         let mut number = 0;
         while !rest.is_empty() {
-            // A password may contain a bracket, so only the next mechanism ends an entry.
+            // A password may contain `]`. So a `]` ends an entry only if the next entry's `SCRAM-` follows it.
             let parts = rest.match_indices(']').map(|(at, _)| rest.split_at(at + 1));
             let mut parts = parts.map(|(entry, after)| (entry, after.trim_start_matches(is_separator)));
             let (entry, after) = parts
@@ -96,7 +99,7 @@ fn fields(mut text: &str) -> Result<BTreeMap<&str, &str>, String> {
             .filter(|(name, _)| FIELDS.contains(name));
         let (name, rest) = known.ok_or_else(|| {
             format!(
-                "the fields are {}; a value with a comma needs quotes",
+                "unknown field, expected one of {}; a value with a comma needs quotes",
                 FIELDS.join(", ")
             )
         })?;
@@ -138,7 +141,7 @@ fn password(mechanism: ScramMechanism, fields: &BTreeMap<&str, &str>) -> Result<
 }
 
 impl SecurityConfig {
-    /// Adds the users that the node's settings don't have yet.
+    /// Adds initial SCRAM users, except those whose name and mechanism are already listed.
     pub fn add_first_users(&mut self, users: impl IntoIterator<Item = FirstUser>) {
         for user in users {
             if !self.first_users.iter().any(|known| known.is_same(&user)) {
@@ -147,8 +150,8 @@ impl SecurityConfig {
         }
     }
 
-    /// Reads the initial SCRAM users of a new cluster, and adds the users with which this node logs in. For a user in
-    /// both, the node's own password wins, because the nodes couldn't connect to each other otherwise.
+    /// Reads the initial SCRAM users of a new cluster, and adds the users with which this node logs in. If a user is in
+    /// both sets, the password of the node's login wins. Otherwise the nodes couldn't connect to each other.
     pub(super) fn read_first_users(&mut self, view: &mut View<'_, '_>) {
         match FirstUser::parse_list(view.given(KEY).unwrap_or_default().value) {
             Ok(users) => self.first_users = users,

@@ -25,7 +25,7 @@ pub(super) fn parse_module(text: &str) -> Result<Module, String> {
     if parser.is_at_end()? {
         Ok(module)
     } else {
-        Err(parser.expected("the end, because this key takes only one login module"))
+        Err(parser.expected("no further text, because this key takes only one login module"))
     }
 }
 
@@ -129,7 +129,7 @@ impl Parser<'_> {
         let (mut value, mut letters) = (String::new(), self.rest.chars());
         loop {
             match letters.next() {
-                None | Some('\n' | '\r') => return Err(self.expected("the closing quote in the same line")),
+                None | Some('\n' | '\r') => return Err(self.expected("the closing quote on the same line")),
                 Some('\\') => value.extend(unescape(&mut letters)),
                 Some(letter) if letter == quote => break,
                 Some(letter) => value.push(letter),

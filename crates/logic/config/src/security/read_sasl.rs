@@ -145,7 +145,7 @@ fn credentials(view: &mut View<'_, '_>, jaas: &Jaas, mechanism: Mechanism) -> Op
     if let Some(user) = view.of_client("sasl.username") {
         let password = view.secret("sasl.password");
         if password.is_none() {
-            view.reader.missing("sasl.password", "the password of sasl.username");
+            view.reader.missing("sasl.password", "sasl.username needs a password");
         }
         return Some((user.value.to_owned(), password?));
     }

@@ -6,8 +6,8 @@ use thiserror::Error;
 /// Why a record's key or value can't be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum RecordError {
-    /// The bytes end within a field.
-    #[error("the record ends within a field")]
+    /// The key or value ends in the middle of a field.
+    #[error("the record ends in the middle of a field")]
     Truncated,
     /// A length is negative where null isn't allowed, or longer than the bytes left.
     #[error("a length in the record is negative or exceeds the remaining bytes")]

@@ -17,7 +17,7 @@ pub(crate) fn on_record(ledger: &mut Ledger, reader: u16, partition: u32, offset
     if !sent {
         ledger.violations.add(Property::Ack4, || {
             format!(
-                "not sent before it was read: partition {partition}, offset {offset}, producer {producer}, sequence {sequence}, \
+                "read before it was sent: partition {partition}, offset {offset}, producer {producer}, sequence {sequence}, \
                  read by reader {reader}"
             )
         });

@@ -51,7 +51,7 @@ pub(crate) fn check(ledger: &Ledger, violations: &mut Violations) {
 fn once(record: LogRecord, found: &mut Bits, violations: &mut Violations) {
     if usize::try_from(record.sequence).is_ok_and(|at| found.set(at)) {
         violations.add(Property::Ack1, || {
-            format!("in the log a second time: {}", describe(record))
+            format!("duplicate record in the log: {}", describe(record))
         });
     }
 }

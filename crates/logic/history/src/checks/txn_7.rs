@@ -29,7 +29,7 @@ pub(crate) fn check(state: &Transactions, violations: &mut Violations) {
                 path.push(writer);
             } else {
                 violations.add(Property::Txn7, || {
-                    format!("{reader} read from {writer}, which depends on it")
+                    format!("{reader} read from {writer}, which closes a cycle of reads")
                 });
             }
         }

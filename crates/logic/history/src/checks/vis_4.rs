@@ -32,7 +32,7 @@ pub(crate) fn on_record(ledger: &mut Ledger, reader: u16, partition: u32, offset
             "went back to"
         };
         ledger.violations.add(Property::Vis4, || {
-            format!("reader {reader} in partition {partition} {what} offset {offset}; the next was {expected}")
+            format!("reader {reader} in partition {partition} {what} offset {offset} instead of {expected}")
         });
     }
 }

@@ -95,7 +95,7 @@ pub fn decide_one(
         Some(request) => decide(image, request, context),
         None => Err(ApiError::new(
             ErrorCode::UnsupportedVersion,
-            "a request of an unknown kind",
+            "the controller doesn't support this request type",
         )),
     }
 }

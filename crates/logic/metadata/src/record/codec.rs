@@ -20,10 +20,10 @@ pub const MAX_ENTRY_BYTES: usize = 4 * MAX_BATCH_BYTES;
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum DecodeError {
     /// The batch is too large.
-    #[error("a metadata batch of {0} bytes, more than the limit")]
+    #[error("a metadata batch of {0} bytes exceeds the size limit")]
     TooLarge(usize),
     /// The bytes are damaged.
-    #[error("not a metadata batch: {0}")]
+    #[error("the metadata batch can't be decoded: {0}")]
     Malformed(#[from] prost::DecodeError),
     /// A record of a kind that this version doesn't know.
     #[error("record {0} of the batch is of an unknown kind")]

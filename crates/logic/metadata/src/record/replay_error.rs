@@ -19,8 +19,8 @@ pub enum ReplayError {
     /// A negative broker id.
     #[error("broker id {0} is negative")]
     InvalidBrokerId(BrokerId),
-    /// The cluster already has another id.
-    #[error("the cluster id is {present}, the record says {record}")]
+    /// The record's cluster id differs from the one that the cluster already has.
+    #[error("the cluster id is {present}, but the record says {record}")]
     ClusterId {
         /// The id in the image.
         present: String,
@@ -30,8 +30,8 @@ pub enum ReplayError {
     /// A change of a broker that isn't registered.
     #[error("broker {0} isn't registered")]
     UnknownBroker(BrokerId),
-    /// A change with another broker epoch than the registered one.
-    #[error("broker {id} is registered with epoch {present:?}, the record says {record:?}")]
+    /// The record's broker epoch doesn't match the registered one.
+    #[error("broker {id} is registered with epoch {present:?}, but the record says {record:?}")]
     BrokerEpoch {
         /// The broker.
         id: BrokerId,
@@ -52,16 +52,16 @@ pub enum ReplayError {
     /// A new partition whose index isn't the next one.
     #[error("partition {0} is out of order: its index must equal the topic's partition count")]
     PartitionOutOfOrder(TopicIdPartition),
-    /// META-2: the decision was based on another state of the partition.
-    #[error("the partition epoch is {present}, the record says {record}")]
+    /// META-2: the record's partition epoch isn't the next one, so the record was based on a different state.
+    #[error("the partition epoch is {present}, but the record says {record}")]
     PartitionEpoch {
         /// The image's epoch.
         present: PartitionEpoch,
         /// The record's epoch.
         record: PartitionEpoch,
     },
-    /// META-2: the decision was based on another leader epoch.
-    #[error("the leader epoch is {present}, the record says {record}")]
+    /// META-2: the record's leader epoch doesn't follow from the current one.
+    #[error("the leader epoch is {present}, but the record says {record}")]
     LeaderEpoch {
         /// The image's epoch.
         present: LeaderEpoch,
@@ -72,10 +72,10 @@ pub enum ReplayError {
     #[error("leader {0} isn't a replica")]
     LeaderIsNoReplica(BrokerId),
     /// A configuration for an unknown resource type.
-    #[error("configuration of an unknown resource (type {0})")]
+    #[error("the record configures an unknown resource (type {0})")]
     UnknownResource(i32),
-    /// A producer id below the next one.
-    #[error("the next producer id is {present}, the record says {record}")]
+    /// The record would lower the next producer id.
+    #[error("the next producer id is {present}, but the record says {record}")]
     ProducerId {
         /// The next id in the image.
         present: i64,

@@ -55,7 +55,7 @@ impl CheckArgs {
         };
         ensure!(
             name != WILDCARD && self.operation != Operation::All,
-            "check one operation on one resource, not all"
+            "name one operation and one resource: 'all' and '*' can't be checked"
         );
         check_operation(resource_type, self.operation)?;
         let filter = AclFilter {

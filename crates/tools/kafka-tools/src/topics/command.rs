@@ -64,7 +64,7 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
     value(
         "partition-size-limit-per-response",
         "maximum number of partitions per response",
-        "The maximum number of partitions in one response, for --describe.",
+        "Accepted without effect.",
     ),
 ];
 

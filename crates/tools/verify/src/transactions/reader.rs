@@ -79,7 +79,7 @@ impl Reader {
             let message = match self.consumer.poll(deadline.checked_duration_since(Instant::now())?) {
                 Some(Ok(message)) => message,
                 Some(Err(error)) if !admin::clients::is_passing(&error) => {
-                    let text = format!("a reader of transactions: {error}");
+                    let text = format!("reading the transactions' topic failed: {error}");
                     self.recorder.record(Event::Note { text });
                     continue;
                 }
@@ -142,7 +142,7 @@ impl Reader {
                 return self.seek(offsets);
             }
             fetches += 1;
-            ensure!(fetches < PROBE_FETCHES, "the group's coordinator returns old offsets");
+            ensure!(fetches < PROBE_FETCHES, "the group coordinator returns stale offsets");
             std::thread::park_timeout(PAUSE);
         }
     }
@@ -154,7 +154,7 @@ impl Reader {
         let offset_of = |partition| {
             let entry = found
                 .find_partition(&self.topic, partition)
-                .context("the response lacks a partition")?;
+                .context("the OffsetFetch response lacks a requested partition")?;
             entry.error()?;
             Ok(entry
                 .offset()

@@ -27,7 +27,7 @@ pub(super) fn decode(run: u64, partition: u32, value: &[u8]) -> Result<RecordId>
     let identity = Identity::read(None, value)?;
     ensure!(
         (identity.run, identity.partition) == (run, partition),
-        "a record of another run or partition"
+        "the record belongs to another run or partition"
     );
     let transaction = TransactionId {
         client: identity.producer,

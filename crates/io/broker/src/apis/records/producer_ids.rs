@@ -71,7 +71,7 @@ async fn next_block(broker: &BrokerContext) -> Result<Range<i64>, ErrorCode> {
             Ok(first..first.saturating_add(i64::from(block.count)))
         }
         _ => {
-            tracing::warn!(error = answer.error_message, "the controller gave no producer ids");
+            tracing::warn!(error = answer.error_message, "failed to allocate producer ids");
             Err(error_code(answer.error_code))
         }
     }

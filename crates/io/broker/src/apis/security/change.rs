@@ -17,7 +17,7 @@ pub(super) async fn change(broker: &BrokerContext, request: Request) -> Result<R
     if request.encoded_len() > REQUEST_BYTES_MAX {
         return Err(ApiError::new(
             ErrorCode::PolicyViolation,
-            format!("the limit is {REQUEST_BYTES_MAX} bytes in one request"),
+            format!("the request exceeds the limit of {REQUEST_BYTES_MAX} bytes"),
         ));
     }
     ask_controller(broker, request, DEFAULT_TIMEOUT_MS).await

@@ -72,7 +72,7 @@ pub(super) async fn change_token(broker: &BrokerContext, request: Request) -> Re
             if matches!(refused.code, ErrorCode::PolicyViolation | ErrorCode::UnsupportedVersion)
                 && broker.apis.creation_warnings.is_due(&refused.message, Instant::now())
             {
-                tracing::warn!(reason = refused.message, "refused a delegation token");
+                tracing::warn!(reason = refused.message, "refused a delegation token request");
             }
             Err(refused.code)
         }

@@ -83,7 +83,7 @@ fn reason(broker: &BrokerContext, topic: &TopicName, error: ErrorCode, message: 
 fn warn_once(broker: &BrokerContext, topic: &TopicName, error: ErrorCode, reason: &str) {
     let is_retried = error == ErrorCode::LeaderNotAvailable || is_internal(topic.as_str());
     if is_retried && broker.apis.creation_warnings.is_due(reason, Instant::now()) {
-        tracing::warn!(%topic, reason, "the topic can't be created, and clients wait for it");
+        tracing::warn!(%topic, reason, "failed to auto-create a topic that clients are waiting for");
     }
 }
 

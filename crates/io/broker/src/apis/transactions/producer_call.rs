@@ -30,7 +30,7 @@ pub(super) async fn ask_coordinator(
 /// Allocates a producer id. If that fails, the error is one that every producer retries, as in Kafka.
 pub(super) async fn new_producer_id(broker: &BrokerContext) -> Result<ProducerId, ErrorCode> {
     broker.apis.producer_ids.next(broker).await.map_err(|error| {
-        tracing::debug!(%error, "no producer id");
+        tracing::debug!(%error, "failed to allocate a producer id");
         ErrorCode::CoordinatorLoadInProgress
     })
 }

@@ -420,8 +420,11 @@ impl LaneTask {
             }
             Err(PushError::DiskFull) => {
                 // The replica stops following, so that the leader removes it from the ISR.
-                tracing::debug!(id = %partition.id(),
-                    "the log directory is full: replication pauses until there is space");
+                tracing::debug!(
+                    id = %partition.id(),
+                    effect = "replication pauses until there is space",
+                    "the log directory is full"
+                );
                 if let Some(followed) = self.followed.get_mut(&partition.id()) {
                     followed.lacks_room = true;
                 }

@@ -181,7 +181,11 @@ impl ReplicaFetchers {
         if let Some(tx) = self.shared.lane(leader, lane, directory)
             && tx.try_send(command).is_err()
         {
-            tracing::info!(%leader, "a replication stream doesn't respond to commands: its disk may hang");
+            tracing::info!(
+                %leader,
+                hint = "check for a hanging disk",
+                "dropped a command because a replication stream is stuck"
+            );
         }
     }
 }

@@ -243,8 +243,13 @@ impl FollowerStream {
             }
             self.in_flight.fetch_add(length, Ordering::AcqRel);
             if length > self.largest_batch {
-                tracing::warn!(id = %partition.id(), replica = %self.replica, bytes = length,
-                    "a batch is too large for the follower's release: upgrade the follower to resume replication");
+                tracing::warn!(
+                    id = %partition.id(),
+                    replica = %self.replica,
+                    bytes = length,
+                    hint = "upgrade the follower to resume replication",
+                    "a batch is too large for the follower's release"
+                );
                 self.follows.lock().remove(follow);
                 partition.on_unfollow(&**self, follow);
                 continue;

@@ -129,7 +129,7 @@ async fn send(replicas: &ReplicaManager, controller: &ControllerClient, due: BTr
             return;
         }
         Err(error) => {
-            tracing::debug!(%error, "no answer to the ISR changes");
+            tracing::debug!(%error, "the controller didn't answer the proposed ISR changes");
             return;
         }
     };

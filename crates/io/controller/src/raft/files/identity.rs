@@ -62,7 +62,13 @@ impl Identity {
         // The metadata contains SCRAM keys and keystore passwords. A failure is only logged: some volumes refuse chmod.
         if let Err(error) = files.make_private(&config.directory) {
             let directory = config.directory.display();
-            tracing::warn!(%directory, %error, "other users of this machine may read the metadata; set the mode 0750");
+            tracing::warn!(
+                %directory,
+                %error,
+                effect = "other local users may be able to read it",
+                hint = "set the directory's mode to 0750",
+                "failed to make the metadata log directory private"
+            );
         }
         let (file, bytes) = SlotFile::open(files.as_ref(), &config.directory.join("identity"), true)?;
         let found = bytes.map(|bytes| check_stored(config, bytes)).transpose()?;

@@ -39,12 +39,17 @@ impl ImageCache {
         match read {
             Ok(Ok(cached)) => cached,
             Ok(Err(error)) => {
-                tracing::info!(%error, "dropped the image cache, rebuilding the image from snapshot and log");
+                tracing::info!(
+                    %error,
+                    effect = "the image is rebuilt from snapshot and log",
+                    "dropped the image cache"
+                );
                 None
             }
             Err(_) => {
                 tracing::info!(
-                    "dropped the image cache after a panic in sled, rebuilding the image from snapshot and log"
+                    effect = "the image is rebuilt from snapshot and log",
+                    "dropped the image cache after a panic in sled"
                 );
                 None
             }
@@ -55,8 +60,8 @@ impl ImageCache {
     pub(crate) fn store(&self, meta: &SnapshotMeta, image: &MetadataImage) {
         self.delete();
         let written = std::panic::catch_unwind(AssertUnwindSafe(|| write(&self.0, meta, image)));
-        if !matches!(written, Ok(Ok(()))) {
-            tracing::info!("failed to write the image cache, the next start replays the log");
+        if let Err(error) = written.unwrap_or_else(|_| Err(io::Error::other("sled panicked"))) {
+            tracing::info!(%error, effect = "the next startup replays the log", "failed to write the image cache");
             self.delete();
         }
     }

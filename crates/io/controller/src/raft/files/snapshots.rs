@@ -72,7 +72,12 @@ impl Snapshots {
                 match open_file(file_system.as_ref(), &path) {
                     Ok(snapshot) => kept.push(snapshot),
                     Err(error) if error.kind() == io::ErrorKind::InvalidData => {
-                        tracing::error!(file = %path.display(), %error, "a metadata snapshot is damaged: renaming it");
+                        tracing::error!(
+                            file = %path.display(),
+                            %error,
+                            effect = "the file is renamed",
+                            "a metadata snapshot is damaged"
+                        );
                         file_system.rename(&path, &directory.join(format!("{name}.damaged")))?;
                         file_system.sync_dir(directory)?;
                     }

@@ -153,12 +153,19 @@ impl Disk {
             self.room.waiting.push_front(*operation);
             self.room.short = true;
             if self.room.reserve.release() {
-                tracing::warn!(directory = %self.directory.display(), "the disk is full: the metadata log uses its reserved space");
+                tracing::warn!(
+                    directory = %self.directory.display(),
+                    effect = "the metadata log uses its reserved space",
+                    "the disk is full"
+                );
                 continue;
             }
             if !std::mem::replace(&mut self.room.is_logged, true) {
-                tracing::error!(directory = %self.directory.display(),
-                    "the disk is full: this controller neither votes nor acknowledges metadata until there is room");
+                tracing::error!(
+                    directory = %self.directory.display(),
+                    effect = "this controller neither votes nor acknowledges metadata until there is room",
+                    "the disk is full"
+                );
             }
             break;
         }
@@ -284,7 +291,12 @@ impl Disk {
                 return;
             }
             let reason = format!("metadata log in {}: {error}", self.directory.display());
-            tracing::error!(directory = %self.directory.display(), %error, "the metadata log failed; this node must stop");
+            tracing::error!(
+                directory = %self.directory.display(),
+                %error,
+                effect = "this node must stop",
+                "the metadata log failed"
+            );
             self.broken = Some(reason.clone());
             self.fatal.send_if_modified(|fatal| {
                 let first = fatal.is_none();

@@ -328,7 +328,7 @@ fn read_stored(file: &dyn File, segment: u64, position: u64, frame_bytes: u64, i
     };
     let frame = read_frame(&Bytes::from(bytes)).map_err(damage)?;
     if frame.index != index {
-        return Err(damage("holds another entry"));
+        return Err(damage("the entry there has an unexpected index"));
     }
     decode_entry(frame.entry)
 }

@@ -148,7 +148,7 @@ impl WaitLog {
         if news && !patient {
             self.is_warned = now.duration_since(since) > ELECTION_OVERDUE;
             if self.is_warned && wait.is_member {
-                tracing::warn!(node_id = %node.node_id(), "{}: {MAJORITY_REMEDY}", wait.reason);
+                tracing::warn!(node_id = %node.node_id(), hint = MAJORITY_REMEDY, "{}", wait.reason);
             } else if self.is_warned {
                 tracing::warn!(node_id = %node.node_id(), "{}", wait.reason);
             } else {
@@ -456,7 +456,12 @@ impl Node {
             self.report_fatal(format!("metadata log: {error}"));
             return Err(error.to_string());
         }
-        tracing::info!(cluster_id = %cluster_id, voters = founders.len(), "no listed controller belongs to a cluster: creating a new one");
+        tracing::info!(
+            cluster_id = %cluster_id,
+            voters = founders.len(),
+            effect = "this node creates a new cluster",
+            "no listed controller belongs to a cluster"
+        );
         match self.raft.initialize(founders).await {
             Ok(()) => Ok(()),
             // Another node created the cluster first, and its vote request has arrived. The next attempt joins that

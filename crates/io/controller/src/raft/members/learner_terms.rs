@@ -98,7 +98,8 @@ impl Node {
                     learner = %member,
                     learner_term = term,
                     term = own,
-                    "a learner of the metadata quorum has an impossible term: empty its metadata log directory"
+                    hint = "empty the learner's metadata log directory",
+                    "a learner of the metadata quorum has an impossible term"
                 );
             }
         }
@@ -121,7 +122,8 @@ impl Node {
         }
         tracing::info!(
             learner_term = term,
-            "a learner has a higher term than the leader: standing for election above it"
+            effect = "the leader is standing for election in a still higher term",
+            "a learner has a higher term than the leader"
         );
         // Take the learner's term by voting for the learner, which never receives this vote. The node casts no other
         // vote in that term. The request's log id is made up, and only has to be higher than the leader's.

@@ -94,7 +94,8 @@ impl Node {
             Ok(Reply::Replace(answer)) => {
                 tracing::warn!(
                     reason = answer.message,
-                    "the leader didn't permit replacing this voter's directory: the voter catches up"
+                    effect = "this voter catches up instead",
+                    "the leader refused to let this restored voter rejoin as a new one"
                 );
                 false
             }
@@ -108,7 +109,8 @@ impl Node {
             Ok(()) => {
                 tracing::warn!(
                     voter = %voter,
-                    "a voter lacks acknowledged entries (restored from a copy?): it joins again with a new directory id"
+                    effect = "it joins again with a new directory id",
+                    "a voter lacks acknowledged entries (restored from a copy?)"
                 );
                 proto::ReplaceResponse {
                     granted: true,
@@ -119,7 +121,8 @@ impl Node {
                 tracing::warn!(
                     voter = %voter,
                     %error,
-                    "a voter lacks acknowledged entries (restored from a copy?): it remains a voter and catches up"
+                    effect = "it remains a voter and catches up",
+                    "a voter lacks acknowledged entries (restored from a copy?)"
                 );
                 proto::ReplaceResponse {
                     granted: false,

@@ -266,7 +266,7 @@ impl ClassicGroup {
         let preparing = self.state == GroupState::PreparingRebalance;
         let completing = self.state == GroupState::CompletingRebalance;
         if members.is_empty() != (self.state == GroupState::Empty) && !(members.is_empty() && preparing) {
-            return Some(("SHARD-5", "members and state don't agree"));
+            return Some(("SHARD-5", "the member count doesn't match the group state"));
         }
         if self
             .leader
@@ -286,7 +286,7 @@ impl ClassicGroup {
             .any(|(instance, member_id)| of(member_id) != Some(instance))
             || members.values().filter(|member| member.is_static()).count() != self.static_members.len()
         {
-            return Some(("SHARD-6", "instance ids and members don't agree"));
+            return Some(("SHARD-6", "the instance id map doesn't match the static members"));
         }
         let mut counted: BTreeMap<&str, usize> = BTreeMap::new();
         for protocol in members.values().flat_map(|member| &member.protocols) {

@@ -247,7 +247,7 @@ impl ConsumerGroup {
         for member in self.members.values() {
             for partitions in [&member.current.assigned, &member.current.pending_revocation] {
                 if !all_new(partitions, &mut held) {
-                    return Some(("CGR-1", "a partition is held twice"));
+                    return Some(("CGR-1", "a partition is assigned more than once"));
                 }
             }
         }
@@ -261,7 +261,7 @@ impl ConsumerGroup {
             .any(|(instance, member_id)| carried(member_id) != Some(instance))
             || self.members.values().filter(|member| member.is_static()).count() != self.static_members.len()
         {
-            return Some(("CGR-2", "instance ids and members don't agree"));
+            return Some(("CGR-2", "the instance id map doesn't match the static members"));
         }
         if self.target_epoch.epoch > self.epoch.epoch
             || self

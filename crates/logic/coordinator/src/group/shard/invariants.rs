@@ -49,7 +49,7 @@ impl GroupShard {
             let both = both.then_some(("SHARD-10", "a classic group and a consumer group have the same id"));
             let due = self.consumer_timers.get(group_id).and_then(ConsumerTimers::next_due);
             let late = due.is_some_and(|(due, _)| self.armed_at(group_id).is_none_or(|armed| armed > due));
-            let late = late.then_some(("SHARD-9", "a deadline without a timer"));
+            let late = late.then_some(("SHARD-9", "no timer is set for a deadline of the group"));
             if let Some((rule, detail)) = group.violated_invariant().or(both).or(late) {
                 return Err(BrokenInvariant {
                     rule,
@@ -60,7 +60,7 @@ impl GroupShard {
         }
         let known = |id: &GroupId| self.groups.contains_key(id) || self.consumer_groups.contains_key(id);
         if let Some(group_id) = self.groups_with_offsets().find(|id| self.active && !known(id)) {
-            let detail = "offsets without a group";
+            let detail = "offsets are stored for a group that doesn't exist";
             return Err(BrokenInvariant {
                 rule: "SHARD-2",
                 group_id: group_id.to_string(),
@@ -77,7 +77,7 @@ impl GroupShard {
         }
         if group.state == GroupState::Stable {
             let Some(record) = record.filter(|record| record.generation == group.generation) else {
-                return Some(("SHARD-4", "a stable group without a record of its generation"));
+                return Some(("SHARD-4", "a stable group has no record for its generation"));
             };
             let stored = |id: &String| record.members.iter().rfind(|stored| stored.member_id == *id);
             let same = group
@@ -90,7 +90,7 @@ impl GroupShard {
         }
         let due = group.next_due().map(|(at, _)| at);
         if due.is_some_and(|due| self.armed_at(group_id).is_none_or(|armed| armed > due)) {
-            return Some(("SHARD-9", "a deadline without a timer"));
+            return Some(("SHARD-9", "no timer is set for a deadline of the group"));
         }
         None
     }

@@ -20,7 +20,7 @@ const MAX_VALUE_BYTES: usize = 32_767;
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum AlterConfigsError {
     /// A resource type without dynamic configuration, or an invalid name.
-    #[error("unexpected resource type or name")]
+    #[error("invalid resource type or name for a configuration change")]
     UnknownResource,
     /// The topic doesn't exist.
     #[error("the topic '{0}' does not exist")]

@@ -37,7 +37,7 @@ pub enum AlterPartitionError {
     #[error("the leader knows a newer epoch than this controller")]
     NotController,
     /// Another leader has been elected.
-    #[error("leader epoch {requested} is fenced, the partition has {present}")]
+    #[error("leader epoch {requested} is fenced: the current leader epoch is {present}")]
     FencedLeaderEpoch {
         /// The partition's current value of this epoch.
         present: LeaderEpoch,
@@ -45,7 +45,7 @@ pub enum AlterPartitionError {
         requested: LeaderEpoch,
     },
     /// Another change of the partition came first.
-    #[error("partition epoch {requested} is stale, the partition has {present}")]
+    #[error("partition epoch {requested} is stale: the current partition epoch is {present}")]
     InvalidUpdateVersion {
         /// The partition's current value of this epoch.
         present: PartitionEpoch,
@@ -197,7 +197,7 @@ fn check_isr(
     let distinct: BTreeSet<_> = isr.iter().collect();
     if distinct.len() != isr.len() || !isr.iter().all(|member| partition.replicas.contains(member)) {
         return Err(AlterPartitionError::Invalid(
-            "the ISR must be distinct replicas of the partition",
+            "the ISR must contain only replicas of the partition, each at most once",
         ));
     }
     if !isr.contains(&leader) {
@@ -210,7 +210,7 @@ fn check_isr(
     }
     if recovering && partition.recovery == LeaderRecovery::Recovered {
         return Err(AlterPartitionError::Invalid(
-            "a recovered leader can't be recovering again",
+            "a recovered leader can't return to the recovering state",
         ));
     }
     Ok(())

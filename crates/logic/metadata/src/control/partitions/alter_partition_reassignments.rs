@@ -30,7 +30,7 @@ pub enum ReassignmentError {
     #[error(transparent)]
     Assignment(#[from] AssignmentError),
     /// None of the replicas that would remain is in sync.
-    #[error("no remaining replica is in sync")]
+    #[error("none of the replicas that would remain is in sync")]
     NoneInSync,
     /// The number of replicas would change, which the request forbids (KIP-860).
     #[error("the replication factor would change from {from} to {to}")]
