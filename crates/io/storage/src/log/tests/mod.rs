@@ -1,12 +1,19 @@
 //! Tests of a whole log on a disk in memory.
 
-mod cleaning;
+mod appends;
+mod cleaning_faults;
+mod cleaning_fixture;
+mod cleaning_passes;
+mod cleaning_races;
 mod crash;
 mod fixture;
+mod flushes;
 mod full;
 mod model;
-mod operations;
+mod reads;
 mod relocation;
+mod removal;
+mod restarts;
 mod times;
 mod transactions;
 mod two_steps;

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use records::{Batch, BatchBuilder, EndTransactionMarker, NewRecord, Tail, batches};
 use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 
-use super::cleaning::{config, input, run};
+use super::cleaning_fixture::{config, input, run};
 use super::fixture::{NOW, clean, open, read_all, request, unclean};
 use crate::testing::{MemoryFileSystem, Operation};
 use crate::{CleaningInput, Log, LogError, OpenInput, ReadRequest};

@@ -1,0 +1,8 @@
+//! Tests with golden bytes, round trips of all codecs, and invalid bytes.
+
+mod append_checks;
+mod building;
+mod codecs;
+mod fixture;
+mod golden_bytes;
+mod invalid_bytes;
