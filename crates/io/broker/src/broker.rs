@@ -29,7 +29,7 @@ use crate::fault::{Fault, FaultSink};
 use crate::logs::{FoundLogs, LogManager, LogManagerError};
 use crate::metadata::{
     BrokerIdentity, BrokerSession, ControllerClient, ImageListener, MetadataPublisher, Peers, SessionLease,
-    SessionState, SharedAddressWatch,
+    SharedAddressWatch,
 };
 use crate::metrics::BrokerMetrics;
 use crate::replicas::maintenance::{self, BackgroundQueues};
@@ -87,7 +87,6 @@ pub struct Broker {
     context: Arc<BrokerContext>,
     logs: Arc<LogManager>,
     replication: Arc<ReplicationServer>,
-    session: watch::Receiver<SessionState>,
     shutdown: watch::Sender<bool>,
     faults: watch::Receiver<Option<Fault>>,
     boot_id: BootId,
@@ -250,7 +249,6 @@ impl Broker {
             context,
             logs,
             replication,
-            session: session.state(),
             shutdown,
             faults: faults_rx,
             boot_id: environment.boot_id.clone(),
@@ -282,12 +280,6 @@ impl Broker {
         Arc::clone(&self.context.transaction_calls) as _
     }
 
-    /// A receiver that sees every state change of the session with the controller.
-    #[must_use]
-    pub fn session(&self) -> watch::Receiver<SessionState> {
-        self.session.clone()
-    }
-
     /// A receiver that holds a fault once the process can't continue.
     #[must_use]
     pub fn faults(&self) -> watch::Receiver<Option<Fault>> {
@@ -310,7 +302,7 @@ impl Broker {
         written.await.unwrap_or(Ok(()))
     }
 
-    /// Starts a controlled shutdown. [`SessionState::may_stop`] turns true when the controller has moved the
+    /// Starts a controlled shutdown. [`crate::SessionState::may_stop`] turns true when the controller has moved the
     /// leaderships.
     pub fn begin_shutdown(&self) {
         self.shutdown.send_replace(true);

@@ -99,12 +99,6 @@ impl Client {
         Ok(client)
     }
 
-    /// The address, as it was passed to [`Client::connect`].
-    #[must_use]
-    pub fn address(&self) -> &str {
-        &self.address
-    }
-
     /// The APIs that the broker supports, in its order.
     #[must_use]
     pub fn ranges(&self) -> &[ApiRange] {

@@ -172,11 +172,6 @@ impl LeaderState {
     pub fn epoch_start(&self) -> Offset {
         self.epoch_start
     }
-    /// The partition epoch from the latest committed metadata.
-    #[must_use]
-    pub fn partition_epoch(&self) -> PartitionEpoch {
-        self.partition_epoch
-    }
     /// The in-sync replicas.
     #[must_use]
     pub fn isr(&self) -> &Isr {

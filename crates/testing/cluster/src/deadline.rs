@@ -21,11 +21,6 @@ impl Deadline {
     pub fn is_over(self) -> bool {
         Instant::now() >= self.0
     }
-
-    /// The remaining time, or zero.
-    pub fn remaining(self) -> Duration {
-        self.0.saturating_duration_since(Instant::now())
-    }
 }
 
 /// Checks `condition` until it returns a value. An error counts as "not yet".

@@ -67,11 +67,6 @@ impl Group {
         })
     }
 
-    /// The number of different records that members have read.
-    pub fn read(&self) -> usize {
-        self.lock().read.len()
-    }
-
     /// Waits for `more` new successful commits, which prove that the group has a coordinator.
     ///
     /// # Errors

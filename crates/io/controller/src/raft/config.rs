@@ -157,14 +157,4 @@ impl QuorumConfig {
     pub(super) fn patience(&self) -> Duration {
         self.heartbeat * 3 / 2
     }
-
-    /// This node's own address.
-    #[must_use]
-    pub fn address(&self) -> VoterAddress {
-        VoterAddress {
-            node_id: Some(self.node_id),
-            host: self.host.clone(),
-            port: self.port,
-        }
-    }
 }

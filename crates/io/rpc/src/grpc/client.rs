@@ -50,14 +50,8 @@ pub struct GrpcNetwork {
 }
 
 impl GrpcNetwork {
-    /// Creates a network with no open connections.
-    #[must_use]
-    pub fn new() -> Self {
-        Self::default()
-    }
-
-    /// Like `new`, with a login for connections to controllers and one for brokers. With `None`, gRPC begins without a
-    /// login.
+    /// Creates a network with one login for connections to controllers and one for brokers. With `None`, gRPC begins
+    /// without a login.
     #[must_use]
     pub fn with_logins(to_controllers: Option<Arc<dyn NodeLogin>>, to_brokers: Option<Arc<dyn NodeLogin>>) -> Self {
         Self {
