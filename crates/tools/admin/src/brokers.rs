@@ -10,7 +10,7 @@ use wire::protocol::Request;
 use wire::{ApiRange, Client, Connector};
 
 use super::connection::{CLIENT_ID, Connection, host_port};
-use super::error_advice::refusal;
+use super::error_advice::accepted;
 
 /// The brokers of a cluster. A connection is opened when it is first used.
 #[derive(Debug)]
@@ -154,9 +154,7 @@ fn metadata_request(topics: Option<Vec<MetadataRequestTopic>>) -> MetadataReques
 }
 
 fn addresses(metadata: &MetadataResponse) -> Result<BTreeMap<i32, String>> {
-    if let Some(error) = refusal("listing the cluster's brokers", metadata.error_code, None) {
-        return Err(error);
-    }
+    accepted("listing the cluster's brokers", metadata.error_code, None)?;
     let brokers = metadata.brokers.iter();
     Ok(brokers
         .map(|broker| (broker.node_id.0, host_port(&broker.host, broker.port)))

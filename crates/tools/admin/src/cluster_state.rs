@@ -20,7 +20,7 @@ use wire::protocol::StrBytes;
 
 use super::connection::Connection;
 use super::duration::deadline_in;
-use super::error_advice::refusal;
+use super::error_advice::{accepted, refusal};
 
 /// Kafka's name of the metadata log.
 const METADATA_TOPIC: &str = "__cluster_metadata";
@@ -95,9 +95,7 @@ impl ClusterState {
                 );
             }
             let what = format!("creating topic {}", topic.name.as_str());
-            if let Some(error) = refusal(&what, topic.error_code, topic.error_message.as_deref()) {
-                return Err(error);
-            }
+            accepted(&what, topic.error_code, topic.error_message.as_deref())?;
         }
         Ok(())
     }
@@ -172,10 +170,8 @@ impl ClusterState {
             return Ok(None);
         }
         let what = format!("describing topic {topic}");
-        match refusal(&what, found.error_code, None) {
-            Some(error) => Err(error),
-            None => Ok(Some(u32::try_from(found.partitions.len())?)),
-        }
+        accepted(&what, found.error_code, None)?;
+        Ok(Some(u32::try_from(found.partitions.len())?))
     }
 
     /// The current leader of a partition.

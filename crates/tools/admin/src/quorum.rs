@@ -12,7 +12,7 @@ use wire::messages::{DescribeQuorumRequest, TopicName};
 use wire::protocol::StrBytes;
 
 use crate::connection::{Cluster, host_port};
-use crate::error_advice::refusal;
+use crate::error_advice::accepted;
 
 /// Kafka's name of the metadata log.
 const METADATA_TOPIC: &str = "__cluster_metadata";
@@ -101,14 +101,10 @@ pub async fn quorum_state(cluster: &mut Cluster) -> Result<(QuorumState, Vec<Quo
         .call(&DescribeQuorumRequest::default().with_topics(vec![topic]))
         .await?;
     let what = "describing the metadata quorum";
-    if let Some(error) = refusal(what, response.error_code, response.error_message.as_deref()) {
-        return Err(error);
-    }
+    accepted(what, response.error_code, response.error_message.as_deref())?;
     let partition = response.topics.into_iter().flat_map(|topic| topic.partitions).next();
     let partition = partition.ok_or_else(|| anyhow!("{what}: the response contains no partition"))?;
-    if let Some(error) = refusal(what, partition.error_code, partition.error_message.as_deref()) {
-        return Err(error);
-    }
+    accepted(what, partition.error_code, partition.error_message.as_deref())?;
     Ok((partition, response.nodes))
 }
 

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use admin::connection::Connection;
-use admin::error_advice::refusal;
+use admin::error_advice::accepted;
 use admin::output::write_line;
 use anyhow::{Result, bail};
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
@@ -60,9 +60,7 @@ async fn describe(connection: &Connection, fenced: bool) -> Result<DescribeClust
         .with_include_fenced_brokers(fenced);
     let mut response = cluster.call(&request).await?;
     let what = "describing the cluster";
-    if let Some(error) = refusal(what, response.error_code, response.error_message.as_deref()) {
-        return Err(error);
-    }
+    accepted(what, response.error_code, response.error_message.as_deref())?;
     response.brokers.sort_by_key(|broker| broker.broker_id.0);
     Ok(response)
 }
@@ -107,9 +105,7 @@ async fn unregister(options: &Options) -> Result<()> {
     let request = UnregisterBrokerRequest::default().with_broker_id(BrokerId(id));
     let response = cluster.call(&request).await?;
     let what = format!("unregistering broker {id}");
-    if let Some(error) = refusal(&what, response.error_code, response.error_message.as_deref()) {
-        return Err(error);
-    }
+    accepted(&what, response.error_code, response.error_message.as_deref())?;
     write_line(&format!("Broker {id} is no longer registered."))
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::process::ExitCode;
 
 use admin::brokers::Brokers;
-use admin::error_advice::refusal;
+use admin::error_advice::{accepted, refusal};
 use admin::output::write_line;
 use anyhow::{Result, anyhow, bail};
 use wire::messages::update_features_request::FeatureUpdateKey;
@@ -65,9 +65,7 @@ async fn describe(options: &Options) -> Result<ExitCode> {
         Some(node) => brokers.call(node, &request).await?,
         None => brokers.call_any(&request).await?,
     };
-    if let Some(error) = refusal("asking for features", response.error_code, None) {
-        return Err(error);
-    }
+    accepted("asking for features", response.error_code, None)?;
     if response.supported_features.is_empty() {
         return Err(anyhow!("the broker reports no supported features"));
     }

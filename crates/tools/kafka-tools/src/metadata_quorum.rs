@@ -4,7 +4,7 @@ use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use admin::connection::Cluster;
-use admin::error_advice::refusal;
+use admin::error_advice::accepted;
 use admin::output::write_line;
 use admin::quorum::quorum_state;
 use anyhow::{Context as _, Result, bail};
@@ -71,10 +71,8 @@ async fn cluster_id(cluster: &mut Cluster) -> Result<String> {
         .call(&DescribeClusterRequest::default().with_endpoint_type(1))
         .await?;
     let what = "describing the cluster";
-    match refusal(what, response.error_code, response.error_message.as_deref()) {
-        Some(error) => Err(error),
-        None => Ok(response.cluster_id.to_string()),
-    }
+    accepted(what, response.error_code, response.error_message.as_deref())?;
+    Ok(response.cluster_id.to_string())
 }
 
 fn leader(quorum: &PartitionData) -> Result<&ReplicaState> {

@@ -12,7 +12,7 @@ use wire::protocol::StrBytes;
 
 use super::resource::{ConfigResource, ResourceType};
 use crate::brokers::Brokers;
-use crate::error_advice::refusal;
+use crate::error_advice::accepted;
 
 /// The number of resources in one DescribeConfigs request. The response has some kilobytes for each.
 const RESOURCES_AT_ONCE: usize = 500;
@@ -114,9 +114,7 @@ pub async fn describe_each(brokers: &mut Brokers, resources: &[ConfigResource]) 
                 let resource = part.iter().find(|one| one.name() == result.resource_name.as_str());
                 let Some(resource) = resource else { continue };
                 let what = format!("reading the configurations of {}", resource.title());
-                if let Some(error) = refusal(&what, result.error_code, result.error_message.as_deref()) {
-                    return Err(error);
-                }
+                accepted(&what, result.error_code, result.error_message.as_deref())?;
                 let mut entries: Vec<ConfigEntry> = result.configs.into_iter().map(ConfigEntry::of).collect();
                 entries.sort_by(|one, other| one.key.cmp(&other.key));
                 described.insert(resource, entries);
@@ -207,9 +205,7 @@ pub async fn alter_configs(
         };
         let what = format!("changing the configurations of {}", resource.title());
         for result in response.responses {
-            if let Some(error) = refusal(&what, result.error_code, result.error_message.as_deref()) {
-                return Err(error);
-            }
+            accepted(&what, result.error_code, result.error_message.as_deref())?;
         }
     }
     Ok(())
@@ -231,9 +227,7 @@ pub async fn config_resources(brokers: &mut Brokers, kind: ResourceType) -> Resu
     }
     let response = brokers.call(first, &request).await?;
     let what = format!("listing the configurations of every {}", kind.name());
-    if let Some(error) = refusal(&what, response.error_code, None) {
-        return Err(error);
-    }
+    accepted(&what, response.error_code, None)?;
     let names = response.config_resources.into_iter();
     let mut names: Vec<String> = names.map(|resource| resource.resource_name.to_string()).collect();
     names.sort_unstable();

@@ -10,7 +10,7 @@ use wire::protocol::StrBytes;
 use super::coordinator::at_coordinator;
 use super::offsets::{TopicPartition, topic_name};
 use crate::brokers::Brokers;
-use crate::error_advice::refusal;
+use crate::error_advice::accepted;
 
 /// The newest OffsetCommit version to send. Newer versions identify topics by id only.
 const COMMIT_VERSION_MAX: i16 = 9;
@@ -45,9 +45,7 @@ async fn commit(brokers: &mut Brokers, coordinator: i32, request: &OffsetCommitR
     for topic in response.topics {
         for partition in &topic.partitions {
             let what = format!("committing {}-{}", topic.name.as_str(), partition.partition_index);
-            if let Some(error) = refusal(&what, partition.error_code, None) {
-                return Err(error);
-            }
+            accepted(&what, partition.error_code, None)?;
         }
     }
     Ok(())

@@ -6,7 +6,7 @@ use wire::protocol::StrBytes;
 
 use super::retry::retrying;
 use crate::brokers::Brokers;
-use crate::error_advice::refusal;
+use crate::error_advice::accepted;
 
 /// The key types of FindCoordinator, with their names in messages.
 const GROUP: (i8, &str) = (0, "group");
@@ -48,9 +48,7 @@ async fn coordinator_of(brokers: &mut Brokers, (key_type, kind): (i8, &str), id:
     let found = response.coordinators.into_iter().next();
     let found = found.context("the response contains no coordinator")?;
     let what = format!("finding the coordinator of {kind} {id}");
-    if let Some(error) = refusal(&what, found.error_code, found.error_message.as_deref()) {
-        return Err(error);
-    }
+    accepted(&what, found.error_code, found.error_message.as_deref())?;
     brokers.add(found.node_id.0, &found.host, found.port);
     Ok(found.node_id.0)
 }

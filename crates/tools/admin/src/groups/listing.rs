@@ -6,7 +6,7 @@ use wire::messages::ListGroupsRequest;
 
 use super::retry::retrying;
 use crate::brokers::Brokers;
-use crate::error_advice::refusal;
+use crate::error_advice::accepted;
 
 /// A group as its coordinator lists it.
 #[derive(Debug, Clone, Serialize)]
@@ -35,9 +35,7 @@ async fn list_once(brokers: &mut Brokers) -> Result<Vec<ListedGroup>> {
     for broker in brokers.ids() {
         let response = brokers.call(broker, &ListGroupsRequest::default()).await?;
         let what = format!("listing the groups of broker {broker}");
-        if let Some(error) = refusal(&what, response.error_code, None) {
-            return Err(error);
-        }
+        accepted(&what, response.error_code, None)?;
         groups.extend(response.groups.into_iter().map(|group| ListedGroup {
             group: group.group_id.to_string(),
             kind: group.group_type.to_lowercase(),

@@ -11,7 +11,7 @@ use wire::protocol::StrBytes;
 use super::coordinator::at_coordinator;
 use super::listing::ListedGroup;
 use crate::brokers::Brokers;
-use crate::error_advice::refusal;
+use crate::error_advice::accepted;
 
 /// A member.
 #[derive(Debug, Clone, Serialize)]
@@ -46,9 +46,7 @@ async fn describe(brokers: &mut Brokers, coordinator: i32, group: &ListedGroup) 
         let response = brokers.call(coordinator, &request).await?;
         let mut members = Vec::new();
         for group in response.groups {
-            if let Some(error) = refusal(&what, group.error_code, group.error_message.as_deref()) {
-                return Err(error);
-            }
+            accepted(&what, group.error_code, group.error_message.as_deref())?;
             members.extend(group.members.into_iter().map(|member| {
                 let topics = member.assignment.topic_partitions.into_iter();
                 GroupMember {
@@ -69,9 +67,7 @@ async fn describe(brokers: &mut Brokers, coordinator: i32, group: &ListedGroup) 
     let response = brokers.call(coordinator, &request).await?;
     let mut members = Vec::new();
     for group in response.groups {
-        if let Some(error) = refusal(&what, group.error_code, group.error_message.as_deref()) {
-            return Err(error);
-        }
+        accepted(&what, group.error_code, group.error_message.as_deref())?;
         members.extend(group.members.into_iter().map(|member| GroupMember {
             member: member.member_id.to_string(),
             instance: member.group_instance_id.map(|id| id.to_string()),

@@ -16,7 +16,7 @@ use wire::protocol::StrBytes;
 use super::coordinator::at_coordinator;
 use super::retry::retrying;
 use crate::brokers::Brokers;
-use crate::error_advice::refusal;
+use crate::error_advice::accepted;
 
 /// A topic's name and a partition's number.
 pub type TopicPartition = (String, i32);
@@ -74,9 +74,7 @@ async fn fetch_offsets(
     let what = format!("reading the offsets of group {group}");
     let mut committed = BTreeMap::new();
     for group in response.groups {
-        if let Some(error) = refusal(&what, group.error_code, None) {
-            return Err(error);
-        }
+        accepted(&what, group.error_code, None)?;
         for topic in group.topics {
             let name = topic.name.to_string();
             for partition in topic

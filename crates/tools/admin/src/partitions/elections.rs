@@ -8,7 +8,7 @@ use wire::messages::elect_leaders_request::TopicPartitions;
 
 use super::reassignments::by_topic;
 use crate::brokers::Brokers;
-use crate::error_advice::{Refusal, refusal};
+use crate::error_advice::{Refusal, accepted, refusal};
 use crate::groups::{TopicPartition, topic_name};
 
 /// The type of an election.
@@ -55,9 +55,7 @@ pub async fn elect_leaders(
         .with_topic_partitions(topics)
         .with_timeout_ms(timeout_ms);
     let response = brokers.call_any(&request).await?;
-    if let Some(error) = refusal("electing leaders", response.error_code, None) {
-        return Err(error);
-    }
+    accepted("electing leaders", response.error_code, None)?;
     let mut elections = Vec::new();
     for topic in response.replica_election_results {
         for partition in topic.partition_result {

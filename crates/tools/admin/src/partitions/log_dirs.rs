@@ -9,7 +9,7 @@ use wire::messages::{AlterReplicaLogDirsRequest, DescribeLogDirsRequest, Describ
 use wire::protocol::StrBytes;
 
 use crate::brokers::Brokers;
-use crate::error_advice::refusal;
+use crate::error_advice::accepted;
 use crate::groups::TopicPartition;
 
 /// A log directory of a broker.
@@ -51,9 +51,7 @@ pub fn all_log_dirs() -> DescribeLogDirsRequest {
 /// The log directories in a response.
 pub fn log_dirs_of(broker: i32, response: DescribeLogDirsResponse) -> Result<Vec<LogDir>> {
     let what = format!("describing the log directories of broker {broker}");
-    if let Some(error) = refusal(&what, response.error_code, None) {
-        return Err(error);
-    }
+    accepted(&what, response.error_code, None)?;
     let directories = response.results.into_iter().map(|directory| {
         let replicas = directory.topics.into_iter().flat_map(|topic| {
             let name = topic.name.to_string();

@@ -10,7 +10,7 @@ use wire::messages::{AlterPartitionReassignmentsRequest, BrokerId, ListPartition
 
 use crate::brokers::Brokers;
 use crate::connection::Connection;
-use crate::error_advice::refusal;
+use crate::error_advice::{accepted, refusal};
 use crate::groups::{TopicPartition, topic_name};
 
 /// The time limit for the controller's response.
@@ -68,9 +68,7 @@ pub async fn list_reassignments(brokers: &mut Brokers, places: Option<&[TopicPar
         .with_topics(topics);
     let response = brokers.call_any(&request).await?;
     let what = "listing the running reassignments";
-    if let Some(error) = refusal(what, response.error_code, response.error_message.as_deref()) {
-        return Err(error);
-    }
+    accepted(what, response.error_code, response.error_message.as_deref())?;
     let mut found: Vec<Reassignment> = Vec::new();
     for topic in response.topics {
         found.extend(topic.partitions.into_iter().map(|partition| Reassignment {
@@ -116,9 +114,7 @@ pub async fn alter_reassignments(
         .with_topics(topics.collect());
     let response = brokers.call_any(&request).await?;
     let what = "reassigning partitions";
-    if let Some(error) = refusal(what, response.error_code, response.error_message.as_deref()) {
-        return Err(error);
-    }
+    accepted(what, response.error_code, response.error_message.as_deref())?;
     let mut refused = BTreeMap::new();
     for topic in response.responses {
         for partition in topic.partitions {

@@ -9,7 +9,7 @@ use wire::protocol::StrBytes;
 
 use super::description::{TOPIC_RESOURCE, TopicDescription};
 use crate::connection::Cluster;
-use crate::error_advice::refusal;
+use crate::error_advice::accepted;
 
 /// Returns the value of the configuration `key` for each topic. Topics that were deleted in the meantime are left out.
 pub async fn topic_values(
@@ -39,9 +39,7 @@ pub async fn topic_values(
             continue;
         }
         let what = format!("reading {key} of {name}");
-        if let Some(error) = refusal(&what, result.error_code, result.error_message.as_deref()) {
-            return Err(error);
-        }
+        accepted(&what, result.error_code, result.error_message.as_deref())?;
         let value = result.configs.into_iter().find_map(|config| config.value);
         values.extend(value.map(|value| (name, value.to_string())));
     }

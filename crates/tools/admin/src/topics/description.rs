@@ -15,7 +15,7 @@ use wire::messages::{BrokerId, DescribeConfigsRequest, DescribeTopicPartitionsRe
 use wire::protocol::StrBytes;
 
 use crate::connection::Cluster;
-use crate::error_advice::refusal;
+use crate::error_advice::{accepted, refusal};
 use crate::output::note;
 use crate::partitions::Reassignment;
 
@@ -194,7 +194,7 @@ fn check(name: &str, code: i16) -> Result<()> {
     } else {
         code
     };
-    refusal(&format!("describing topic {name}"), code, None).map_or(Ok(()), Err)
+    accepted(&format!("describing topic {name}"), code, None)
 }
 
 /// Adds the configurations that are set on each topic itself. Defaults of the cluster are left out.

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use admin::connection::{CLIENT_ID, Cluster, Connection, host_port};
-use admin::error_advice::{Refusal, refusal};
+use admin::error_advice::{Refusal, accepted};
 use admin::groups::TopicPartition;
 use admin::output::note;
 use admin::partitions::{LogDir, Reassignment, all_log_dirs, log_dirs_of, reassignments_by_place};
@@ -240,9 +240,7 @@ async fn describe_brokers(cluster: &mut Cluster) -> Result<ClusterDescription> {
         .with_include_fenced_brokers(fenced);
     let response = cluster.call(&request).await?;
     let what = "describing the cluster";
-    if let Some(error) = refusal(what, response.error_code, response.error_message.as_deref()) {
-        return Err(error);
-    }
+    accepted(what, response.error_code, response.error_message.as_deref())?;
     let nodes = response.brokers.into_iter().map(|broker| NodeDescription {
         id: broker.broker_id.0,
         roles: vec!["broker"],

@@ -1,7 +1,7 @@
 //! `klamm quorum add`: AddRaftVoter (KIP-853).
 
 use admin::connection::Connection;
-use admin::error_advice::refusal;
+use admin::error_advice::accepted;
 use admin::output::Output;
 use admin::quorum::{describe_quorum, directory_of};
 use anyhow::{Result, anyhow};
@@ -60,9 +60,7 @@ impl AddArgs {
             .with_listeners(listeners);
         let response = cluster.call(&request).await?;
         let what = format!("adding node {} to the metadata quorum", self.node);
-        if let Some(error) = refusal(&what, response.error_code, response.error_message.as_deref()) {
-            return Err(error);
-        }
+        accepted(&what, response.error_code, response.error_message.as_deref())?;
         let added = Added {
             node: self.node,
             directory_id: DirectoryId(directory.0).to_string(),

@@ -1,7 +1,7 @@
 //! `klamm quorum remove`: RemoveRaftVoter (KIP-853).
 
 use admin::connection::Connection;
-use admin::error_advice::refusal;
+use admin::error_advice::accepted;
 use admin::output::Output;
 use admin::quorum::{describe_quorum, directory_of};
 use anyhow::Result;
@@ -41,9 +41,7 @@ impl RemoveArgs {
             .with_voter_directory_id(directory.0);
         let response = cluster.call(&request).await?;
         let what = format!("removing node {} from the metadata quorum", self.node);
-        if let Some(error) = refusal(&what, response.error_code, response.error_message.as_deref()) {
-            return Err(error);
-        }
+        accepted(&what, response.error_code, response.error_message.as_deref())?;
         let removed = Removed {
             node: self.node,
             directory_id: directory.to_string(),

@@ -3,7 +3,7 @@
 use admin::brokers::Brokers;
 use admin::configs::{ConfigChange, ConfigResource, ResourceType, alter_configs};
 use admin::connection::{Cluster, Connection};
-use admin::error_advice::refusal;
+use admin::error_advice::accepted;
 use admin::output::Output;
 use admin::topics::describe_one;
 use anyhow::{Result, bail};
@@ -114,9 +114,7 @@ impl AlterArgs {
             self.name
         );
         for result in response.results {
-            if let Some(error) = refusal(&what, result.error_code, result.error_message.as_deref()) {
-                return Err(error);
-            }
+            accepted(&what, result.error_code, result.error_message.as_deref())?;
         }
         Ok(())
     }

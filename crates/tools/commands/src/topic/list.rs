@@ -1,7 +1,7 @@
 //! `klamm topic list`.
 
 use admin::connection::Connection;
-use admin::error_advice::refusal;
+use admin::error_advice::accepted;
 use admin::output::{Output, table};
 use anyhow::Result;
 use clap::Args;
@@ -38,9 +38,7 @@ impl ListArgs {
             .with_topics(None)
             .with_allow_auto_topic_creation(false);
         let response = cluster.call(&request).await?;
-        if let Some(error) = refusal("listing topics", response.error_code, None) {
-            return Err(error);
-        }
+        accepted("listing topics", response.error_code, None)?;
         let mut topics: Vec<ListedTopic> = response
             .topics
             .into_iter()

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use admin::connection::{Cluster, Connection};
-use admin::error_advice::refusal;
+use admin::error_advice::accepted;
 use admin::output::write_line;
 use anyhow::{Result, bail};
 use wire::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
@@ -91,9 +91,7 @@ async fn quotas(cluster: &mut Cluster, entities: &Entities) -> Result<Quotas> {
         .with_strict(true);
     let response = cluster.call(&request).await?;
     let what = "describing quotas";
-    if let Some(error) = refusal(what, response.error_code, response.error_message.as_deref()) {
-        return Err(error);
-    }
+    accepted(what, response.error_code, response.error_message.as_deref())?;
     let entries = response.entries.unwrap_or_default().into_iter().map(|entry| {
         let entity = entry.entity.into_iter();
         let entity = entity.map(|one| {
@@ -150,9 +148,7 @@ pub(super) async fn alter(
     let request = AlterClientQuotasRequest::default().with_entries(vec![entry]);
     let response = cluster.call(&request).await?;
     for result in response.entries {
-        if let Some(error) = refusal("changing quotas", result.error_code, result.error_message.as_deref()) {
-            return Err(error);
-        }
+        accepted("changing quotas", result.error_code, result.error_message.as_deref())?;
     }
     Ok(())
 }

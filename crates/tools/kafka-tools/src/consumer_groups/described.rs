@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use admin::brokers::Brokers;
-use admin::error_advice::{Refusal, refusal};
+use admin::error_advice::{Refusal, accepted};
 use admin::groups::{at_coordinator, classic_assignment};
 use admin::output::note;
 use anyhow::{Result, anyhow, bail};
@@ -71,9 +71,7 @@ async fn by_either_protocol(brokers: &mut Brokers, coordinator: i32, group: &str
     let found = response.groups.into_iter().next();
     let found = found.ok_or_else(|| anyhow!("the response doesn't contain group {group}"))?;
     let what = format!("describing group {group}");
-    if let Some(error) = refusal(&what, found.error_code, found.error_message.as_deref()) {
-        return Err(error);
-    }
+    accepted(&what, found.error_code, found.error_message.as_deref())?;
     if !matches!(found.protocol_type.as_str(), "" | "consumer") {
         bail!(
             "java.lang.IllegalArgumentException: GroupId {group} is not a consumer group ({}).",
@@ -117,9 +115,7 @@ async fn by_consumer_protocol(brokers: &mut Brokers, coordinator: i32, group: &s
         return Ok(None);
     }
     let what = format!("describing group {group}");
-    if let Some(error) = refusal(&what, code, found.error_message.as_deref()) {
-        return Err(error);
-    }
+    accepted(&what, code, found.error_message.as_deref())?;
     Ok(Some(DescribedGroup {
         group: group.to_owned(),
         coordinator,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use admin::connection::Connection;
-use admin::error_advice::refusal;
+use admin::error_advice::accepted;
 use admin::groups::topic_name;
 use admin::output::write_line;
 use admin::topics::describe_topics;
@@ -115,9 +115,7 @@ pub(super) async fn create(options: &Options, connection: &Connection) -> Result
             return Ok(());
         }
         let what = format!("creating topic {name}");
-        if let Some(error) = refusal(&what, topic.error_code, topic.error_message.as_deref()) {
-            return Err(error);
-        }
+        accepted(&what, topic.error_code, topic.error_message.as_deref())?;
     }
     write_line(&format!("Created topic {name}."))
 }
@@ -149,9 +147,7 @@ pub(super) async fn alter(options: &Options, connection: &Connection) -> Result<
     let response = cluster.call(&request).await?;
     for topic in response.results {
         let what = format!("adding partitions to topic {}", topic.name.as_str());
-        if let Some(error) = refusal(&what, topic.error_code, topic.error_message.as_deref()) {
-            return Err(error);
-        }
+        accepted(&what, topic.error_code, topic.error_message.as_deref())?;
     }
     Ok(())
 }
@@ -177,9 +173,7 @@ pub(super) async fn delete(options: &Options, connection: &Connection) -> Result
     };
     for topic in cluster.call(&request).await?.responses {
         let what = "deleting a topic";
-        if let Some(error) = refusal(what, topic.error_code, topic.error_message.as_deref()) {
-            return Err(error);
-        }
+        accepted(what, topic.error_code, topic.error_message.as_deref())?;
     }
     Ok(())
 }

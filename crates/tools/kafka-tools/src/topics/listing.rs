@@ -1,7 +1,7 @@
 //! `kafka-topics --list`, and the topics that match `--topic`.
 
 use admin::connection::{Cluster, Connection};
-use admin::error_advice::refusal;
+use admin::error_advice::accepted;
 use admin::output::write_line;
 use anyhow::{Result, bail};
 use wire::messages::MetadataRequest;
@@ -29,9 +29,7 @@ pub(crate) async fn all_topics(cluster: &mut Cluster) -> Result<Vec<NamedTopic>>
         .with_topics(None)
         .with_allow_auto_topic_creation(false);
     let response = cluster.call(&request).await?;
-    if let Some(error) = refusal("listing topics", response.error_code, None) {
-        return Err(error);
-    }
+    accepted("listing topics", response.error_code, None)?;
     let named = response.topics.into_iter().filter_map(|topic| {
         Some(NamedTopic {
             name: topic.name?.to_string(),

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use admin::brokers::Brokers;
-use admin::error_advice::refusal;
+use admin::error_advice::{accepted, refusal};
 use admin::groups::{at_transaction_coordinator, retrying};
 use anyhow::{Context as _, Result};
 use types::ErrorCode;
@@ -45,7 +45,7 @@ pub(super) async fn listings(brokers: &mut Brokers, request: &ListTransactionsRe
         let mut all = Vec::new();
         for broker in brokers.ids() {
             let response = brokers.call(broker, request).await?;
-            refusal("listing transactions", response.error_code, None).map_or(Ok(()), Err)?;
+            accepted("listing transactions", response.error_code, None)?;
             let mut own = response.transaction_states;
             own.sort_by(|one, other| one.transactional_id.cmp(&other.transactional_id));
             all.extend(own.into_iter().map(|listing| (broker, listing)));
@@ -112,7 +112,7 @@ pub(super) async fn terminate(brokers: &mut Brokers, options: &Options, timeout:
         .with_transaction_timeout_ms(i32::try_from(timeout.as_millis())?);
     at_transaction_coordinator(brokers, id, async |brokers, coordinator| {
         let code = brokers.call(coordinator, &request).await?.error_code;
-        refusal(&format!("terminating the transaction of {id}"), code, None).map_or(Ok(()), Err)
+        accepted(&format!("terminating the transaction of {id}"), code, None)
     })
     .await
 }

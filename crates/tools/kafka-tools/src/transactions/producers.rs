@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use admin::brokers::Brokers;
-use admin::error_advice::refusal;
+use admin::error_advice::accepted;
 use admin::groups::{TopicPartition, topic_name};
 use anyhow::{Context as _, Result, ensure};
 use wire::messages::describe_producers_request::TopicRequest;
@@ -30,7 +30,7 @@ async fn selected_replicas(brokers: &mut Brokers, options: &Options) -> Result<R
     let mut replicas = Replicas::new();
     for topic in brokers.refresh(named).await?.topics {
         let name = topic.name.unwrap_or_default().to_string();
-        refusal(&format!("describing topic {name}"), topic.error_code, None).map_or(Ok(()), Err)?;
+        accepted(&format!("describing topic {name}"), topic.error_code, None)?;
         for partition in topic.partitions {
             let own = partition.partition_index;
             let is_there = broker.is_none_or(|broker| partition.replica_nodes.contains(&BrokerId(broker)));
@@ -69,7 +69,7 @@ pub(super) async fn selected_producers(
             for partition in topic.partitions {
                 let (name, index) = (topic.name.as_str(), partition.partition_index);
                 let what = format!("describing the producers of {name}-{index} on broker {broker}");
-                refusal(&what, partition.error_code, partition.error_message.as_deref()).map_or(Ok(()), Err)?;
+                accepted(&what, partition.error_code, partition.error_message.as_deref())?;
                 let producers = partition.active_producers.into_iter();
                 all.extend(producers.map(|producer| ((name.to_owned(), index), producer)));
             }
@@ -126,7 +126,7 @@ pub(super) async fn abort(brokers: &mut Brokers, options: &Options) -> Result<()
     let topics = response.markers.iter().flat_map(|marker| &marker.topics);
     let result = topics.flat_map(|topic| &topic.partitions).next();
     let code = result.context("the response contains no partition")?.error_code;
-    refusal(&format!("aborting the transaction in {name}-{index}"), code, None).map_or(Ok(()), Err)
+    accepted(&format!("aborting the transaction in {name}-{index}"), code, None)
 }
 
 async fn producer_to_abort(brokers: &mut Brokers, options: &Options, partition: &str) -> Result<ProducerState> {
