@@ -11,11 +11,12 @@ use types::{ErrorCode, TopicId};
 use wire::messages::describe_configs_request::DescribeConfigsResource;
 use wire::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
 use wire::messages::metadata_request::MetadataRequestTopic;
-use wire::messages::{BrokerId, DescribeConfigsRequest, DescribeTopicPartitionsRequest, MetadataRequest, TopicName};
+use wire::messages::{BrokerId, DescribeConfigsRequest, DescribeTopicPartitionsRequest, MetadataRequest};
 use wire::protocol::StrBytes;
 
 use crate::connection::Cluster;
 use crate::error_advice::{accepted, refusal};
+use crate::groups::topic_name;
 use crate::output::note;
 use crate::partitions::Reassignment;
 
@@ -251,10 +252,6 @@ impl TopicDescription {
             partitions: Vec::new(),
         }
     }
-}
-
-fn topic_name(name: &str) -> TopicName {
-    TopicName(StrBytes::from_string(name.to_owned()))
 }
 
 fn live(leader: BrokerId) -> Option<i32> {
