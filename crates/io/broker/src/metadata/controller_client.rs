@@ -104,6 +104,26 @@ impl ControllerClient {
         *self.active.lock() = answer.address(&self.listener_name);
     }
 
+    /// Handles a failed attempt to make a change. After a timeout the change may have been made, so it isn't repeated.
+    fn note_failure(
+        &self,
+        address: &PeerAddress,
+        error: NetworkError,
+        unreachable: &mut BTreeSet<String>,
+    ) -> Result<(), ControllerError> {
+        match error {
+            NetworkError::Timeout { .. } => return Err(ControllerError::Unknown("no answer in time".to_owned())),
+            NetworkError::Refused { reason, .. } => {
+                tracing::warn!(%address, reason, "a controller refused the request");
+            }
+            NetworkError::Unreachable { .. } => {
+                unreachable.insert(address.to_string());
+                self.active.lock().take_if(|active| *active == *address);
+            }
+        }
+        Ok(())
+    }
+
     /// Sends a request until an active controller answers or the deadline passes.
     ///
     /// # Errors
@@ -143,19 +163,7 @@ impl ControllerClient {
                         }
                         None => {}
                     },
-                    Err(NetworkError::Timeout { .. }) => {
-                        return Err(ControllerError::Unknown("no answer in time".to_owned()));
-                    }
-                    Err(NetworkError::Refused { reason, .. }) => {
-                        tracing::warn!(%address, reason, "a controller refused the request");
-                    }
-                    Err(NetworkError::Unreachable { .. }) => {
-                        unreachable.insert(address.to_string());
-                        let mut active = self.active.lock();
-                        if active.as_ref() == Some(&address) {
-                            *active = None;
-                        }
-                    }
+                    Err(error) => self.note_failure(&address, error, &mut unreachable)?,
                 }
             }
             sleep(RETRY_PAUSE.min(until.saturating_duration_since(Instant::now()))).await;
@@ -191,19 +199,7 @@ impl ControllerClient {
                             self.note_not_active(answer);
                         }
                     },
-                    Err(NetworkError::Timeout { .. }) => {
-                        return Err(ControllerError::Unknown("no answer in time".to_owned()));
-                    }
-                    Err(NetworkError::Refused { reason, .. }) => {
-                        tracing::warn!(%address, reason, "a controller refused the request");
-                    }
-                    Err(NetworkError::Unreachable { .. }) => {
-                        unreachable.insert(address.to_string());
-                        let mut active = self.active.lock();
-                        if active.as_ref() == Some(&address) {
-                            *active = None;
-                        }
-                    }
+                    Err(error) => self.note_failure(&address, error, &mut unreachable)?,
                 }
             }
             sleep(RETRY_PAUSE.min(until.saturating_duration_since(Instant::now()))).await;
