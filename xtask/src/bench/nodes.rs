@@ -380,8 +380,9 @@ impl Nodes {
         Ok(())
     }
 
-    /// Deletes the nodes' files.
-    pub(super) fn wipe(self) -> anyhow::Result<()> {
+    /// Shuts all nodes down and deletes their files.
+    pub(super) fn wipe(mut self) -> anyhow::Result<()> {
+        self.stop()?;
         fs::remove_dir_all(&self.folder).with_context(|| format!("can't remove {}", self.folder.display()))
     }
 }

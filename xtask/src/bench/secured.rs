@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, ensure};
 
-use super::loads::{Loaded, PRODUCE, UNSYNCED};
+use super::loads::{PRODUCE, UNSYNCED};
 use super::nodes::Nodes;
 use super::results::Results;
 use super::session::{NODES, Session};
@@ -38,10 +38,7 @@ impl Session<'_> {
             self.idle("tls-idle", &nodes, results)?;
         }
         self.add_acls(&nodes, &folder)?;
-        let loaded = Loaded {
-            session: self,
-            nodes: &nodes,
-        };
+        let loaded = self.loaded(&nodes);
         loaded.warm_up()?;
         if self.wants("tls-produce") {
             loaded.produce("tls-produce", &PRODUCE[0], results)?;
@@ -52,7 +49,6 @@ impl Session<'_> {
         if self.wants("tls-consume") {
             loaded.consume("tls-consume", results)?;
         }
-        nodes.stop()?;
         nodes.wipe()
     }
 

@@ -49,7 +49,6 @@ impl Session<'_> {
             let seconds = one.start(0)?;
             results.add(self.system, "start-one", "seconds", seconds);
             self.say("start-one", &format!("{seconds:.2} s"));
-            one.stop()?;
             one.wipe()?;
         }
         self.secured(results)?;
@@ -71,26 +70,17 @@ impl Session<'_> {
         if self.wants("idle") {
             self.idle("idle", &nodes, results)?;
         }
-        let loaded = Loaded {
-            session: self,
-            nodes: &nodes,
-        };
-        loaded.run(results)?;
+        self.loaded(&nodes).run(results)?;
         self.restarts(&mut nodes, results)?;
-        let loaded = Loaded {
-            session: self,
-            nodes: &nodes,
-        };
-        loaded.create_topics(results)?;
+        self.loaded(&nodes).create_topics(results)?;
         self.many(&mut nodes, results)?;
-        nodes.stop()?;
         nodes.wipe()
     }
 
     /// Measures restarts after kills.
     fn restarts(&self, nodes: &mut Nodes, results: &mut Results) -> anyhow::Result<()> {
         if self.wants("restart-one") {
-            let loaded = Loaded { session: self, nodes };
+            let loaded = self.loaded(nodes);
             loaded.create("restart-one", PARTITIONS)?;
             let arguments = [
                 "latency",
@@ -109,16 +99,16 @@ impl Session<'_> {
             load.wait()?;
             self.served_after("restart-one", measured?, results);
             ensure!(ended.is_none(), "the load generator ended too early: {ended:?}");
-            Loaded { session: self, nodes }.delete("restart-one")?;
+            self.loaded(nodes).delete("restart-one")?;
         }
         if self.wants("restart-all") {
-            let loaded = Loaded { session: self, nodes };
+            let loaded = self.loaded(nodes);
             loaded.create("restart-all", PARTITIONS)?;
             loaded.write("bench-restart-all", 1024, KILLED_WITH, "none", 10)?;
             wait_for_rest(&nodes.pids(), REST_WITHIN)?;
             let seconds = nodes.restart_all_killed()?;
             self.served_after("restart-all", seconds, results);
-            Loaded { session: self, nodes }.delete("restart-all")?;
+            self.loaded(nodes).delete("restart-all")?;
         }
         Ok(())
     }
@@ -129,7 +119,7 @@ impl Session<'_> {
             let partitions = self.scaled(MANY);
             // The deletions of earlier topics would count as load.
             nodes.wait_for_deletions()?;
-            Loaded { session: self, nodes }.create("many", &partitions)?;
+            self.loaded(nodes).create("many", &partitions)?;
             let rest = wait_for_rest(&nodes.pids(), READY_WITHIN)?;
             results.add(self.system, "many", "rest", rest);
             self.say("many", &format!("{rest:.1} s"));
@@ -141,9 +131,13 @@ impl Session<'_> {
             let rss = largest_rss(&nodes.pids())?;
             results.add(self.system, "many", "rss", rss);
             self.say("many", &format!("{rss:.0} MB"));
-            Loaded { session: self, nodes }.delete("many")?;
+            self.loaded(nodes).delete("many")?;
         }
         Ok(())
+    }
+
+    pub(super) fn loaded<'a>(&'a self, nodes: &'a Nodes) -> Loaded<'a> {
+        Loaded { session: self, nodes }
     }
 
     fn served_after(&self, name: &'static str, seconds: f64, results: &mut Results) {

@@ -39,12 +39,7 @@ impl Session<'_> {
         }
         let mut nodes = Nodes::prepare(self.programs, self.system, &self.folder.join("transactions"), NODES)?;
         nodes.start(0)?;
-        let loaded = Loaded {
-            session: self,
-            nodes: &nodes,
-        };
-        loaded.transactions(wanted, results)?;
-        nodes.stop()?;
+        self.loaded(&nodes).transactions(wanted, results)?;
         nodes.wipe()
     }
 }
