@@ -81,26 +81,7 @@ enum Command {
         out: Option<PathBuf>,
     },
     /// Measure the speed and the resources of Klamm with `klamm bench`
-    Bench {
-        /// Measure Apache Kafka as well, in turns; needs a JDK and Maven
-        #[arg(long, value_enum)]
-        against: Option<Rival>,
-        /// Run only these measurements, by their names in the table or as in 'txn-*'
-        #[arg(long, value_delimiter = ',', value_name = "NAME,…")]
-        only: Vec<String>,
-        /// Number of repetitions
-        #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=100))]
-        runs: u32,
-        /// Factor for the number of records and the duration, for a quick trial
-        #[arg(long, default_value_t = 1.0)]
-        scale: f64,
-        /// Write docs/performance.md and its charts with the results of this run
-        #[arg(long, requires = "against", conflicts_with_all = ["only", "scale"])]
-        write: bool,
-        /// Directory for the nodes' files during the run [default: a temporary directory]
-        #[arg(long, value_name = "DIR")]
-        out: Option<PathBuf>,
-    },
+    Bench(bench::Options),
     /// Write docs/configuration.md and docs/metrics.md from the code
     Docs,
     /// Build packages with a static binary, or with the binary in KLAMM_BIN
@@ -157,27 +138,7 @@ fn run(command: Command) -> anyhow::Result<()> {
             Some(Rival::Kafka) => chaos::against_kafka(&root, faults, out),
             None => chaos::campaign(&root, &chaos::Campaign { full, only, out }),
         },
-        Command::Bench {
-            against,
-            only,
-            runs,
-            scale,
-            write,
-            out,
-        } => {
-            let against = against.is_some();
-            bench::bench(
-                &root,
-                &bench::Options {
-                    against,
-                    only,
-                    runs,
-                    scale,
-                    write,
-                    out,
-                },
-            )
-        }
+        Command::Bench(options) => bench::bench(&root, &options),
         Command::Docs => docs::docs(&root),
         Command::Package { kinds, out } => package::package(&root, &kinds, out),
         Command::Compat { parts } => compat::compat(&root, &parts),

@@ -10,6 +10,7 @@ use super::page::write_page;
 use super::results::Results;
 use super::rows::measurements;
 use super::session::Session;
+use crate::Rival;
 use crate::klamm_binary::klamm_binary;
 
 /// These measurements take half of a run's time. Their results vary little and are far from the goals, so only the
@@ -25,18 +26,26 @@ const ONCE: [&str; 7] = [
 ];
 
 /// The options of `cargo xtask bench`.
-#[derive(Debug)]
+#[derive(Debug, clap::Args)]
 pub(crate) struct Options {
-    /// Whether Apache Kafka is measured as well.
-    pub(crate) against: bool,
-    /// The names of the measurements. Empty for all.
-    pub(crate) only: Vec<String>,
-    pub(crate) runs: u32,
-    /// The factor for the number of records and the duration.
-    pub(crate) scale: f64,
-    /// Whether docs/performance.md is written.
-    pub(crate) write: bool,
-    pub(crate) out: Option<PathBuf>,
+    /// Measure Apache Kafka as well, in turns; needs a JDK and Maven
+    #[arg(long, value_enum)]
+    against: Option<Rival>,
+    /// Run only these measurements, by their names in the table or as in 'txn-*'
+    #[arg(long, value_delimiter = ',', value_name = "NAME,…")]
+    only: Vec<String>,
+    /// Number of repetitions
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=100))]
+    runs: u32,
+    /// Factor for the number of records and the duration, for a quick trial
+    #[arg(long, default_value_t = 1.0)]
+    scale: f64,
+    /// Write docs/performance.md and its charts with the results of this run
+    #[arg(long, requires = "against", conflicts_with_all = ["only", "scale"])]
+    write: bool,
+    /// Directory for the nodes' files during the run [default: a temporary directory]
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
 }
 
 /// Runs the measurements and prints the table.
@@ -50,7 +59,7 @@ pub(crate) fn bench(root: &Path, options: &Options) -> anyhow::Result<()> {
         .clone()
         .unwrap_or_else(|| std::env::temp_dir().join(format!("klamm-bench-{}", std::process::id())));
     std::fs::create_dir_all(&folder)?;
-    let programs = Programs::find(root, klamm_binary(root)?, options.against, &folder)?;
+    let programs = Programs::find(root, klamm_binary(root)?, options.against.is_some(), &folder)?;
     let mut results = Results::default();
     for run in 1..=options.runs {
         let wanted: Vec<&str> = wanted
@@ -58,7 +67,7 @@ pub(crate) fn bench(root: &Path, options: &Options) -> anyhow::Result<()> {
             .copied()
             .filter(|name| !options.only.is_empty() || is_due(name, run))
             .collect();
-        for system in turn(run, options.against) {
+        for system in turn(run, options.against.is_some()) {
             eprintln!("run {run} of {}: {}", options.runs, system.name());
             let session = Session {
                 programs: &programs,
