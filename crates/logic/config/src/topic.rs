@@ -147,8 +147,6 @@ pub struct TopicSettings {
     pub flush_messages: Option<i64>,
     /// A write is synced within this time. With `None`, only the background sync writes it to disk.
     pub flush_ms: Option<i64>,
-    /// Whether a replica outside ISR and ELR can become leader.
-    pub unclean_leader_election_enable: bool,
     /// The files of deleted segments stay on disk this long.
     pub file_delete_delay_ms: i64,
     /// Compaction keeps tombstones this long.
@@ -159,8 +157,6 @@ pub struct TopicSettings {
     pub max_compaction_lag_ms: i64,
     /// The uncompacted share of a log at which compaction starts, 0 to 1.
     pub min_cleanable_dirty_ratio: f64,
-    /// Whether the file of a new segment is allocated with its full size.
-    pub preallocate: bool,
     /// Whether the topic uses tiered storage.
     pub remote_storage_enable: bool,
     /// The replicas to which the leader's replication quota applies.
@@ -224,13 +220,11 @@ impl Resolver<'_> {
             timestamp_after_max_ms: self.long("message.timestamp.after.max.ms"),
             flush_messages: Some(self.long("flush.messages")).filter(|limit| *limit != i64::MAX),
             flush_ms: Some(self.long("flush.ms")).filter(|limit| *limit != i64::MAX),
-            unclean_leader_election_enable: self.boolean("unclean.leader.election.enable"),
             file_delete_delay_ms: self.long("file.delete.delay.ms"),
             delete_retention_ms: self.long("delete.retention.ms"),
             min_compaction_lag_ms: self.long("min.compaction.lag.ms"),
             max_compaction_lag_ms: self.long("max.compaction.lag.ms"),
             min_cleanable_dirty_ratio: self.typed("min.cleanable.dirty.ratio", value::double).unwrap_or(0.5),
-            preallocate: self.boolean("preallocate"),
             remote_storage_enable: self.boolean("remote.storage.enable"),
             leader_throttled_replicas: self.throttled_replicas("leader.replication.throttled.replicas"),
             follower_throttled_replicas: self.throttled_replicas("follower.replication.throttled.replicas"),

@@ -79,8 +79,6 @@ pub struct LogConfig {
     pub high_watermark_checkpoint_interval: Duration,
     /// How many partitions of one log directory are recovered in parallel. At least 1.
     pub recovery_threads_per_data_dir: u32,
-    /// The state of an idempotent producer is removed after this time without a write.
-    pub producer_id_expiration: Duration,
     /// How often the state of expired idempotent producers is removed.
     pub producer_id_expiration_check_interval: Duration,
     /// Whether logs are compacted.
@@ -413,7 +411,6 @@ fn read_log(reader: &Reader<'_>) -> LogConfig {
         log_start_offset_checkpoint_interval: reader.milliseconds("log.flush.start.offset.checkpoint.interval.ms"),
         high_watermark_checkpoint_interval: reader.milliseconds("replica.high.watermark.checkpoint.interval.ms"),
         recovery_threads_per_data_dir: reader.size("num.recovery.threads.per.data.dir").unwrap_or(1).max(1),
-        producer_id_expiration: reader.milliseconds("producer.id.expiration.ms"),
         producer_id_expiration_check_interval: reader.milliseconds("producer.id.expiration.check.interval.ms"),
         cleaner_enable: reader.boolean("log.cleaner.enable"),
     }
