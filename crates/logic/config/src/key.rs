@@ -48,17 +48,6 @@ impl ConfigType {
     }
 }
 
-/// A key's importance, as Kafka's documentation ranks it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum Importance {
-    /// To be considered before the first start.
-    High,
-    /// Useful for tuning.
-    Medium,
-    /// Rarely needed.
-    Low,
-}
-
 /// When a broker key's value may change (KIP-226).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum UpdateMode {
@@ -101,8 +90,6 @@ pub struct ConfigKey {
     pub default: DefaultValue,
     /// The allowed values within the type.
     pub validator: Validator,
-    /// Kafka's rank of its importance.
-    pub importance: Importance,
     /// When the value may change. Topic keys can always change, so they have `ClusterWide`.
     pub update: UpdateMode,
     /// Whether the key has an effect.

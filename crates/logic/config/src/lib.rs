@@ -46,7 +46,7 @@ pub use describe::{ConfigEntry, ConfigSource, ConfigSynonym};
 pub use dynamic::{BrokerScope, validate_broker_config};
 pub use error::{ConfigError, ConfigErrors, Warning, shown_key};
 pub use host_limits::host_limits;
-pub use key::{ConfigKey, ConfigType, DefaultValue, Importance, Support, UpdateMode};
+pub use key::{ConfigKey, ConfigType, DefaultValue, Support, UpdateMode};
 pub use listeners::{Endpoint, Listener, Listeners, SecurityProtocol};
 pub use quorum::{QuorumConfig, QuorumVoter};
 pub use server::{

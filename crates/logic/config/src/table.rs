@@ -3,15 +3,14 @@
 use crate::key::ConfigKey;
 
 /// Builds a slice of `ConfigKey` from rows of the form
-/// `"name": Type = default, validator; importance, update mode, support; "doc"`.
+/// `"name": Type = default, validator; update mode, support; "doc"`.
 macro_rules! keys {
-    ($($name:literal: $kind:ident = $default:tt, $validator:expr; $importance:ident $update:ident $support:ident; $doc:literal;)*) => {
+    ($($name:literal: $kind:ident = $default:tt, $validator:expr; $update:ident $support:ident; $doc:literal;)*) => {
         &[$($crate::key::ConfigKey {
             name: $name,
             kind: $crate::key::ConfigType::$kind,
             default: $crate::table::default_value!($default),
             validator: $validator,
-            importance: $crate::key::Importance::$importance,
             update: $crate::key::UpdateMode::$update,
             support: $crate::key::Support::$support,
             doc: $doc,

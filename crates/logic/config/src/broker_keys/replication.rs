@@ -6,52 +6,52 @@ use crate::validator::Validator::{Any, AtLeast};
 
 /// Ordered by name.
 pub(super) const KEYS: &[ConfigKey] = keys! {
-    "auto.leader.rebalance.enable": Boolean = "true", Any; High ReadOnly Acts;
+    "auto.leader.rebalance.enable": Boolean = "true", Any; ReadOnly Acts;
         "Whether preferred replicas become leaders again automatically.";
-    "follower.fetch.last.tiered.offset.enable": Boolean = "false", Any; Medium ClusterWide Accepts;
+    "follower.fetch.last.tiered.offset.enable": Boolean = "false", Any; ClusterWide Accepts;
         "With tiered storage: whether an empty follower starts at the last tiered offset.";
-    "leader.imbalance.check.interval.seconds": Long = "300", AtLeast(1); High ReadOnly Acts;
+    "leader.imbalance.check.interval.seconds": Long = "300", AtLeast(1); ReadOnly Acts;
         "How often the controller checks for partitions without their preferred leader.";
-    "min.insync.replicas": Int = "1", AtLeast(1); High ClusterWide Acts;
+    "min.insync.replicas": Int = "1", AtLeast(1); ClusterWide Acts;
         "The in-sync replicas that a write with acks=all needs.";
-    "num.replica.fetchers": Int = "1", AtLeast(1); High ClusterWide Accepts;
+    "num.replica.fetchers": Int = "1", AtLeast(1); ClusterWide Accepts;
         "Threads with which a follower fetches from one leader. Klamm has streams for this.";
-    "replica.fetch.backoff.ms": Int = "1000", AtLeast(0); Medium ReadOnly Accepts;
+    "replica.fetch.backoff.ms": Int = "1000", AtLeast(0); ReadOnly Accepts;
         "The pause before a follower fetches again from a partition that failed.";
-    "replica.fetch.max.bytes": Int = "1048576", AtLeast(0); Medium ReadOnly Accepts;
+    "replica.fetch.max.bytes": Int = "1048576", AtLeast(0); ReadOnly Accepts;
         "The most bytes of one partition in a follower's fetch.";
-    "replica.fetch.min.bytes": Int = "1", Any; High ReadOnly Accepts;
+    "replica.fetch.min.bytes": Int = "1", Any; ReadOnly Accepts;
         "The bytes that a follower's fetch waits for. In Klamm leaders push records.";
-    "replica.fetch.response.max.bytes": Int = "10485760", AtLeast(0); Medium ReadOnly Accepts;
+    "replica.fetch.response.max.bytes": Int = "10485760", AtLeast(0); ReadOnly Accepts;
         "The most bytes of all partitions in a follower's fetch.";
-    "replica.fetch.wait.max.ms": Int = "500", Any; High ReadOnly Accepts;
+    "replica.fetch.wait.max.ms": Int = "500", Any; ReadOnly Accepts;
         "How long a follower's fetch waits for new records. In Klamm leaders push records.";
-    "replica.high.watermark.checkpoint.interval.ms": Long = "5000", Any; High ReadOnly Acts;
+    "replica.high.watermark.checkpoint.interval.ms": Long = "5000", Any; ReadOnly Acts;
         "How often the high watermarks are checkpointed.";
-    "replica.lag.time.max.ms": Long = "30000", AtLeast(1); High ReadOnly Acts;
+    "replica.lag.time.max.ms": Long = "30000", AtLeast(1); ReadOnly Acts;
         "A follower that hasn't caught up for this long is removed from the in-sync replicas.";
-    "replica.selector.class": String = null, Any; Medium ReadOnly Acts;
+    "replica.selector.class": String = null, Any; ReadOnly Acts;
         "The Java class that selects the replica from which a consumer fetches. With org.apache.kafka.common.replica.RackAwareReplicaSelector, it is an in-sync one in the consumer's rack. Klamm has no other class besides the default.";
-    "replica.socket.receive.buffer.bytes": Int = "65536", Any; High ReadOnly Accepts;
+    "replica.socket.receive.buffer.bytes": Int = "65536", Any; ReadOnly Accepts;
         "The receive buffer of a follower's sockets.";
-    "replica.socket.timeout.ms": Int = "30000", Any; High ReadOnly Accepts;
+    "replica.socket.timeout.ms": Int = "30000", Any; ReadOnly Accepts;
         "The socket timeout of a follower's fetch.";
-    "unclean.leader.election.enable": Boolean = "false", Any; High ClusterWide Acts;
+    "unclean.leader.election.enable": Boolean = "false", Any; ClusterWide Acts;
         "Whether a replica that may lack acknowledged records can become leader if no other is left. This can lose data.";
 };
 
 /// Keys that only exist as dynamic configuration, mostly set by `kafka-reassign-partitions.sh --throttle`.
 pub(super) const DYNAMIC_KEYS: &[ConfigKey] = keys! {
-    "follower.replication.throttled.rate": Long = "9223372036854775807", AtLeast(0); Medium ClusterWide Acts;
+    "follower.replication.throttled.rate": Long = "9223372036854775807", AtLeast(0); ClusterWide Acts;
         "The most bytes per second that a broker's throttled followers receive.";
-    "leader.replication.throttled.rate": Long = "9223372036854775807", AtLeast(0); Medium ClusterWide Acts;
+    "leader.replication.throttled.rate": Long = "9223372036854775807", AtLeast(0); ClusterWide Acts;
         "The most bytes per second that a broker's leaders send to throttled followers.";
-    "replica.alter.log.dirs.io.max.bytes.per.second": Long = "9223372036854775807", AtLeast(0); Medium ClusterWide Acts;
+    "replica.alter.log.dirs.io.max.bytes.per.second": Long = "9223372036854775807", AtLeast(0); ClusterWide Acts;
         "The most bytes per second for moving replicas between a broker's log directories.";
 };
 
 /// Kafka's internal keys: accepted in properties files, but not described.
 pub(super) const INTERNAL_KEYS: &[ConfigKey] = keys! {
-    "unclean.leader.election.interval.ms": Long = "300000", AtLeast(1); Medium ReadOnly Accepts;
+    "unclean.leader.election.interval.ms": Long = "300000", AtLeast(1); ReadOnly Accepts;
         "How often the controller checks for partitions that need an unclean election.";
 };
