@@ -79,10 +79,14 @@ kc() { timeout 90 kcat -b "$BOOTSTRAP" -m 30 -X topic.metadata.refresh.interval.
 produce() { seq "$1" "$2" | kc -P -t $topic -X acks=all -X enable.idempotence=true -X message.timeout.ms=60000; }
 
 produce_while_killing() { # kills node n2 while records 1001 to 3000 are written
-  (for from in $(seq 1001 200 2801); do produce "$from" $((from + 199)) || exit 1; done) &
-  local producer=$!
-  sleep 0.3
-  docker kill -s KILL "$(container n2)" && wait $producer
+  local node producer
+  node=$(container n2) || return
+  (for from in $(seq 1001 200 2601); do produce "$from" $((from + 199)) && touch "$work/acknowledged" || exit 1; done) &
+  producer=$!
+  # Waits for the first acknowledged records. The timeout of kcat limits this wait.
+  while [ ! -e "$work/acknowledged" ] && kill -0 $producer 2>/dev/null; do sleep 0.05; done
+  # The last records follow the kill, even if the producer has already ended.
+  docker kill -s KILL "$node" && wait $producer && produce 2801 3000
 }
 
 everything_is_there() { # everything_is_there LAST

@@ -435,16 +435,17 @@ mod tests {
         // ApiVersions version 99, correlation id 7.
         client.write_all(&[0, 0, 0, 8, 0, 18, 0, 99, 0, 0, 0, 7]).await.unwrap();
         let mut answer = [0; 20];
-        // LISTEN-1: clients get no response while the broker is fenced.
-        let early = timeout(Duration::from_millis(20), client.read(&mut answer)).await;
-        assert!(early.is_err());
-        assert_eq!(server.metrics.connections.get(), 0);
         // The broker drops the connection of a client that gives up waiting.
         let mut impatient = TcpStream::connect(address).await.unwrap();
         impatient.write_all(&[0, 0, 0, 8]).await.unwrap();
         impatient.shutdown().await.unwrap();
         let end = impatient.read(&mut answer).await;
         assert!(matches!(end, Ok(0) | Err(_)), "{end:?}");
+        // LISTEN-1: clients get no response while the broker is fenced. The broker has accepted the first connection by
+        // now, because it has dropped a later one.
+        let early = client.try_read(&mut answer);
+        assert_eq!(early.unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
+        assert_eq!(server.metrics.connections.get(), 0);
         unfence.send(true).unwrap();
         client.read_exact(&mut answer).await.unwrap();
         assert_eq!(answer[..10], [0, 0, 0, 16, 0, 0, 0, 7, 0, 35]);
