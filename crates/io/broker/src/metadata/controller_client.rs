@@ -136,7 +136,7 @@ impl ControllerClient {
         let request = request.into();
         let until = Instant::now() + deadline;
         let mut unreachable = BTreeSet::new();
-        loop {
+        while Instant::now() < until {
             for address in self.candidates() {
                 let left = until.saturating_duration_since(Instant::now());
                 if left.is_zero() {
@@ -168,6 +168,7 @@ impl ControllerClient {
             }
             sleep(RETRY_PAUSE.min(until.saturating_duration_since(Instant::now()))).await;
         }
+        Err(ControllerError::NoController { unreachable })
     }
 
     /// Asks the active controller to add or remove a voter.
@@ -181,7 +182,7 @@ impl ControllerClient {
     ) -> Result<ChangeVotersReply, ControllerError> {
         let until = Instant::now() + deadline;
         let mut unreachable = BTreeSet::new();
-        loop {
+        while Instant::now() < until {
             for address in self.candidates() {
                 let left = until.saturating_duration_since(Instant::now());
                 if left.is_zero() {
@@ -204,6 +205,7 @@ impl ControllerClient {
             }
             sleep(RETRY_PAUSE.min(until.saturating_duration_since(Instant::now()))).await;
         }
+        Err(ControllerError::NoController { unreachable })
     }
 
     /// The state of the metadata quorum, from the active controller.
