@@ -152,13 +152,13 @@ const JMX: &[Row] = &[
     Row(
         "kafka_server_replicamanager_isrshrinks",
         Meter,
-        "ISR shrinks proposed here",
+        "ISR shrinks proposed here and committed",
         Broker(|_, broker| Some(broker.metrics.isr_shrinks.get() as f64)),
     ),
     Row(
         "kafka_server_replicamanager_isrexpands",
         Meter,
-        "ISR expansions proposed here",
+        "ISR expansions proposed here and committed",
         Broker(|_, broker| Some(broker.metrics.isr_expands.get() as f64)),
     ),
     Row(

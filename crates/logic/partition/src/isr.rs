@@ -27,6 +27,15 @@ pub enum Isr {
     },
 }
 
+/// The direction of an ISR change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum IsrChange {
+    /// Members have left.
+    Shrink,
+    /// A replica has joined.
+    Expansion,
+}
+
 impl Isr {
     /// The members of the last committed ISR.
     #[must_use]
@@ -41,6 +50,20 @@ impl Isr {
     #[must_use]
     pub fn is_pending(&self) -> bool {
         matches!(self, Self::Pending { .. })
+    }
+
+    /// The pending change, if the newly committed ISR `next` includes it. The whole lists aren't compared, because the
+    /// controller may complete a reassignment in the same record.
+    #[must_use]
+    pub fn accepted_change(&self, next: &[BrokerId]) -> Option<IsrChange> {
+        let Self::Pending { committed, proposed } = self else {
+            return None;
+        };
+        if let Some(joining) = proposed.iter().find(|id| !committed.contains(id)) {
+            return next.contains(joining).then_some(IsrChange::Expansion);
+        }
+        let only_proposed = next.iter().all(|id| proposed.contains(id));
+        only_proposed.then_some(IsrChange::Shrink)
     }
 
     /// Whether the high watermark waits for `broker` (ISR-1).

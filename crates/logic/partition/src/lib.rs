@@ -34,7 +34,7 @@ pub use admission::{Acks, Admission, AdmissionRefusal, ProduceAttempt, admit, ad
 pub use epoch_check::EpochMismatch;
 pub use follow::{EpochLookup, FollowAnswer, FollowRefusal, FollowRequest, truncation_target};
 pub use follower::{FollowerState, PushRefusal};
-pub use isr::Isr;
+pub use isr::{Isr, IsrChange};
 pub use last_stable_offset::{UnreplicatedTransactions, is_snapshot_usable};
 pub use leader::{FollowerAck, IsrProposal, LeaderEffects, LeaderState, LeadershipStart, ReplicaProgress};
 pub use nearest_replica::Redirects;

@@ -41,9 +41,9 @@ pub struct BrokerMetrics {
     pub fetched_bytes: Counter,
     /// Bytes of record batches replicated from leaders.
     pub replicated_bytes: Counter,
-    /// ISR shrinks that this broker proposed.
+    /// ISR shrinks that this broker proposed and the controller committed.
     pub isr_shrinks: Counter,
-    /// ISR expansions that this broker proposed.
+    /// ISR expansions that this broker proposed and the controller committed.
     pub isr_expands: Counter,
     /// Operations that the authorizer denied. Checks that only filter a list aren't counted.
     pub authorization_refusals: Counter,
@@ -287,12 +287,12 @@ impl BrokerMetrics {
         );
         counter(
             "klamm_server_isr_shrinks",
-            "ISR shrinks proposed here",
+            "ISR shrinks proposed here and committed",
             &self.isr_shrinks,
         );
         counter(
             "klamm_server_isr_expands",
-            "ISR expansions proposed here",
+            "ISR expansions proposed here and committed",
             &self.isr_expands,
         );
         counter(

@@ -25,6 +25,8 @@ mod read;
 mod relocation;
 mod role;
 #[cfg(test)]
+mod role_tests;
+#[cfg(test)]
 mod slow_disk_tests;
 mod transactions;
 #[cfg(test)]

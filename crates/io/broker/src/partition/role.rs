@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use partition::{FollowerState, LeaderState, LeadershipStart};
+use partition::{FollowerState, IsrChange, LeaderState, LeadershipStart};
 use types::{BrokerId, LeaderEpoch, Offset};
 
 use metadata::PartitionRegistration;
@@ -52,6 +52,7 @@ impl Partition {
             }
             state.partition_epoch = registration.partition_epoch;
             let (wakes, change) = if registration.leader == Some(local) {
+                self.count_isr_change(&state.role, &registration.isr);
                 self.lead(&mut state, registration, now)
             } else {
                 state.follow(registration)
@@ -78,6 +79,18 @@ impl Partition {
             Role::Leader(leader) => Some(leader.isr().committed().to_vec()),
             Role::Follower(_) => None,
         }
+    }
+
+    /// Counts the leader's pending proposal if the newly committed `isr` includes it. As in Kafka, changes that the
+    /// controller makes on its own aren't counted.
+    fn count_isr_change(&self, role: &Role, isr: &[BrokerId]) {
+        let Role::Leader(leader) = role else { return };
+        let counter = match leader.isr().accepted_change(isr) {
+            Some(IsrChange::Shrink) => &self.host.metrics.isr_shrinks,
+            Some(IsrChange::Expansion) => &self.host.metrics.isr_expands,
+            None => return,
+        };
+        counter.inc();
     }
 
     fn lead(

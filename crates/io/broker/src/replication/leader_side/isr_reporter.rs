@@ -71,22 +71,10 @@ pub(crate) async fn report_isr_changes(
 }
 
 async fn send(replicas: &ReplicaManager, controller: &ControllerClient, due: BTreeSet<TopicIdPartition>) {
-    let metrics = &replicas.host().metrics;
     let partitions: Vec<AlterPartitionItem> = due
         .into_iter()
         .filter_map(|id| {
             let proposal = replicas.partition(id)?.pending_proposal()?;
-            let before = replicas
-                .host()
-                .image
-                .load()
-                .partition(id)
-                .map_or(0, |committed| committed.isr.len());
-            if proposal.new_isr.len() < before {
-                metrics.isr_shrinks.inc();
-            } else {
-                metrics.isr_expands.inc();
-            }
             Some(AlterPartitionItem {
                 partition: Some(PartitionId {
                     topic_id: metadata::record::uuid_bytes(id.topic_id.0),
