@@ -79,6 +79,13 @@ pub enum PushError {
     Log(#[from] LogError),
 }
 
+impl PushError {
+    /// Whether this replica's own log has a damaged batch.
+    pub(crate) fn is_damaged_log(&self) -> bool {
+        matches!(self, Self::Log(LogError::Corrupt { .. }))
+    }
+}
+
 impl From<NotWritten> for PushError {
     fn from(error: NotWritten) -> Self {
         match error {

@@ -10,6 +10,8 @@
 //! - TRUNC-2: file length, epochs and names are synced before the call returns, because offsets below the old recovery
 //!   point may be written again. For the same reason the owner has to checkpoint a lowered recovery point before the
 //!   next append.
+//! - TRUNC-3: a damaged batch header below the offset fails the truncation before any change. Ending the log at the
+//!   damage would remove acknowledged records from a replica that may still be elected as the leader.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -41,12 +43,20 @@ pub struct TruncateOutcome {
     pub deletion: Option<DeletionTask>,
 }
 
+/// The end of the last batch that a truncation keeps.
+#[derive(Debug, Clone, Copy)]
+struct KeptEnd {
+    /// The new length of the segment's file.
+    position: u64,
+    log_end_offset: Offset,
+}
+
 impl Log {
     /// Removes the records at `offset` and above. Removes no records if `offset` is at or above the log end.
     ///
     /// # Errors
-    /// `Storage` if a file can't be changed or synced. `Poisoned` if an earlier write or sync failed. `Corrupt` if a
-    /// batch before the new log end is damaged.
+    /// `Storage` if a file can't be changed or synced. `Poisoned` if an earlier write or sync failed. `Corrupt` if the
+    /// segment of `offset` has a damaged batch header below it. The log is then unchanged and stays usable (TRUNC-3).
     pub fn truncate_to(&mut self, offset: Offset, now: TimestampMs) -> Result<TruncateOutcome, LogError> {
         self.check_not_poisoned()?;
         if offset >= self.log_end_offset {
@@ -61,11 +71,43 @@ impl Log {
         if offset < self.segments.first_base_offset() {
             return self.truncate_fully_and_start_at(offset, now);
         }
-        let cut = self.cut(offset, now);
+        let kept = self.find_kept_end(offset)?;
+        let cut = self.cut(offset, kept, now);
         self.poisoning(cut)
     }
 
-    fn cut(&mut self, offset: Offset, now: TimestampMs) -> Result<TruncateOutcome, LogError> {
+    /// Finds the end of the last batch below `offset`, in the segment of `offset`.
+    fn find_kept_end(&self, offset: Offset) -> Result<KeptEnd, LogError> {
+        let active = self.segments.active();
+        let (base_offset, size_bytes) = match self.segments.closed_with(offset) {
+            Some((closed, _)) => (closed.base_offset, closed.size_bytes),
+            None => (active.base_offset, active.size_bytes),
+        };
+        let (file, path) = (self.files.open_log(base_offset)?, self.files.path(base_offset, LOG));
+        let mut scan = SegmentScan::new(file, path, 0, size_bytes, base_offset).sequential();
+        // The log ends with the last kept batch, even if `offset` is in a gap after that batch. A restart would find
+        // the same log end.
+        let mut kept = KeptEnd {
+            position: 0,
+            log_end_offset: base_offset,
+        };
+        while kept.log_end_offset < offset {
+            let Some(located) = scan.next_header()? else { break };
+            if located.header.last_offset() >= offset {
+                // `offset` is in this batch or in a gap before it, unless damage has raised the batch's offsets. In
+                // that case the next header is out of order.
+                scan.next_header()?;
+                break;
+            }
+            kept = KeptEnd {
+                position: scan.position(),
+                log_end_offset: located.header.next_offset(),
+            };
+        }
+        Ok(kept)
+    }
+
+    fn cut(&mut self, offset: Offset, kept: KeptEnd, now: TimestampMs) -> Result<TruncateOutcome, LogError> {
         let flushes = Arc::clone(self.durability.flushes());
         let mut progress = flushes.exclusive();
         self.durability.begin_truncation(&mut progress);
@@ -89,7 +131,8 @@ impl Log {
             // truncated one.
             self.files.sync_names()?;
         }
-        let log_end_offset = self.cut_segment(base_offset, offset)?;
+        self.cut_segment(base_offset, kept.position)?;
+        let log_end_offset = kept.log_end_offset;
         self.rebuild_active(base_offset, log_end_offset, created)?;
         self.segments.active_mut().last_append = last_append;
 
@@ -111,33 +154,16 @@ impl Log {
         })
     }
 
-    /// Truncates the segment's file before the first batch that ends at `offset` or above. Returns the new log end.
-    fn cut_segment(&mut self, base_offset: Offset, offset: Offset) -> Result<Offset, LogError> {
+    /// Truncates the segment's file at `position`, and syncs it.
+    fn cut_segment(&self, base_offset: Offset, position: u64) -> Result<(), LogError> {
         let path = self.files.path(base_offset, LOG);
         let file = self
             .files
             .fs()
             .open(&path, OpenMode::READ_WRITE)
             .during("open", &path)?;
-        let length = file.len().during("stat", &path)?;
-        let mut scan = SegmentScan::new(Arc::clone(&file), path.clone(), 0, length, base_offset).sequential();
-        // The log ends with the last kept batch, even if `offset` is in a gap after that batch. A restart would find
-        // the same log end.
-        let (mut position, mut log_end_offset) = (0, base_offset);
-        loop {
-            match scan.next_header() {
-                Ok(Some(located)) if located.header.last_offset() < offset => {
-                    position = scan.position();
-                    log_end_offset = located.header.next_offset();
-                }
-                // `Corrupt` means that a failed write left bytes after the last batch. They are truncated, too.
-                Ok(_) | Err(LogError::Corrupt { .. }) => break,
-                Err(error) => return Err(error),
-            }
-        }
         file.set_len(position).during("truncate", &path)?;
-        file.sync_data().during("sync", &path)?;
-        Ok(log_end_offset)
+        file.sync_data().during("sync", &path)
     }
 
     fn rebuild_active(

@@ -384,7 +384,10 @@ impl LaneTask {
             }
             Err(error) => {
                 tracing::warn!(%id, %error, "could not truncate the log to the offset where it diverges from the leader's");
-                self.retry(id);
+                // Each attempt would scan the damaged segment again. The replica waits for a new leader or stream.
+                if !error.is_damaged_log() {
+                    self.retry(id);
+                }
                 true
             }
         }

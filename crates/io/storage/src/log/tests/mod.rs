@@ -6,6 +6,7 @@ mod cleaning_fixture;
 mod cleaning_passes;
 mod cleaning_races;
 mod crash;
+mod damage;
 mod fixture;
 mod flushes;
 mod full;
