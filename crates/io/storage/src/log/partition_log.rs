@@ -207,7 +207,7 @@ impl Log {
     }
 
     /// Makes the next append keep the batches from `offset` on in memory, if they fit, because a follower still needs
-    /// them.
+    /// them. That append must have a single batch, as every append of a leader has.
     pub fn unsent_from(&mut self, offset: Option<Offset>) {
         self.tail.unsent_from(offset);
     }

@@ -56,8 +56,8 @@ impl TailCache {
         }
     }
 
-    /// Sets the lowest offset that isn't sent to every follower yet (TAIL-3). It applies to the next append only, so
-    /// the leader calls this before each append.
+    /// Sets the lowest offset that isn't sent to every follower yet (TAIL-3). It applies to the next batch only. The
+    /// leader appends one batch at a time, and calls this before each append.
     pub(crate) fn unsent_from(&mut self, offset: Option<Offset>) {
         self.unsent_from = offset;
     }
