@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
+use anyhow::Context as _;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 const SIGHUP: u8 = 1;
@@ -18,22 +19,28 @@ pub struct StopSignal {
 }
 
 impl StopSignal {
-    /// Starts to handle the signals.
+    /// Starts to handle the signals. Their handlers are registered when this returns.
+    ///
+    /// # Errors
+    /// When the process can't register for a signal, or can't start a thread.
     pub fn listen() -> anyhow::Result<Self> {
+        Self::register().context("can't listen for signals")
+    }
+
+    fn register() -> std::io::Result<Self> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let (mut terminate, mut interrupt, mut hangup) = {
+            let _entered = runtime.enter();
+            (
+                signal(SignalKind::terminate())?,
+                signal(SignalKind::interrupt())?,
+                Hangup::listen()?,
+            )
+        };
         let requested = Arc::new(AtomicU8::new(0));
         let flag = Arc::clone(&requested);
         std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
-            let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else {
-                return;
-            };
             runtime.block_on(async {
-                let (Ok(mut terminate), Ok(mut interrupt), Ok(mut hangup)) = (
-                    signal(SignalKind::terminate()),
-                    signal(SignalKind::interrupt()),
-                    Hangup::listen(),
-                ) else {
-                    return;
-                };
                 let number = tokio::select! {
                     _ = terminate.recv() => SIGTERM,
                     _ = interrupt.recv() => SIGINT,
