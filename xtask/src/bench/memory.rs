@@ -4,14 +4,15 @@
 //! 2.4 s/GB here, and three times as much with three replicas. That is more than all other costs of a record, and it
 //! depends on which file was deleted last.
 //!
-//! So the benchmark uses some memory just before each measurement, then frees all but one page in each MiB. The remaining pages keep the
+//! So the benchmark uses some memory just before each measurement, then frees all but one page in every 2 MiB. The remaining pages keep the
 //! free blocks too small for the host. The kernel hands out small free blocks before it splits large ones.
 
 use std::fs::{self, File};
 
 use anyhow::Context as _;
 
-const PIECE: u64 = 1 << 20;
+/// With a smaller piece, too few free blocks are large enough for the page cache, which uses blocks of up to 1 MiB.
+const PIECE: u64 = 2 << 20;
 /// Enough for a gigabyte of records with three replicas, and for the client.
 const BYTES_MAX: u64 = 4 << 30;
 
