@@ -39,7 +39,7 @@ impl ImageCheck {
         let mut digest = 0;
         let records: Box<dyn Iterator<Item = _> + Send> = Box::new(image.to_records());
         for (count, record) in (1..).zip(records) {
-            digest = crc32c::crc32c_append(digest, &record.encode_length_delimited_to_vec());
+            digest = types::crc32c_append(digest, &record.encode_length_delimited_to_vec());
             if count % RECORDS_A_TURN == 0 {
                 tokio::task::yield_now().await;
             }

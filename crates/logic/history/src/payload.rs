@@ -93,9 +93,11 @@ fn checksum(key: Option<&[u8]>, value: &[u8]) -> u32 {
     let head = value.get(..HEAD_BYTES).unwrap_or(value);
     let padding = value.get(VALUE_BYTES_MIN..).unwrap_or_default();
     // A null key and an empty one must have different checksums.
-    let sum = crc32c::crc32c(&[u8::from(key.is_some())]);
-    let sum = crc32c::crc32c_append(sum, key.unwrap_or_default());
-    crc32c::crc32c_append(crc32c::crc32c_append(sum, head), padding)
+    let mut digest = crc_fast::Digest::new(crc_fast::CrcAlgorithm::Crc32Iscsi);
+    for part in [&[u8::from(key.is_some())], key.unwrap_or_default(), head, padding] {
+        digest.update(part);
+    }
+    digest.finalize() as u32
 }
 
 #[cfg(test)]

@@ -41,7 +41,7 @@ impl Batch {
     /// [`BatchError::CrcMismatch`] if the stored CRC differs from the computed one.
     pub fn check_crc(&self) -> Result<(), BatchError> {
         let covered = self.bytes.get(ATTRIBUTES_AT..).unwrap_or_default();
-        let computed = crc32c::crc32c(covered);
+        let computed = types::crc32c(covered);
         if computed == self.header.crc {
             Ok(())
         } else {

@@ -318,7 +318,7 @@ impl BatchBuilder {
         let mut batch = Vec::with_capacity(BATCH_HEADER_BYTES + payload.len());
         batch.extend(header.encode());
         batch.extend(payload);
-        header.crc = crc32c::crc32c(&batch[ATTRIBUTES_AT..]);
+        header.crc = types::crc32c(&batch[ATTRIBUTES_AT..]);
         batch[..BATCH_HEADER_BYTES].copy_from_slice(&header.encode());
         Ok(batch.into())
     }

@@ -72,10 +72,10 @@ impl Subscription {
 
 /// Computes the subscription id as a checksum of metrics, interval and client, so that any change gives a new id.
 fn id(metrics: &[String], interval_ms: i32, instance_id: ClientInstanceId) -> i32 {
-    let mut checksum = crc32c::crc32c(&interval_ms.to_be_bytes());
+    let mut checksum = types::crc32c(&interval_ms.to_be_bytes());
     for metric in metrics {
-        checksum = crc32c::crc32c_append(checksum, metric.as_bytes());
-        checksum = crc32c::crc32c_append(checksum, b"\n");
+        checksum = types::crc32c_append(checksum, metric.as_bytes());
+        checksum = types::crc32c_append(checksum, b"\n");
     }
-    crc32c::crc32c_append(checksum, instance_id.0.as_bytes()).cast_signed()
+    types::crc32c_append(checksum, instance_id.0.as_bytes()).cast_signed()
 }

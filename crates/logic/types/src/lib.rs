@@ -1,8 +1,9 @@
-//! Ids, offsets, epochs and error codes that every crate uses.
+//! Ids, offsets, epochs, error codes and the checksum that every crate uses.
 //!
 //! Each kind of number has a type of its own, so the compiler refuses an offset in place of an epoch. The inner values
 //! are public because the types check nothing.
 
+mod checksum;
 mod clock;
 mod error_code;
 mod ids;
@@ -10,6 +11,7 @@ mod offsets;
 mod topic;
 mod transaction;
 
+pub use checksum::{crc32c, crc32c_append};
 pub use clock::Clock;
 pub use error_code::ErrorCode;
 pub use ids::{

@@ -112,7 +112,7 @@ impl SegmentScan {
         };
         let bytes = self.bytes_at(located.position, located.header.size_bytes())?;
         let whole = bytes.len() == located.header.size_bytes();
-        let computed = crc32c::crc32c(bytes.get(CRC_COVERS_FROM..).unwrap_or_default());
+        let computed = types::crc32c(bytes.get(CRC_COVERS_FROM..).unwrap_or_default());
         if !whole || computed != located.header.crc {
             self.position = located.position;
             self.expected = expected;

@@ -72,7 +72,7 @@ pub fn encode_snapshot(states: &ProducerStates) -> Vec<u8> {
         count = count.saturating_add(rows);
     }
     out[COUNT_AT..ENTRIES_AT].copy_from_slice(&count.to_be_bytes());
-    let crc = crc32c::crc32c(&out[COUNT_AT..]);
+    let crc = types::crc32c(&out[COUNT_AT..]);
     out[CRC_AT..COUNT_AT].copy_from_slice(&crc.to_be_bytes());
     out
 }
@@ -104,7 +104,7 @@ pub fn decode_snapshot(bytes: &[u8]) -> Result<Vec<ProducerEntry>, SnapshotError
         return Err(SnapshotError::Version(version));
     }
     let stored = u32::from_be_bytes(field(bytes, CRC_AT).ok_or_else(length)?);
-    let computed = crc32c::crc32c(bytes.get(COUNT_AT..).ok_or_else(length)?);
+    let computed = types::crc32c(bytes.get(COUNT_AT..).ok_or_else(length)?);
     if stored != computed {
         return Err(SnapshotError::Crc { stored, computed });
     }

@@ -266,12 +266,12 @@ const KAFKA_ENTRY: [u8; 50] = [
 #[test]
 fn a_snapshot_has_kafkas_bytes() {
     let mut expected = vec![0, 1];
-    expected.extend(crc32c::crc32c(&KAFKA_ENTRY).to_be_bytes());
+    expected.extend(types::crc32c(&KAFKA_ENTRY).to_be_bytes());
     expected.extend(KAFKA_ENTRY);
     let states = with(&[transactional(batch(PID, 2, 5, 5, 105))]);
     assert_eq!(encode_snapshot(&states), expected);
     let mut empty = vec![0, 1];
-    empty.extend(crc32c::crc32c(&[0; 4]).to_be_bytes());
+    empty.extend(types::crc32c(&[0; 4]).to_be_bytes());
     empty.extend([0; 4]);
     assert_eq!(encode_snapshot(&ProducerStates::new()), empty);
 }
@@ -330,7 +330,7 @@ fn a_damaged_snapshot_is_refused() {
     assert_eq!(decode_snapshot(&bytes), Err(SnapshotError::Version(2)));
     let huge = [0x7f, 0xff, 0xff, 0xff];
     let mut lying = vec![0, 1];
-    lying.extend(crc32c::crc32c(&huge).to_be_bytes());
+    lying.extend(types::crc32c(&huge).to_be_bytes());
     lying.extend(huge);
     assert_eq!(decode_snapshot(&lying), Err(SnapshotError::Length(10)));
 }
@@ -460,7 +460,7 @@ proptest! {
     fn no_bytes_make_the_snapshot_decoder_panic(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
         let _ = decode_snapshot(&bytes);
         let mut sealed = vec![0, 1];
-        sealed.extend(crc32c::crc32c(&bytes).to_be_bytes());
+        sealed.extend(types::crc32c(&bytes).to_be_bytes());
         sealed.extend(&bytes);
         if let Ok(entries) = decode_snapshot(&sealed) {
             ProducerStates::new().load(entries, NOW);

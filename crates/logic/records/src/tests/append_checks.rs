@@ -71,7 +71,7 @@ fn timestamps_out_of_range_are_refused_unless_the_topic_has_log_append_time() {
 fn with_header_maximum(batch: &Batch, max_timestamp: i64) -> Batch {
     let mut bytes = batch.bytes.to_vec();
     bytes[35..43].copy_from_slice(&max_timestamp.to_be_bytes());
-    let crc = crc32c::crc32c(&bytes[21..]);
+    let crc = types::crc32c(&bytes[21..]);
     bytes[17..21].copy_from_slice(&crc.to_be_bytes());
     parse(&bytes.into())
 }

@@ -34,7 +34,7 @@ const GOLDEN: [u8; 73] = [
 
 fn golden() -> Bytes {
     let mut bytes = GOLDEN.to_vec();
-    let crc = crc32c::crc32c(&bytes[21..]);
+    let crc = types::crc32c(&bytes[21..]);
     bytes[17..21].copy_from_slice(&crc.to_be_bytes());
     bytes.into()
 }
@@ -75,7 +75,7 @@ fn a_batch_written_by_hand_is_read_and_written_alike() {
 /// The check value of CRC-32C (Castagnoli), as in the tests of kafka-clients.
 #[test]
 fn the_checksum_is_castagnolis() {
-    assert_eq!(crc32c::crc32c(b"123456789"), 0xe306_9283);
+    assert_eq!(types::crc32c(b"123456789"), 0xe306_9283);
 }
 
 /// `testdata` has batches that kafka-clients 4.3.1 wrote with `MemoryRecords.builder`. Each has three transactional

@@ -81,7 +81,7 @@ fn write(path: &Path, meta: &SnapshotMeta, image: &MetadataImage) -> io::Result<
     let mut chunk = Vec::with_capacity(CHUNK_BYTES);
     let mut number = 0_u64;
     let mut put = |chunk: &mut Vec<u8>| -> io::Result<()> {
-        crc = crc32c::crc32c_append(crc, chunk);
+        crc = types::crc32c_append(crc, chunk);
         database.insert(number.to_be_bytes(), std::mem::take(chunk))?;
         number += 1;
         Ok(())
@@ -94,7 +94,7 @@ fn write(path: &Path, meta: &SnapshotMeta, image: &MetadataImage) -> io::Result<
     }
     put(&mut chunk)?;
     let encoded = snapshot_meta_to(meta, image.offset()).encode_to_vec();
-    let crc = crc32c::crc32c_append(crc, &encoded);
+    let crc = types::crc32c_append(crc, &encoded);
     database.insert(META, encoded)?;
     database.flush()?;
     // The mark that declares the cache valid must not become durable before the image.
@@ -115,14 +115,14 @@ fn read(path: &Path) -> io::Result<Option<(SnapshotMeta, MetadataImage)>> {
     for chunk in database.range(0_u64.to_be_bytes()..=u64::MAX.to_be_bytes()) {
         let (key, value) = chunk?;
         if key.len() == 8 {
-            crc = crc32c::crc32c_append(crc, &value);
+            crc = types::crc32c_append(crc, &value);
             bytes.extend_from_slice(&value);
         }
     }
     let encoded = database
         .get(META)?
         .ok_or_else(|| io::Error::other("the image cache has no snapshot header"))?;
-    let crc = crc32c::crc32c_append(crc, &encoded);
+    let crc = types::crc32c_append(crc, &encoded);
     if mark.as_ref() != crc.to_be_bytes() {
         return Err(io::Error::other("image cache: checksum mismatch"));
     }

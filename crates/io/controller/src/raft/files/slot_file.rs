@@ -109,7 +109,7 @@ impl SlotFile {
         let mut checked = self.sequence.to_le_bytes().to_vec();
         checked.extend_from_slice(value);
         let mut bytes = u32::try_from(value.len()).unwrap_or(u32::MAX).to_le_bytes().to_vec();
-        bytes.extend_from_slice(&crc32c::crc32c(&checked).to_le_bytes());
+        bytes.extend_from_slice(&types::crc32c(&checked).to_le_bytes());
         bytes.extend_from_slice(&checked);
         Ok(bytes)
     }
@@ -136,7 +136,7 @@ fn decode(bytes: &Bytes) -> Option<(u64, Bytes)> {
     let sequence = header.get_u64_le();
     let end = HEADER_BYTES.checked_add(length)?;
     let checked = bytes.get(8..end)?;
-    (crc32c::crc32c(checked) == crc).then(|| (sequence, bytes.slice(HEADER_BYTES..end)))
+    (types::crc32c(checked) == crc).then(|| (sequence, bytes.slice(HEADER_BYTES..end)))
 }
 
 #[cfg(test)]

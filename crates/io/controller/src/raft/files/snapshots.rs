@@ -246,7 +246,7 @@ pub(crate) fn check(path: &Path, file: Arc<dyn File>) -> io::Result<SnapshotFile
         path: path.to_owned(),
         file,
         length,
-        crc32c: crc32c::crc32c(&bytes),
+        crc32c: types::crc32c(&bytes),
         meta,
     })
 }
@@ -258,7 +258,7 @@ fn split(path: &Path, bytes: &Bytes) -> io::Result<(proto::SnapshotMeta, Bytes)>
         .checked_sub(CRC_BYTES)
         .ok_or_else(|| damaged(path, "too short"))?;
     let (body, mut crc) = (bytes.slice(..end), bytes.slice(end..));
-    if crc.get_u32_le() != crc32c::crc32c(&body) {
+    if crc.get_u32_le() != types::crc32c(&body) {
         return Err(damaged(path, "checksum mismatch"));
     }
     let mut header = body.get(..HEADER_BYTES).ok_or_else(|| damaged(path, "too short"))?;
@@ -303,7 +303,7 @@ impl PieceWriter {
     }
 
     fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.crc = crc32c::crc32c_append(self.crc, bytes);
+        self.crc = types::crc32c_append(self.crc, bytes);
         self.piece.extend_from_slice(bytes);
         if self.piece.len() >= PIECE_BYTES {
             self.flush()

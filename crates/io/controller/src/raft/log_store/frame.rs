@@ -28,7 +28,7 @@ pub(super) fn segment_header() -> [u8; 16] {
     let mut header = [0; 16];
     header[..8].copy_from_slice(MAGIC);
     header[8..12].copy_from_slice(&VERSION.to_le_bytes());
-    let crc = crc32c::crc32c(&header[..12]);
+    let crc = types::crc32c(&header[..12]);
     header[12..].copy_from_slice(&crc.to_le_bytes());
     header
 }
@@ -40,7 +40,7 @@ pub(super) fn check_segment_header(bytes: &[u8]) -> Result<(), String> {
     if magic != MAGIC {
         return Err("not a segment of a metadata log".to_owned());
     }
-    let expected = crc32c::crc32c(header.get(..12).unwrap_or_default());
+    let expected = types::crc32c(header.get(..12).unwrap_or_default());
     header.advance(8);
     let version = header.get_u32_le();
     if header.get_u32_le() != expected {
@@ -62,7 +62,7 @@ pub(super) fn encode_frame(entry: &Entry, durable: u64) -> Bytes {
     frame.extend_from_slice(&entry.log_id.index.to_le_bytes());
     frame.extend_from_slice(&durable.to_le_bytes());
     frame.extend_from_slice(&message.encode_to_vec());
-    let crc = crc32c::crc32c(frame.get(8..).unwrap_or_default());
+    let crc = types::crc32c(frame.get(8..).unwrap_or_default());
     if let Some(slot) = frame.get_mut(4..8) {
         slot.copy_from_slice(&crc.to_le_bytes());
     }
@@ -88,7 +88,7 @@ pub(super) fn read_frame(bytes: &Bytes) -> Result<Frame, &'static str> {
     let durable = header.get_u64_le();
     let end = FRAME_HEADER_BYTES.checked_add(length).ok_or("impossible length")?;
     let checked = bytes.get(8..end).ok_or("ends within an entry")?;
-    if crc32c::crc32c(checked) != crc {
+    if types::crc32c(checked) != crc {
         return Err("checksum mismatch");
     }
     Ok(Frame {
