@@ -1,17 +1,19 @@
 //! The receiving direction of a TLS connection.
 
 use std::io;
+use std::ops::Range;
 use std::pin::pin;
 use std::task::{Context, Poll, ready};
 
+use bytes::BufMut as _;
 use rustls::{AlertDescription, ContentType, HandshakeType};
 use socket2::SockRef;
 use tokio::io::{AsyncReadExt as _, ReadBuf};
 use tokio::net::TcpStream;
 
 use super::KeySchedule;
-use super::buffer::Buffer;
-use super::record::{Cipher, whole_record};
+use super::buffer::{Buffer, CAPACITY};
+use super::record::{Cipher, MAX_RECORD, whole_record};
 use crate::HandshakeError;
 
 /// The limit for TLS records without application data. A peer could otherwise keep a thread busy with such records,
@@ -19,6 +21,8 @@ use crate::HandshakeError;
 const MAX_RECORDS_WITHOUT_DATA: usize = 64;
 /// The largest handshake message, as in rustls. After the handshake, only session tickets are large.
 const MAX_MESSAGE_BYTES: usize = 64 << 10;
+/// A caller's buffer with this much room receives the encrypted bytes itself. The first TLS record always fits.
+const IN_PLACE_MIN_BYTES: usize = 2 * MAX_RECORD;
 
 /// Why the connection delivers no more data. No TLS record is read after that.
 enum End {
@@ -65,6 +69,11 @@ impl Reader {
         keys: &mut KeySchedule,
         out: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        while out.remaining() >= IN_PLACE_MIN_BYTES && !self.decrypt_buffered(keys) && self.end.is_none() {
+            if ready!(self.poll_read_in_place(cx, tcp, keys, out))? > 0 {
+                return Poll::Ready(Ok(()));
+            }
+        }
         let result = self.poll_plaintext(cx, tcp, keys);
         while out.remaining() > 0 && self.decrypt_buffered(keys) {
             let count = self.plaintext.min(out.remaining());
@@ -138,20 +147,71 @@ impl Reader {
         Poll::Ready(Ok(()))
     }
 
+    /// Reads into `out` and decrypts there, which is cheaper than a copy from the reader's buffer. That buffer must hold
+    /// less than one TLS record. Returns the number of decrypted bytes, which may be 0.
+    fn poll_read_in_place(
+        &mut self,
+        cx: &mut Context<'_>,
+        tcp: &mut TcpStream,
+        keys: &mut KeySchedule,
+        out: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<usize>> {
+        self.buffer.shrink();
+        ready!(tcp.poll_read_ready(cx))?;
+        let start = out.filled().len();
+        out.put_slice(self.buffer.bytes());
+        let read = pin!(tcp.read_buf(&mut out.limit(CAPACITY))).poll(cx);
+        let mut decrypted = 0;
+        match read {
+            Poll::Ready(Ok(0)) => self.end = Some(End::Closed),
+            Poll::Ready(Ok(_)) => decrypted = self.decrypt_in_place(&mut out.filled_mut()[start..], keys),
+            Poll::Ready(Err(_)) | Poll::Pending => {}
+        }
+        out.set_filled(start + decrypted);
+        read.map_ok(|_| decrypted)
+    }
+
+    /// Moves the data of all complete TLS records to the start of `received`, and returns its length. The reader's
+    /// buffer keeps the incomplete record at the end.
+    fn decrypt_in_place(&mut self, received: &mut [u8], keys: &mut KeySchedule) -> usize {
+        let (mut opened, mut decrypted) = (0, 0);
+        while let Some((length, data)) = self.open_first(&mut received[opened..], keys) {
+            received.copy_within(opened + data.start..opened + data.end, decrypted);
+            opened += length;
+            decrypted += data.len();
+        }
+        self.buffer = Buffer::new(&received[opened..]);
+        decrypted
+    }
+
     /// Decrypts buffered TLS records until one has application data. Returns whether there is such data.
     fn decrypt_buffered(&mut self, keys: &mut KeySchedule) -> bool {
-        while self.plaintext == 0 && self.end.is_none() {
-            self.end = match whole_record(self.buffer.bytes()) {
-                Ok(None) => break,
-                Ok(Some(length)) => self.open_record(length, keys).err(),
-                Err(_) => Some(End::Violation("a malformed TLS record")),
-            };
+        let mut buffer = std::mem::take(&mut self.buffer);
+        while self.plaintext == 0
+            && let Some((length, data)) = self.open_first(buffer.bytes(), keys)
+        {
+            (self.plaintext, self.trailer) = (data.len(), length - data.end);
+            buffer.consume(if data.is_empty() { length } else { data.start });
         }
+        self.buffer = buffer;
         self.plaintext > 0
     }
 
-    fn open_record(&mut self, length: usize, keys: &mut KeySchedule) -> Result<(), End> {
-        let record = &mut self.buffer.bytes()[..length];
+    /// Decrypts the first TLS record of `bytes`. Returns its length and the position of its application data, which may
+    /// be empty. Returns `None` if the record is incomplete, or the connection has ended.
+    fn open_first(&mut self, bytes: &mut [u8], keys: &mut KeySchedule) -> Option<(usize, Range<usize>)> {
+        if self.end.is_some() {
+            return None;
+        }
+        let opened = match whole_record(bytes) {
+            Ok(None) => return None,
+            Ok(Some(length)) => self.open_record(&mut bytes[..length], keys).map(|data| (length, data)),
+            Err(_) => Err(End::Violation("a malformed TLS record")),
+        };
+        opened.map_err(|end| self.end = Some(end)).ok()
+    }
+
+    fn open_record(&mut self, record: &mut [u8], keys: &mut KeySchedule) -> Result<Range<usize>, End> {
         let (kind, content) = self
             .cipher
             .open(record)
@@ -167,10 +227,8 @@ impl Reader {
             _ if !self.message.is_empty() => return Err(End::Violation("an incomplete TLS message")),
             (ContentType::ApplicationData, []) => {}
             (ContentType::ApplicationData, _) => {
-                (self.plaintext, self.trailer) = (content.len(), length - content.end);
                 self.records_without_data = 0;
-                self.buffer.consume(content.start);
-                return Ok(());
+                return Ok(content);
             }
             (ContentType::Alert, &[_level, alert]) => match alert.into() {
                 AlertDescription::CloseNotify => return Err(End::Closed),
@@ -180,12 +238,11 @@ impl Reader {
             },
             _ => return Err(End::Violation("an unexpected TLS record")),
         }
-        self.buffer.consume(length);
         self.records_without_data += 1;
         if self.records_without_data > MAX_RECORDS_WITHOUT_DATA {
             return Err(End::Violation("too many TLS records without data"));
         }
-        Ok(())
+        Ok(0..0)
     }
 
     /// Resets the count of received TLS records without data, after this side has written. A peer that only receives

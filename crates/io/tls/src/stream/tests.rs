@@ -8,7 +8,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::client::TlsStream;
 
-use super::record::{Cipher, MAX_PLAINTEXT};
+use super::record::{Cipher, MAX_PLAINTEXT, MAX_RECORD};
 use crate::tests::support::{fails, list, meet_rustls, peer, rustls_client, sockets};
 use crate::{Server, Stream};
 
@@ -36,14 +36,12 @@ async fn pair(suite: &str, fragment: Option<usize>) -> (Stream, TlsStream<TcpStr
     (accepted.stream, theirs)
 }
 
-/// Encrypts these records, lets `damage` change the bytes, sends them and closes. Returns what the stream reads.
-async fn receive(
-    suite: &str,
-    records: &[(ContentType, &[u8])],
-    damage: impl FnOnce(&mut Vec<u8>),
-) -> std::io::Result<String> {
-    let (mut ours, theirs) = pair(suite, None).await;
-    let (mut tcp, keys) = theirs.into_inner();
+/// Encrypts these records with the peer's key, and returns them with the peer's socket.
+fn seal_all<'a>(
+    theirs: TlsStream<TcpStream>,
+    records: impl Iterator<Item = (ContentType, &'a [u8])>,
+) -> (TcpStream, Vec<u8>) {
+    let (tcp, keys) = theirs.into_inner();
     let mut cipher = Cipher::new(
         keys.protocol_version().unwrap(),
         keys.dangerous_extract_secrets().unwrap().tx,
@@ -51,20 +49,47 @@ async fn receive(
     .unwrap();
     let mut bytes = Vec::new();
     for (kind, content) in records {
-        cipher.seal(*kind, content, &mut bytes).unwrap();
+        cipher.seal(kind, content, &mut bytes).unwrap();
     }
+    (tcp, bytes)
+}
+
+/// Encrypts these records, lets `damage` change the bytes, sends them and closes. Returns what the stream reads, which
+/// must be the same for a small read and for a large one.
+async fn receive(
+    suite: &str,
+    records: &[(ContentType, &[u8])],
+    damage: impl Fn(&mut Vec<u8>),
+) -> std::io::Result<String> {
+    let small = receive_with_room(8, suite, records, &damage).await;
+    let large = receive_with_room(1 << 20, suite, records, &damage).await;
+    assert_eq!(format!("{small:?}"), format!("{large:?}"));
+    large
+}
+
+async fn receive_with_room(
+    room: usize,
+    suite: &str,
+    records: &[(ContentType, &[u8])],
+    damage: impl FnOnce(&mut Vec<u8>),
+) -> std::io::Result<String> {
+    let (mut ours, theirs) = pair(suite, None).await;
+    let (mut tcp, mut bytes) = seal_all(theirs, records.iter().copied());
     damage(&mut bytes);
     tcp.write_all(&bytes).await.unwrap();
     drop(tcp);
-    let mut text = String::new();
-    let result = ours.read_to_string(&mut text).await;
+    let mut text = Vec::with_capacity(room);
+    let mut result = Ok(1);
+    while let Ok(1..) = result {
+        result = ours.read_buf(&mut text).await;
+    }
     if result.is_err() {
         assert!(
             ours.peek_byte().await.is_err() && ours.write_u8(0).await.is_err(),
             "an error is final"
         );
     }
-    result.map(|_| text)
+    result.map(|_| String::from_utf8(text).unwrap())
 }
 
 #[tokio::test]
@@ -104,6 +129,33 @@ async fn each_suite_carries_slices_of_any_size_through_a_full_socket() {
 }
 
 #[tokio::test]
+async fn reads_of_any_size_continue_a_record_that_arrives_in_pieces() {
+    let data: Vec<u8> = (0..200_000).map(|at| (at % 251) as u8).collect();
+    for (suite, piece) in [(TLS13, 3), (TLS13, 9_001), (TLS12, 50_001)] {
+        let data = &data[..data.len().min(piece * 7_000)];
+        let (mut ours, theirs) = pair(suite, None).await;
+        let (mut tcp, bytes) = seal_all(theirs, data.chunks(MAX_PLAINTEXT).map(|part| (ApplicationData, part)));
+        let send = async move {
+            for part in bytes.chunks(piece) {
+                tcp.write_all(part).await.unwrap();
+                tokio::task::yield_now().await;
+            }
+        };
+        let read = async {
+            let mut received = Vec::new();
+            for room in [70_000, 5, 2 * MAX_RECORD, 20_000].into_iter().cycle() {
+                received.reserve(room);
+                if (&mut ours).take(room as u64).read_buf(&mut received).await.unwrap() == 0 {
+                    break;
+                }
+            }
+            received
+        };
+        assert!(tokio::join!(send, read).1 == data, "{suite}, pieces of {piece}");
+    }
+}
+
+#[tokio::test]
 async fn keys_are_updated_on_request_and_at_their_limit() {
     for is_requested in [true, false] {
         let (mut ours, mut theirs) = pair(TLS13, None).await;
@@ -114,7 +166,9 @@ async fn keys_are_updated_on_request_and_at_their_limit() {
                 ours.tls.as_mut().unwrap().writer.bytes_left_for_key = 0;
             }
             theirs.write_u8(round).await.unwrap();
-            assert_eq!(ours.read_u8().await.unwrap(), round);
+            let mut received = Vec::with_capacity(1 + usize::from(round) * MAX_RECORD);
+            ours.read_buf(&mut received).await.unwrap();
+            assert_eq!(received, [round]);
             ours.write_u8(round).await.unwrap();
             assert_eq!(theirs.read_u8().await.unwrap(), round);
         }
