@@ -102,7 +102,7 @@ impl DataDirectory {
 #[derive(Debug, Default)]
 pub(crate) struct LoadedDirectory {
     pub(crate) logs: HashMap<TopicIdPartition, FoundLog>,
-    /// Whether the last shutdown may have lost writes that weren't synced.
+    /// Whether any log may lack records: the last shutdown may have lost unsynced writes, or UNCLEAN-2 applies.
     pub(crate) synced_only: bool,
     pub(crate) unclean_partitions: Vec<TopicIdPartition>,
     /// Logs that couldn't be opened because the directory is full.
@@ -203,6 +203,9 @@ pub(crate) fn load(
         };
         loaded.logs.insert(id, found);
     }
+    if last_end.clean && !loaded.synced_only {
+        loaded.synced_only = unmark_after_loss(directory, &checkpoints, &recovered)?;
+    }
     // A lowered recovery point must be durable before the next append. The clean-shutdown marker is removed, so that a
     // crash from here on isn't mistaken for a clean shutdown.
     match directory.write_checkpoint(Checkpoint::RecoveryPoint, &recovered) {
@@ -212,6 +215,41 @@ pub(crate) fn load(
     }
     directory.remove_clean_shutdown()?;
     Ok(loaded)
+}
+
+/// Removes the incarnation file if a log has lost records since the clean shutdown (UNCLEAN-2). Returns whether it did.
+///
+/// Call it before `recovered` replaces the recovery point checkpoint, which is the only evidence of the loss. The
+/// missing file then keeps every start unclean until the broker has registered.
+fn unmark_after_loss(
+    directory: &LogDirectory,
+    checkpoints: &Checkpoints,
+    recovered: &[CheckpointEntry],
+) -> Result<bool, DirectoryError> {
+    let ends = by_partition(recovered.to_vec());
+    let mut lost = Vec::new();
+    for (partition, closed_at) in &checkpoints.recovery {
+        let has_lost = match ends.get(partition) {
+            // A log that ends below its high watermark makes only its own partition unclean (UNCLEAN-1).
+            Some(end) => end < closed_at && *end >= offset_in(&checkpoints.high_watermarks, partition),
+            None => *closed_at > Offset::ZERO,
+        };
+        if has_lost {
+            lost.push(partition);
+        }
+    }
+    let Some(first) = lost.iter().min() else {
+        return Ok(false);
+    };
+    tracing::warn!(
+        path = %directory.path().display(),
+        logs = lost.len(),
+        %first,
+        effect = "the broker assumes an unclean shutdown",
+        "logs are missing or shorter than at the clean shutdown"
+    );
+    directory.remove_incarnation()?;
+    Ok(true)
 }
 
 /// A partition's directory with its log.

@@ -4,6 +4,11 @@
 //! the controller has committed the registration. If the boot id differs at the next start and the clean-shutdown
 //! marker is missing, the machine went down and unsynced writes are lost. Then all partitions of the directory count as
 //! unclean. A log that ends below its checkpointed high watermark is unclean in any case.
+//!
+//! UNCLEAN-2: a clean shutdown checkpoints each log's end offset as its recovery point. A log that is shorter or
+//! missing at the next start may lack acknowledged records, because a follower's high watermark lags behind the
+//! leader's. The whole broker then counts as unclean, unless UNCLEAN-1 already covers the log. After a kill the
+//! checkpoint proves nothing, because it may list a replica that the broker has since truncated or removed.
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};

@@ -10,10 +10,10 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use records::{BatchBuilder, NewRecord};
 use storage::testing::{MemoryFileSystem, Operation};
-use storage::{Checkpoint, FileSystem, Log, LogConfig, RealFileSystem};
+use storage::{Checkpoint, CheckpointEntry, FileSystem, Log, LogConfig, OpenMode, RealFileSystem};
 use types::{
-    BootId, BrokerEpoch, BrokerId, PartitionIndex, TimestampMs, TopicId, TopicIdPartition, TopicName, TopicPartition,
-    Uuid,
+    BootId, BrokerEpoch, BrokerId, Offset, PartitionIndex, TimestampMs, TopicId, TopicIdPartition, TopicName,
+    TopicPartition, Uuid,
 };
 
 use crate::logs::{FoundLogs, LogManager, RecoveryThreads};
@@ -231,6 +231,100 @@ fn partition() -> (TopicPartition, TopicIdPartition) {
         TopicPartition { topic, partition },
         TopicIdPartition { topic_id, partition },
     )
+}
+
+/// A disk after a clean shutdown. `/one` holds a log of five batches, with one record each.
+fn stopped_cleanly(high_watermark: Offset) -> MemoryFileSystem {
+    let disk = MemoryFileSystem::new();
+    let (logs, _) = two_directories(&disk);
+    let (boot, epoch) = (BootId("boot".to_owned()), BrokerEpoch(1));
+    logs.write_incarnation(&boot, epoch).unwrap();
+    let (name, id) = partition();
+    let mut log = logs.create(0, &name, id, LogConfig::default(), TimestampMs(1)).unwrap();
+    for _ in 0..5 {
+        append(&mut log, "value");
+    }
+    let end = log.close_clean().unwrap();
+    for (checkpoint, offset) in [
+        (Checkpoint::RecoveryPoint, end),
+        (Checkpoint::HighWatermark, high_watermark),
+    ] {
+        let partition = name.clone();
+        logs.write_checkpoint(0, checkpoint, &[CheckpointEntry { partition, offset }])
+            .unwrap();
+    }
+    for at in 0..2 {
+        logs.write_clean_shutdown(at, epoch).unwrap();
+    }
+    drop((log, logs));
+    disk.kill();
+    disk
+}
+
+/// Shortens the segment of [`stopped_cleanly`] to four batches and `torn_bytes` of the fifth.
+fn lose_last_batch(disk: &MemoryFileSystem, torn_bytes: u64) {
+    let path = Path::new("/one/t-0/00000000000000000000.log");
+    let file = disk.open(path, OpenMode::READ_WRITE).unwrap();
+    file.set_len(file.len().unwrap() / 5 * 4 + torn_bytes).unwrap();
+}
+
+/// Checks that every start is unclean until the broker has registered.
+fn assert_unclean_until_registered(disk: &MemoryFileSystem) {
+    assert!(two_directories(disk).1.unclean, "the first start");
+    disk.kill();
+    let (logs, found) = two_directories(disk);
+    assert!(found.unclean, "the first start has replaced the checkpoint");
+    logs.write_incarnation(&BootId("boot".to_owned()), BrokerEpoch(2))
+        .unwrap();
+    drop((logs, found));
+    disk.kill();
+    assert!(!two_directories(disk).1.unclean, "after the registration");
+}
+
+#[test]
+fn an_intact_log_is_clean_after_a_clean_shutdown() {
+    let (_, found) = two_directories(&stopped_cleanly(Offset(3)));
+    assert!(!found.unclean && found.unclean_partitions.is_empty());
+}
+
+/// The leader may have acknowledged the records above a follower's high watermark (UNCLEAN-2).
+#[test]
+fn a_log_that_lost_records_above_its_high_watermark_is_unclean_after_a_clean_shutdown() {
+    for torn_bytes in [0, 30] {
+        let disk = stopped_cleanly(Offset(4));
+        lose_last_batch(&disk, torn_bytes);
+        assert_unclean_until_registered(&disk);
+    }
+}
+
+#[test]
+fn a_log_that_ends_below_its_high_watermark_makes_only_its_partition_unclean() {
+    let disk = stopped_cleanly(Offset(5));
+    lose_last_batch(&disk, 0);
+    let (_, found) = two_directories(&disk);
+    assert!(!found.unclean);
+    assert_eq!(found.unclean_partitions, [partition().1]);
+}
+
+#[test]
+fn a_deleted_partition_directory_is_unclean_after_a_clean_shutdown() {
+    let disk = stopped_cleanly(Offset(5));
+    disk.remove_dir_all(Path::new("/one/t-0")).unwrap();
+    assert_unclean_until_registered(&disk);
+}
+
+/// The checkpoints list a removed replica until they are written again.
+#[test]
+fn a_kill_after_the_removal_of_a_replica_is_clean() {
+    let disk = stopped_cleanly(Offset(5));
+    let (logs, _) = two_directories(&disk);
+    let (name, id) = partition();
+    for retired in logs.retire(0, &[(name, id.topic_id)]).unwrap() {
+        retired.unwrap().unwrap().run().unwrap();
+    }
+    drop(logs);
+    disk.kill();
+    assert!(!two_directories(&disk).1.unclean);
 }
 
 /// Moves the log from `/one` to `/two`, then appends a record there. `None` if the disk fails.

@@ -6,7 +6,7 @@
 //!   rewritten only after the controller has committed the broker's new registration. Otherwise a second crash would
 //!   look clean.
 //! - The file is missing: a write or sync has failed, and the file was removed. The page cache may hold bytes that the
-//!   disk lacks.
+//!   disk lacks. The broker also removes the file when it finds that a log has lost records.
 //! - The file's creation time differs from the one written in it: the directory is a copy, and may lack later writes. A
 //!   copy isn't recognised if an earlier release wrote the file, or if the file system records no creation time.
 
