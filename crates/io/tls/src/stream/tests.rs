@@ -55,7 +55,7 @@ fn seal_all<'a>(
 }
 
 /// Encrypts these records, lets `damage` change the bytes, sends them and closes. Returns what the stream reads, which
-/// must be the same for a small read and for a large one.
+/// must be the same for a small read and for a large one. An error's text ends with the data that was read before it.
 async fn receive(
     suite: &str,
     records: &[(ContentType, &[u8])],
@@ -89,7 +89,11 @@ async fn receive_with_room(
             "an error is final"
         );
     }
-    result.map(|_| String::from_utf8(text).unwrap())
+    let text = String::from_utf8(text).unwrap();
+    match result {
+        Ok(_) => Ok(text),
+        Err(error) => Err(std::io::Error::other(format!("{error}, after [{text}]"))),
+    }
 }
 
 #[tokio::test]
@@ -193,21 +197,18 @@ async fn a_changed_repeated_or_missing_record_yields_no_data() {
         );
         for at in 0..length {
             // With a larger length in its header the record is incomplete, and the reader sees the end of the stream.
-            assert_eq!(
-                receive(suite, &[record], |bytes| bytes[at] ^= 1)
-                    .await
-                    .unwrap_or_default(),
-                "",
-                "{at}"
-            );
+            match receive(suite, &[record], |bytes| bytes[at] ^= 1).await {
+                Ok(text) => assert_eq!(text, "", "{at}"),
+                failed => drop(fails(failed, "after []")),
+            }
         }
         fails(
             receive(suite, &[record], |bytes| bytes.extend_from_within(..)).await,
-            "can't be decrypted",
+            "can't be decrypted, after [x]",
         );
         fails(
             receive(suite, &[record; 2], |bytes| drop(bytes.drain(..length))).await,
-            "can't be decrypted",
+            "can't be decrypted, after []",
         );
         fails(
             receive(suite, &[], |bytes| bytes.extend([23, 3, 3, 0, 0])).await,
