@@ -1,4 +1,4 @@
-//! Certificates between nodes (NODE-2), and their replacement under load.
+//! Certificates between nodes (NODE-2), and the replacement of certificates and users under load.
 
 use std::io::Write as _;
 use std::process::Stdio;
@@ -6,21 +6,49 @@ use std::process::Stdio;
 use cluster::wait_until;
 use tls::Authority;
 
-use super::secured::{Secured, keystore};
+use super::secured::{NODE_JAAS, SCRAM, Secured, keystore};
+
+/// The number of records that the open connection sends between two checks.
+const BURST: usize = 1_000;
 
 #[test]
-fn authority_key_and_password_change_without_a_failed_send() {
+fn authority_key_password_and_user_change_without_a_failed_send() {
     let (old, new) = (Authority::new("old").unwrap(), Authority::new("new").unwrap());
     let mut secured = Secured::start(3, &old);
-    secured.run("topic create load --partitions 1").unwrap();
+    secured.run("topic create load --partitions 3").unwrap();
     let mut producer = secured.command("produce load").stdin(Stdio::piped()).spawn().unwrap();
     let mut sent = 0;
-    // Keeps sending on an old and a new connection, until both listeners of all nodes have logged `event`.
+    // Sends on an old and a new connection.
+    let mut send = |secured: &Secured| {
+        let burst = format!("{}\n", "open".repeat(50)).repeat(BURST);
+        producer.stdin.as_mut().unwrap().write_all(burst.as_bytes()).unwrap();
+        secured.run("produce load new").unwrap();
+        sent += BURST + 1;
+    };
+
+    // The nodes move to a second user in a roll. This comes first, because the open producer reconnects with the
+    // truststore and the password that it read at its start.
+    secured
+        .run("kafka-configs --alter --user node2 --add-config SCRAM-SHA-256=[password=third]")
+        .unwrap();
+    for id in 1..=3 {
+        let node = secured.cluster.node(id).unwrap();
+        node.set_property(NODE_JAAS, &format!("{SCRAM} username=node2 password=third;"))
+            .unwrap();
+        node.terminate(60).unwrap();
+        node.start().unwrap();
+        node.wait_until_ready(60).unwrap();
+        send(&secured);
+    }
+    secured
+        .run("kafka-configs --alter --user node --delete-config SCRAM-SHA-256")
+        .unwrap();
+    send(&secured);
+
+    // Keeps sending until both listeners of all nodes have logged `event`.
     let mut send_until = |secured: &Secured, event: &str, times: usize| {
         let done = wait_until(event, 60, || {
-            writeln!(producer.stdin.as_mut().unwrap(), "open").unwrap();
-            secured.run("produce load new").unwrap();
-            sent += 2;
+            send(secured);
             let mut nodes = secured.cluster.nodes().iter();
             Ok(nodes
                 .all(|node| node.log().matches(event).count() >= 2 * times)
@@ -47,9 +75,14 @@ fn authority_key_and_password_change_without_a_failed_send() {
     secured.cluster.kill9(1).unwrap();
     secured.cluster.node(1).unwrap().start().unwrap();
     secured.cluster.nodes()[0].wait_until_ready(60).unwrap();
-    let end = format!("load:0:{sent}\n");
-    wait_until(&end, 60, || {
-        Ok((secured.run("kafka-get-offsets --topic load").as_ref() == Ok(&end)).then_some(()))
+    let stored = || -> Option<usize> {
+        let ends = secured.run("kafka-get-offsets --topic load").ok()?;
+        ends.lines()
+            .map(|line| line.rsplit(':').next()?.parse::<usize>().ok())
+            .sum()
+    };
+    wait_until(&format!("{sent} records"), 60, || {
+        Ok((stored() == Some(sent)).then_some(()))
     })
     .unwrap();
 }

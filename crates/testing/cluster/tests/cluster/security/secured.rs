@@ -8,6 +8,8 @@ use tempfile::TempDir;
 use tls::Authority;
 
 pub(super) const SCRAM: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required";
+/// The key with the user that the nodes log in as.
+pub(super) const NODE_JAAS: &str = "listener.name.plaintext.scram-sha-256.sasl.jaas.config";
 
 /// Nodes with SASL_SSL for clients and brokers, and SSL without client certificates for controllers.
 pub(super) struct Secured {
@@ -27,10 +29,7 @@ impl Secured {
             .property("ssl.truststore.type", "PEM")
             .property("sasl.enabled.mechanisms", "SCRAM-SHA-256")
             .property("sasl.mechanism.inter.broker.protocol", "SCRAM-SHA-256")
-            .property(
-                "listener.name.plaintext.scram-sha-256.sasl.jaas.config",
-                &format!("{SCRAM} username=node password=sesame;"),
-            )
+            .property(NODE_JAAS, &format!("{SCRAM} username=node password=sesame;"))
             .property("klamm.bootstrap.scram", "SCRAM-SHA-256=[name=alice,password=first]");
         let mut secured = Self {
             cluster: cluster.prepare_only().unwrap(),
