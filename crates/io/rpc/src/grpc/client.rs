@@ -13,7 +13,7 @@ use tonic::{Code, Status};
 
 use super::dialer::{Dialer, NodeLogin};
 use super::replication::open_stream;
-use super::{
+use super::settings::{
     CONNECTION_WINDOW_BYTES, FRAME_BYTES, KEEP_ALIVE_INTERVAL, KEEP_ALIVE_TIMEOUT, MESSAGE_BYTES, STREAM_WINDOW_BYTES,
 };
 use crate::address::PeerAddress;

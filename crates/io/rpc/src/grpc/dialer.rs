@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 use tonic::codegen::http::Uri;
 use tonic::codegen::{BoxFuture, Service, StdError};
 
-use super::CONNECT_TIMEOUT;
+use super::settings::CONNECT_TIMEOUT;
 use crate::PeerAddress;
 
 /// Proves to another node that this one belongs to the cluster.

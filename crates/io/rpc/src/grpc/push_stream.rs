@@ -13,8 +13,8 @@ use prost::Message as _;
 use tonic::Status;
 use tonic::body::Body;
 
-use super::PUSHES_BYTES;
 use super::push_body::PREFIX_BYTES;
+use super::settings::PUSHES_BYTES;
 use crate::proto::LeaderToFollower;
 
 /// Reads a leader's messages from the body of its gRPC response.

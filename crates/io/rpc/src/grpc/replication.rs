@@ -21,7 +21,7 @@ use tonic_prost::ProstCodec;
 
 use super::push_body::PushBody;
 use super::push_stream::PushStream;
-use super::{MESSAGE_BYTES, REQUEST_BYTES};
+use super::settings::{MESSAGE_BYTES, REQUEST_BYTES};
 use crate::link::{Link, LinkReceiver};
 use crate::proto::{FollowerToLeader, LeaderToFollower};
 use crate::services::ReplicationService;

@@ -13,7 +13,8 @@ use tonic::transport::{Endpoint, Server};
 
 use super::*;
 use crate::connections::{ConnectionLimits, Limits};
-use crate::grpc::{FRAME_BYTES, GrpcServer};
+use crate::grpc::GrpcServer;
+use crate::grpc::settings::FRAME_BYTES;
 use crate::proto::follower_to_leader::Message as ToLeader;
 use crate::proto::leader_to_follower::Message as ToFollower;
 use crate::proto::replication_client::ReplicationClient;

@@ -16,7 +16,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::counted::{Counted, Permission};
 use super::replication::ReplicationCalls;
-use super::{
+use super::settings::{
     CONCURRENT_STREAMS, CONNECTION_WINDOW_BYTES, FRAME_BYTES, HANDSHAKE_DEADLINE, HEADER_LIST_BYTES,
     KEEP_ALIVE_TIMEOUT, MESSAGE_BYTES, NODE_CONNECTIONS, PENDING_RESETS, REQUEST_BYTES, SERVER_KEEP_ALIVE_INTERVAL,
     STREAM_WINDOW_BYTES,

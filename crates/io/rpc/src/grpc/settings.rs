@@ -1,0 +1,50 @@
+//! The limits and timeouts of gRPC connections.
+//!
+//! These settings matter. Each one follows from a measurement or a failure:
+//! - HTTP/2 windows of 8 and 16 MiB. Bulk transfers are ten times slower with the default of 64 KiB.
+//! - Frames of 1 MiB, and TCP_NODELAY.
+//! - Keep-alive on idle connections. Otherwise a call to a half-open peer would never end.
+//! - Messages as large as the largest batch. tonic's default is 4 MiB.
+//! - Separate connections for control messages, replication at the log end, and followers that catch up. h2 has one
+//!   lock for each connection, and bulk transfers must not delay a Raft vote.
+
+use std::time::Duration;
+
+/// The flow-control window of one stream.
+pub(super) const STREAM_WINDOW_BYTES: u32 = 8 << 20;
+/// The flow-control window of one connection.
+pub(super) const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
+/// The largest HTTP/2 frame.
+pub(super) const FRAME_BYTES: u32 = 1 << 20;
+/// The most concurrent calls and streams on one connection. The calling node queues further calls. Any client can
+/// connect to a PLAINTEXT listener, so this limit and the next three bound the resources that a client can use.
+pub(super) const CONCURRENT_STREAMS: u32 = 128;
+/// The size limit for the HTTP/2 headers of one call. Klamm's own headers take a few hundred bytes.
+pub(super) const HEADER_LIST_BYTES: u32 = 16 << 10;
+/// The most streams that a client can open and reset before the server handles them ("rapid reset"). With more, the
+/// connection is closed.
+pub(super) const PENDING_RESETS: usize = 20;
+/// A client must send the HTTP/2 preface within this time.
+pub(super) const HANDSHAKE_DEADLINE: Duration = Duration::from_secs(5);
+/// The most connections from other nodes: four from each of a thousand nodes. Each connection can use memory for
+/// streams and flow-control windows. `max.connections` doesn't bound that memory, because it is meant for clients and
+/// is unlimited by default.
+pub(super) const NODE_CONNECTIONS: usize = 4_096;
+/// The size limit for a request. Only the entries of the metadata quorum travel in large requests. Partition records
+/// travel in responses.
+pub(super) const REQUEST_BYTES: usize = 16 << 20;
+/// The largest message, except for those with the records of partitions.
+pub(super) const MESSAGE_BYTES: usize = 64 << 20;
+/// The largest message in which a leader pushes records to a follower. A Produce request is at most 2 GiB, because its
+/// size is an `i32`. So every accepted batch fits, together with the records of other partitions.
+pub const PUSHES_BYTES: usize = (2 << 30) + (16 << 20);
+/// How often a gRPC client pings its server. It is short, so that a node quickly detects a dead peer and tries another
+/// one.
+pub(super) const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
+/// How often a server probes a connection. This only frees the resources of dead clients. Heartbeats and
+/// acknowledgements show whether a node is alive.
+pub(super) const SERVER_KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
+/// A connection is closed if a probe isn't answered within this time.
+pub(super) const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(4);
+/// The timeout for opening a connection.
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
