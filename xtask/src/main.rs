@@ -95,7 +95,7 @@ enum Command {
     },
     /// Test clients of other languages with a real cluster; needs the release binary
     Compat {
-        /// Parts to run (kcat, python, java, tools, dump) [default: all]
+        /// Parts to run, as listed in tests/compat/run.sh, or `diff` [default: all parts]
         parts: Vec<String>,
     },
 }

@@ -407,7 +407,7 @@ impl World {
         if code == 0 || !alter.awaited || !sender.alive || sender.epoch != alter.broker_epoch {
             return Ok(true);
         }
-        // The controller refused the ISR change. The leader drops its proposal, as `broker/replication/isr_reporter`
+        // The controller refused the ISR change. The leader drops its proposal, as the broker's `isr_reporter`
         // does.
         let refused = alter.proposal.partition_epoch;
         let node = self.node_mut(alter.from);

@@ -1,4 +1,4 @@
-//! The README's promise: writes go on within 0.4 s after a node is killed, whether it led partitions, the quorum, or both.
+//! Writes go on within 0.4 s after a node is killed, whether it led partitions, the quorum, or both.
 //!
 //! The limit is in virtual time, so a busy machine can't break it. It includes the time in which the clients notice the
 //! closed connection, request metadata, and send again.

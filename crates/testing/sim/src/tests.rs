@@ -44,7 +44,7 @@ pub(crate) fn start_log() {
 pub(crate) fn assert_kept(seed: u64, report: &Report) {
     if let Some(Violation { id, why }) = &report.violation {
         panic!(
-            "seed {seed} breaks {id}: {why}\n{}\nrun it again with KLAMM_SIM_SEED={seed} cargo test -p sim one_seed -- \
+            "seed {seed} breaks {id}: {why}\n{}\nrun it again with KLAMM_SIM_SEED={seed} cargo test --release -p sim one_seed -- \
              --nocapture (KLAMM_SIM_LOG=debug for the nodes' logs)",
             report.tail.join("\n")
         );
@@ -217,7 +217,7 @@ fn a_node_whose_disk_went_back_in_time_joins_anew_and_loses_nothing() {
 }
 
 #[test]
-fn one_seed_twice_gives_the_same_trace() {
+fn a_repeated_seed_gives_the_same_trace() {
     start_log();
     for seed in [3, 4] {
         let first = run(Scenario::from_seed(seed), 0);
@@ -289,7 +289,7 @@ fn seeds() {
     println!("{count} seeds from {first}, {acked} records acknowledged");
     assert!(
         broken.is_empty(),
-        "seeds {broken:?}: run one again with KLAMM_SIM_SEED=… cargo test -p sim one_seed"
+        "seeds {broken:?}: run one again with KLAMM_SIM_SEED=… cargo test --release -p sim one_seed"
     );
 }
 

@@ -1,5 +1,5 @@
-//! Maps our errors to Kafka's error codes. No other file does. Every `match` is exhaustive, so the compiler demands a
-//! code for each new error.
+//! Maps the broker's errors to the error codes in responses to clients. Every `match` is exhaustive, so the compiler
+//! demands a code for each new error. The controller, the coordinators and replication map their own errors.
 
 use access::ResourceType;
 use partition::producer_state::SequenceError;
