@@ -118,9 +118,9 @@ impl NodeHealth {
                 session.metadata_offset
             ));
         }
-        let image = broker.host.image.load();
+        let image = broker.shared.image.load();
         if image
-            .broker(broker.host.local)
+            .broker(broker.shared.local)
             .is_some_and(|own| own.in_controlled_shutdown)
         {
             reasons.push("stopping: its leaderships are being moved".to_owned());
@@ -133,7 +133,7 @@ impl NodeHealth {
         let (image, status) = match (self.broker.get(), self.controller.get()) {
             (Some(broker), _) => {
                 let status = broker.controllers.quorum_status(STATUS_WAIT).await;
-                let image = Arc::clone(&broker.host.image.load());
+                let image = Arc::clone(&broker.shared.image.load());
                 (image, status.map_err(|error| error.to_string())?)
             }
             (None, Some(controller)) => {
@@ -260,7 +260,7 @@ async fn ready(State(health): State<Arc<NodeHealth>>, uri: Uri) -> impl IntoResp
     // Some clients rewrite a parameter without a value as `in-sync=`.
     let in_sync = parameters.any(|parameter| parameter.split('=').next() == Some("in-sync"));
     if in_sync && let Some(broker) = health.broker.get() {
-        reasons.extend(out_of_sync(&broker.host.image.load(), broker.host.local));
+        reasons.extend(out_of_sync(&broker.shared.image.load(), broker.shared.local));
     }
     if reasons.is_empty() {
         (StatusCode::OK, "ready\n".to_owned())

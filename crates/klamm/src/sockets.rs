@@ -119,7 +119,7 @@ impl Ports for Sockets {
 /// of Kafka's log that Testcontainers' modules and start scripts wait for.
 fn log_when_serving(broker: &BrokerContext) -> impl Future<Output = ()> + use<> {
     let (mut session, mut applied) = (broker.session.clone(), broker.publisher.subscribe());
-    let id = broker.host.local;
+    let id = broker.shared.local;
     async move {
         let unfenced = session.wait_for(|session| session.unfenced);
         let Ok(offset) = unfenced.await.map(|session| session.metadata_offset) else {

@@ -144,7 +144,7 @@ impl Broker {
         let (flushes, flushes_rx) = mpsc::channel(FLUSHES_DEPTH);
         let (deletions, deletions_rx) = mpsc::channel(DELETIONS_DEPTH);
         let (faults, faults_rx) = FaultSink::new();
-        let host = Arc::new(BrokerShared {
+        let shared = Arc::new(BrokerShared {
             local: node,
             broker_epoch: AtomicI64::new(BrokerEpoch::NONE.0),
             clock: Arc::clone(clock),
@@ -164,14 +164,14 @@ impl Broker {
             metrics: Arc::new(BrokerMetrics::new()),
         });
         let fetchers = ReplicaFetchers::new(
-            Arc::clone(&host),
+            Arc::clone(&shared),
             Arc::clone(network),
             identity.clone(),
             environment.inter_broker_listener.clone(),
         );
         let found_logs: HashMap<_, _> = found.logs;
         let replicas = ReplicaManager::new(
-            Arc::clone(&host),
+            Arc::clone(&shared),
             Arc::clone(&logs),
             fetchers,
             config.defaults.clone(),
@@ -181,7 +181,7 @@ impl Broker {
         let controllers = Arc::new(ControllerClient::new(
             Arc::clone(network),
             identity.clone(),
-            Arc::clone(&host),
+            Arc::clone(&shared),
             environment.controllers.clone(),
             config.listeners.controller_names.first().cloned().unwrap_or_default(),
         ));
@@ -224,10 +224,10 @@ impl Broker {
         );
         let replication = Arc::new(ReplicationServer::new(Arc::clone(&replicas), identity.clone()));
         let push_bytes = config.network.telemetry_max_bytes as usize;
-        let telemetry = ClientTelemetry::new(push_bytes, Arc::clone(&host.clock), replicas.pool().clone());
+        let telemetry = ClientTelemetry::new(push_bytes, Arc::clone(&shared.clock), replicas.pool().clone());
         let context = Arc::new(BrokerContext {
             config: Arc::clone(config),
-            host,
+            shared,
             authorizer: config
                 .security
                 .authorizer
@@ -314,7 +314,7 @@ impl Broker {
     /// No usable directory is left.
     pub async fn close(&self) -> Result<(), LogManagerError> {
         let replicas = Arc::clone(&self.context.replicas);
-        let configs = replicas.configs(&self.context.host.image.load());
+        let configs = replicas.configs(&self.context.shared.image.load());
         let per_directory = configs.number("num.recovery.threads.per.data.dir");
         let per_directory = per_directory.and_then(|count| usize::try_from(count).ok());
         let pool = replicas.pool().clone();

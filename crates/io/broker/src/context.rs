@@ -28,7 +28,7 @@ pub struct BrokerContext {
     /// The node's configuration.
     pub config: Arc<ServerConfig>,
     /// The broker's identity, clock, metadata image and metrics.
-    pub host: Arc<BrokerShared>,
+    pub shared: Arc<BrokerShared>,
     /// Decides what clients may do. `None`: every client may do everything.
     pub authorizer: Option<StandardAuthorizer>,
     /// The replicas on this broker.
@@ -59,8 +59,8 @@ impl BrokerContext {
     /// A function that returns this broker's current metadata, in which logins look up users.
     #[must_use]
     pub fn images(&self) -> Images {
-        let host = Arc::clone(&self.host);
-        Arc::new(move || host.image.load_full())
+        let shared = Arc::clone(&self.shared);
+        Arc::new(move || shared.image.load_full())
     }
 }
 

@@ -105,7 +105,7 @@ impl<P: Ports> BrokerRole<P> {
                 _ => NodeFault::Broker("the broker stopped unexpectedly".to_owned()),
             },
             state = session.wait_for(|state| state.rejected.is_some()) => match state.as_deref() {
-                Ok(state) => rejection(state, self.broker.context().host.local),
+                Ok(state) => rejection(state, self.broker.context().shared.local),
                 _ => NodeFault::Broker("the broker's controller session ended".to_owned()),
             },
         }

@@ -49,7 +49,7 @@ impl NodeMetrics {
         let mut registry = Registry::default();
         self.logins.register(&mut registry);
         let snapshot = broker.map(|broker| {
-            broker.host.metrics.register(&mut registry);
+            broker.shared.metrics.register(&mut registry);
             registry.register_collector(Box::new(Arc::clone(&broker.telemetry)));
             Handle::current().block_on(self.scraper.snapshot(broker, options.wants(Origin::KafkaExporter)))
         });
@@ -95,13 +95,16 @@ enum BrokerState {
 }
 
 fn broker_state(broker: Option<&Arc<BrokerContext>>) -> BrokerState {
-    let Some(BrokerContext { host, .. }) = broker.map(Arc::as_ref) else {
+    let Some(BrokerContext { shared, .. }) = broker.map(Arc::as_ref) else {
         return BrokerState::Starting;
     };
-    let image = host.image.load();
+    let image = shared.image.load();
     // Compare the broker epoch, because the metadata image may still hold this broker's registration from before a
     // restart.
-    match image.broker(host.local).filter(|own| own.epoch == host.broker_epoch()) {
+    match image
+        .broker(shared.local)
+        .filter(|own| own.epoch == shared.broker_epoch())
+    {
         Some(own) if own.in_controlled_shutdown => BrokerState::PendingControlledShutdown,
         Some(own) if !own.fenced => BrokerState::Running,
         _ => BrokerState::Recovery,

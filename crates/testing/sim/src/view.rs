@@ -55,9 +55,9 @@ impl NodeView {
         let applied = quorum.as_ref().map(|quorum| Arc::clone(&quorum.images().borrow()));
         let mut replicas = BTreeMap::new();
         let mut image = None;
-        let broker_epoch = parts.context.as_ref().map(|context| context.host.broker_epoch());
+        let broker_epoch = parts.context.as_ref().map(|context| context.shared.broker_epoch());
         if let Some(context) = &parts.context {
-            image = Some(context.host.image.load_full());
+            image = Some(context.shared.image.load_full());
             for partition in context.replicas.partitions() {
                 let status = partition.status();
                 let replica = ReplicaView {

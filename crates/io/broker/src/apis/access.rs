@@ -62,7 +62,7 @@ impl<'a> RequestAccess<'a> {
         let Some(rule) = self.rule(operation, resource_type) else {
             return false;
         };
-        let (image, requester) = (self.broker.host.image.load(), self.client.requester());
+        let (image, requester) = (self.broker.shared.image.load(), self.client.requester());
         authorizer.authorize_any(image.acls(), requester, operation, resource_type)
             || on_cluster(rule).is_some_and(|action| {
                 self.record(
@@ -94,7 +94,7 @@ impl<'a> RequestAccess<'a> {
         let Some(authorizer) = &self.broker.authorizer else {
             return operations.map(Operation::bit).sum();
         };
-        let (image, requester) = (self.broker.host.image.load(), self.client.requester());
+        let (image, requester) = (self.broker.shared.image.load(), self.client.requester());
         operations
             .filter(|&operation| {
                 authorizer
@@ -122,7 +122,7 @@ impl<'a> RequestAccess<'a> {
         let Some(rule) = self.rule(action.operation, action.resource.resource_type) else {
             return false;
         };
-        let image = self.broker.host.image.load();
+        let image = self.broker.shared.image.load();
         let decide = |action| (action, authorizer.decide(image.acls(), self.client.requester(), action));
         let by_cluster = on_cluster(rule).map(decide).filter(|(_, verdict)| verdict.is_allowed());
         let (action, verdict) = by_cluster.unwrap_or_else(|| decide(action));
@@ -137,7 +137,7 @@ impl<'a> RequestAccess<'a> {
             action,
             verdict,
         };
-        self.broker.apis.audit_log.record(&self.broker.host, &entry, purpose);
+        self.broker.apis.audit_log.record(&self.broker.shared, &entry, purpose);
         verdict.is_allowed()
     }
 

@@ -40,13 +40,13 @@ pub(super) struct AuditEntry<'a> {
 pub(super) struct AuditLog(Mutex<(i64, HashSet<u64>)>);
 
 impl AuditLog {
-    pub(super) fn record(&self, host: &BrokerShared, entry: &AuditEntry<'_>, purpose: Purpose) {
+    pub(super) fn record(&self, shared: &BrokerShared, entry: &AuditEntry<'_>, purpose: Purpose) {
         match purpose {
             Purpose::Filter => tracing::trace!(target: TARGET, "{entry}"),
             Purpose::Named if entry.verdict.is_allowed() => tracing::debug!(target: TARGET, "{entry}"),
             Purpose::Named => {
-                host.metrics.authorization_refusals.inc();
-                let Some(lines) = self.admit(entry, host.clock.now().0 / 1_000) else {
+                shared.metrics.authorization_refusals.inc();
+                let Some(lines) = self.admit(entry, shared.clock.now().0 / 1_000) else {
                     return;
                 };
                 tracing::info!(target: TARGET, "{entry}");

@@ -97,9 +97,10 @@ impl LoneBroker {
         };
         // As if the controller had accepted the broker's session. Before that, the broker doesn't act on metadata
         // (PUB-1).
-        let host = &lone.context().host;
-        host.broker_epoch
-            .store(i64::from(host.local.0), std::sync::atomic::Ordering::Release);
+        let shared = &lone.context().shared;
+        shared
+            .broker_epoch
+            .store(i64::from(shared.local.0), std::sync::atomic::Ordering::Release);
         lone.context().publisher.publish_snapshot(image(topics)).await;
         lone
     }

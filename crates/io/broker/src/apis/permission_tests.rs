@@ -152,7 +152,7 @@ async fn auto_creation_needs_create_and_describe() {
             .with_include_topic_authorized_operations(true);
         let shown = lone.ask(12, &request).await.topics.remove(0);
         assert_eq!(
-            lone.context().host.image.load().topic(name).is_some(),
+            lone.context().shared.image.load().topic(name).is_some(),
             shown.error_code == 0
         );
         (shown.error_code, shown.topic_authorized_operations)
@@ -202,7 +202,7 @@ async fn a_filtered_list_is_not_counted_as_a_refusal() {
     lone.ask(12, &MetadataRequest::default().with_topics(None)).await;
     lone.ask(0, &DescribeTopicPartitionsRequest::default()).await;
     lone.ask(3, &DescribeAclsRequest::default()).await;
-    assert_eq!(lone.context().host.metrics.authorization_refusals.get(), 1);
+    assert_eq!(lone.context().shared.metrics.authorization_refusals.get(), 1);
 }
 
 #[tokio::test]

@@ -23,8 +23,8 @@ impl LoneBroker {
         let context = lone.broker.context_mut().unwrap();
         context.controllers = Arc::new(ControllerClient::new(
             Arc::new(NoNetwork(Some(Arc::clone(&context.publisher)))),
-            PeerIdentity::new(context.host.local, None),
-            Arc::clone(&context.host),
+            PeerIdentity::new(context.shared.local, None),
+            Arc::clone(&context.shared),
             vec![PeerAddress::new("controller", 1)],
             "CONTROLLER".to_owned(),
         ));
@@ -72,7 +72,7 @@ impl LoneBroker {
 
 /// Decides a request as the controller would, with the clock at 0.
 pub(super) async fn decide(publisher: &MetadataPublisher, call: ControlCall) -> ControlReply {
-    let image = publisher.host().image.load_full();
+    let image = publisher.shared().image.load_full();
     let mut batch = decide_batch(
         &image,
         call.request.as_slice(),

@@ -57,7 +57,7 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
     /// # Errors
     /// NOT_COORDINATOR while the topic doesn't exist: FindCoordinator creates it.
     pub(super) fn partition_of(&self, key: &str) -> Result<PartitionIndex, ErrorCode> {
-        let image = self.replicas.host().image.load();
+        let image = self.replicas.shared().image.load();
         let topic = image.topic(Kind::TOPIC).ok_or(ErrorCode::NotCoordinator)?;
         Ok(partition_for(key, topic.partition_count()))
     }
@@ -131,7 +131,7 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
             topic.is_some_and(|topic| {
                 topic.id == shard.topic_id
                     && topic.partition(*partition).is_some_and(|registration| {
-                        registration.leader == Some(self.replicas.host().local)
+                        registration.leader == Some(self.replicas.shared().local)
                             && registration.leader_epoch == shard.leader_epoch
                     })
             })
@@ -139,7 +139,7 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
         let Some(topic) = topic else { return };
         let round = Arc::new(LoadRound::begin(Kind::TOPIC));
         for (index, registration) in topic.partitions() {
-            if registration.leader != Some(self.replicas.host().local) || shards.contains_key(&index) {
+            if registration.leader != Some(self.replicas.shared().local) || shards.contains_key(&index) {
                 continue;
             }
             let id = TopicIdPartition {
@@ -169,8 +169,8 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
         };
         let reads = self.replicas.reads_of(partition.directory()).clone();
         let log = PartitionLog::new(partition, leader_epoch, reads);
-        let images = Arc::clone(self.replicas.host());
-        let clock = ShardClock::new(&*self.replicas.host().clock);
+        let images = Arc::clone(self.replicas.shared());
+        let clock = ShardClock::new(&*self.replicas.shared().clock);
         let (task, handle) = ShardTask::new(
             Arc::clone(&self.kind),
             id.partition,

@@ -9,7 +9,7 @@ use types::Offset;
 
 /// One reply and the condition for sending it.
 #[derive(Debug)]
-struct Held<Response> {
+struct HeldReply<Response> {
     /// The reply is sent when the high watermark reaches this offset.
     needs: Offset,
     deadline: Instant,
@@ -19,7 +19,7 @@ struct Held<Response> {
 /// The replies that wait for a commit in the current leader epoch, oldest first.
 #[derive(Debug)]
 pub(super) struct HeldReplies<Response> {
-    queue: VecDeque<Held<Response>>,
+    queue: VecDeque<HeldReply<Response>>,
 }
 
 impl<Response> Default for HeldReplies<Response> {
@@ -37,7 +37,7 @@ impl<Response> HeldReplies<Response> {
                 .back()
                 .is_none_or(|last| last.needs <= needs && last.deadline <= deadline)
         );
-        self.queue.push_back(Held { needs, deadline, reply });
+        self.queue.push_back(HeldReply { needs, deadline, reply });
     }
 
     /// Removes and returns the oldest reply, if its records are below `high_watermark`.

@@ -90,7 +90,7 @@ impl CoordinatorKind for TransactionKind {
 #[derive(Debug)]
 pub(crate) struct TransactionCoordinator {
     runtime: CoordinatorRuntime<TransactionKind>,
-    host: Arc<BrokerShared>,
+    shared: Arc<BrokerShared>,
 }
 
 impl TransactionCoordinator {
@@ -100,7 +100,7 @@ impl TransactionCoordinator {
         config: &config::TransactionConfig,
         calls: Weak<TransactionCalls>,
     ) -> Self {
-        let host = Arc::clone(replicas.host());
+        let shared = Arc::clone(replicas.shared());
         let id_expiration_ms = config
             .transactional_id_expiration
             .as_millis()
@@ -108,12 +108,12 @@ impl TransactionCoordinator {
             .unwrap_or(i64::MAX);
         let kind = TransactionKind {
             config: TransactionConfig { id_expiration_ms },
-            metrics: host.metrics.transactions.clone(),
+            metrics: shared.metrics.transactions.clone(),
             calls,
         };
         Self {
             runtime: CoordinatorRuntime::new(kind, replicas),
-            host,
+            shared,
         }
     }
 
@@ -128,7 +128,7 @@ impl TransactionCoordinator {
             transactional_id: transactional_id.into(),
             operation,
             unused_producer_id,
-            confirm_leadership: self.host.lease.is_over(),
+            confirm_leadership: self.shared.lease.is_over(),
         };
         self.ask(transactional_id, TransactionRequest::Producer(request)).await
     }
@@ -144,7 +144,7 @@ impl TransactionCoordinator {
         if transactional_id.is_empty() || i16::try_from(transactional_id.len()).is_err() {
             return Err(ErrorCode::InvalidRequest);
         }
-        if self.host.image.load().level() < Level::TRANSACTIONS {
+        if self.shared.image.load().level() < Level::TRANSACTIONS {
             // Transactions are off until the cluster's upgrade is finished. After NOT_COORDINATOR the client calls
             // FindCoordinator, whose error message explains that.
             return Err(ErrorCode::NotCoordinator);

@@ -48,7 +48,7 @@ fn missing(unreachable: &BTreeSet<String>) -> String {
 pub struct ControllerClient {
     network: Arc<dyn Network>,
     identity: PeerIdentity,
-    host: Arc<BrokerShared>,
+    shared: Arc<BrokerShared>,
     controllers: Vec<PeerAddress>,
     listener_name: String,
     active: Mutex<Option<PeerAddress>>,
@@ -61,14 +61,14 @@ impl ControllerClient {
     pub fn new(
         network: Arc<dyn Network>,
         identity: PeerIdentity,
-        host: Arc<BrokerShared>,
+        shared: Arc<BrokerShared>,
         controllers: Vec<PeerAddress>,
         listener_name: String,
     ) -> Self {
         Self {
             network,
             identity,
-            host,
+            shared,
             controllers,
             listener_name,
             active: Mutex::new(None),
@@ -143,7 +143,7 @@ impl ControllerClient {
                     return Err(ControllerError::NoController { unreachable });
                 }
                 let call = ControlCall {
-                    header: Some(self.identity.header(self.host.broker_epoch())),
+                    header: Some(self.identity.header(self.shared.broker_epoch())),
                     request: Some(request.clone()),
                     deadline_ms: u32::try_from(left.as_millis()).unwrap_or(u32::MAX),
                 };
@@ -189,7 +189,7 @@ impl ControllerClient {
                     return Err(ControllerError::NoController { unreachable });
                 }
                 let call = ChangeVotersCall {
-                    header: Some(self.identity.header(self.host.broker_epoch())),
+                    header: Some(self.identity.header(self.shared.broker_epoch())),
                     ..change.clone()
                 };
                 match self.network.change_voters(&address, call, left).await {
@@ -219,7 +219,7 @@ impl ControllerClient {
     /// The cluster's format level (see `docs/upgrades.md`), and the releases that the brokers and controllers run.
     pub(crate) async fn versions(&self, quorum: &QuorumStatusReply) -> ClusterVersions {
         let controllers = controller_releases(self.network.as_ref(), &self.identity, quorum, &self.listener_name).await;
-        let image = self.host.image.load();
+        let image = self.shared.image.load();
         let brokers = image.brokers().map(|broker| NodeRelease {
             node_id: broker.id.0,
             release: Some(Release::from_features(&broker.features).to_message()),
@@ -241,7 +241,7 @@ impl ControllerClient {
     pub(crate) async fn compare_images(self: Arc<Self>) {
         let this = &*self;
         let ask = |offset| async move { this.status_with_digest(Some(offset), ATTEMPT).await.ok()?.digest };
-        this.image_check.run(|| this.host.image.load_full(), ask).await;
+        this.image_check.run(|| this.shared.image.load_full(), ask).await;
     }
 
     async fn status_with_digest(
@@ -259,7 +259,7 @@ impl ControllerClient {
                 }
                 let call = QuorumStatusCall {
                     digest_offset: digest_offset.map(|offset| offset.0),
-                    header: Some(self.identity.header(self.host.broker_epoch())),
+                    header: Some(self.identity.header(self.shared.broker_epoch())),
                 };
                 match self.network.quorum_status(&address, call, left.min(ATTEMPT)).await {
                     Ok(reply) => match &reply.not_active {

@@ -44,7 +44,7 @@ pub enum PublishError {
 /// Applies images to the replicas and the listeners.
 #[derive(Debug)]
 pub struct MetadataPublisher {
-    host: Arc<BrokerShared>,
+    shared: Arc<BrokerShared>,
     replicas: Arc<ReplicaManager>,
     listeners: Vec<Arc<dyn ImageListener>>,
     applied: watch::Sender<MetadataOffset>,
@@ -56,9 +56,9 @@ impl MetadataPublisher {
     /// Applies images to the replicas first, then to `listeners` in their order.
     #[must_use]
     pub fn new(replicas: Arc<ReplicaManager>, listeners: Vec<Arc<dyn ImageListener>>) -> Self {
-        let host = Arc::clone(replicas.host());
+        let shared = Arc::clone(replicas.shared());
         Self {
-            host,
+            shared,
             replicas,
             listeners,
             applied: watch::Sender::new(MetadataOffset(0)),
@@ -68,8 +68,8 @@ impl MetadataPublisher {
 
     /// The state that all partitions share.
     #[must_use]
-    pub fn host(&self) -> &Arc<BrokerShared> {
-        &self.host
+    pub fn shared(&self) -> &Arc<BrokerShared> {
+        &self.shared
     }
 
     /// This broker's replicas.
@@ -94,10 +94,10 @@ impl MetadataPublisher {
     pub async fn unfenced(&self) {
         let mut applied = self.applied.subscribe();
         let is_unfenced = |_: &MetadataOffset| {
-            let (image, host) = (self.host.image.load(), &self.host);
+            let (image, shared) = (self.shared.image.load(), &self.shared);
             image
-                .broker(host.local)
-                .is_some_and(|broker| !broker.fenced && broker.epoch == host.broker_epoch())
+                .broker(shared.local)
+                .is_some_and(|broker| !broker.fenced && broker.epoch == shared.broker_epoch())
         };
         // The publisher owns the sender, so this can't fail.
         let _ = applied.wait_for(is_unfenced).await;
@@ -108,7 +108,7 @@ impl MetadataPublisher {
     /// # Errors
     /// Records are missing before the batch, or a record can't be replayed. Nothing was applied.
     pub async fn publish(&self, base: MetadataOffset, records: &[MetadataRecord]) -> Result<(), PublishError> {
-        let older = self.host.image.load_full();
+        let older = self.shared.image.load_full();
         if base != older.offset() {
             let end = base.0.saturating_add(i64::try_from(records.len()).unwrap_or(i64::MAX));
             if end <= older.offset().0 {
@@ -130,7 +130,7 @@ impl MetadataPublisher {
 
     /// Replaces the image by a newer snapshot.
     pub async fn publish_snapshot(&self, newer: MetadataImage) {
-        let older = self.host.image.load_full();
+        let older = self.shared.image.load_full();
         if newer.offset() <= older.offset() {
             return;
         }
@@ -150,10 +150,10 @@ impl MetadataPublisher {
     /// When every member of the last known ISR has reported, the controller elects the replica with the highest one.
     #[must_use]
     pub fn log_end_reports(&self) -> Vec<ReplicaLogEnd> {
-        let image = self.host.image.load();
+        let image = self.shared.image.load();
         let waiting = image.leaderless_partitions().filter(|id| {
             image.partition(*id).is_some_and(|partition| {
-                is_waiting_for_reports(partition) && partition.last_known_elr.contains(&self.host.local)
+                is_waiting_for_reports(partition) && partition.last_known_elr.contains(&self.shared.local)
             })
         });
         let ends = waiting.take(REPORTS_MAX).filter_map(|id| {
@@ -168,25 +168,25 @@ impl MetadataPublisher {
     }
 
     async fn apply(&self, image: Arc<MetadataImage>, delta: &ImageDelta) {
-        let older = self.host.image.swap(Arc::clone(&image));
-        self.host.any_full.store(image.has_full_replicas(), Ordering::Relaxed);
-        self.host.peers.on_image(&older, &image);
+        let older = self.shared.image.swap(Arc::clone(&image));
+        self.shared.any_full.store(image.has_full_replicas(), Ordering::Relaxed);
+        self.shared.peers.on_image(&older, &image);
         if self.live.load(Ordering::Acquire) {
             self.act_on(&image, delta).await;
         } else if image
-            .broker(self.host.local)
-            .is_some_and(|broker| broker.epoch == self.host.broker_epoch())
+            .broker(self.shared.local)
+            .is_some_and(|broker| broker.epoch == self.shared.broker_epoch())
         {
             self.live.store(true, Ordering::Release);
             self.act_on(&image, &ImageDelta::between(&MetadataImage::new(), &image))
                 .await;
         }
-        let metrics = &self.host.metrics;
+        let metrics = &self.shared.metrics;
         metrics.metadata_offset.set(image.offset().0);
         metrics
             .offline_partitions
             .set(i64::try_from(image.leaderless_partitions().count()).unwrap_or(i64::MAX));
-        let fenced = image.broker(self.host.local).is_none_or(|broker| broker.fenced);
+        let fenced = image.broker(self.shared.local).is_none_or(|broker| broker.fenced);
         metrics.fenced.set(i64::from(fenced));
         self.applied.send_replace(image.offset());
     }

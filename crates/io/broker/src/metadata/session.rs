@@ -199,7 +199,7 @@ impl BrokerSession {
             }
         };
         let Link { tx, mut rx } = link;
-        let epoch = self.publisher.host().broker_epoch();
+        let epoch = self.publisher.shared().broker_epoch();
         let hello = SessionHello {
             header: Some(self.identity.header(epoch)),
             register: (epoch == BrokerEpoch::NONE).then(|| self.broker.registration.clone()),
@@ -253,7 +253,7 @@ impl BrokerSession {
         }
         self.controllers.note_active(address);
         let epoch = BrokerEpoch(accepted.broker_epoch);
-        self.publisher.host().broker_epoch.store(epoch.0, Ordering::Release);
+        self.publisher.shared().broker_epoch.store(epoch.0, Ordering::Release);
         self.state.send_modify(|state| {
             state.broker_epoch = Some(epoch);
             state.open = true;
@@ -397,7 +397,7 @@ impl BrokerSession {
                 }
             };
             if let Some(until) = renewals.take_applied(self.publisher.applied()) {
-                self.publisher.host().lease.renew(until);
+                self.publisher.shared().lease.renew(until);
             }
             if !room {
                 // While the applier's queue is full, this task doesn't read the stream. So missing replies don't count.

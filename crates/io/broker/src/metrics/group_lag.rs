@@ -90,7 +90,7 @@ async fn high_watermarks(broker: &BrokerContext, image: &MetadataImage, groups: 
             let Some(registration) = topic.partition(*index) else {
                 continue;
             };
-            if registration.isr.contains(&broker.host.local)
+            if registration.isr.contains(&broker.shared.local)
                 && let Ok(replica) = broker.replicas.partition_by_name(name.as_str(), *index)
             {
                 ends.insert((name.clone(), *index), replica.gauges().high_watermark);

@@ -85,13 +85,13 @@ impl BrokerScraper {
     /// Takes a snapshot, and updates the gauges that count replicas. It visits all replicas, so don't run it on a
     /// thread that serves clients or replication.
     pub async fn snapshot(&mut self, broker: &BrokerContext, with_groups: bool) -> BrokerSnapshot {
-        let (image, metrics) = (broker.host.image.load_full(), Arc::clone(&broker.host.metrics));
+        let (image, metrics) = (broker.shared.image.load_full(), Arc::clone(&broker.shared.metrics));
         broker.replicas.count();
         let mut partitions = broker.replicas.partitions();
         partitions.sort_by_cached_key(|partition| partition.id());
         let mut replicas = Vec::with_capacity(partitions.len());
         let mut topics: Vec<(TopicName, Arc<TopicTraffic>)> = Vec::new();
-        let now = broker.host.clock.now();
+        let now = broker.shared.clock.now();
         for partition in partitions {
             // The replica of a deleted topic may still be here.
             let Some(registration) = image.partition(partition.id()) else {
@@ -115,7 +115,7 @@ impl BrokerScraper {
         let apis = (0..API_KEYS).map(api_name);
         let requests = apis.filter_map(|api| Some((api, metrics.request_seconds.get(&ApiLabels { api })?.counts())));
         BrokerSnapshot {
-            local: broker.host.local,
+            local: broker.shared.local,
             connections: connections.collect(),
             requests: requests.collect(),
             groups: if with_groups {

@@ -30,7 +30,7 @@ impl Dispatcher for BrokerDispatcher {
     fn dispatch(&self, request: ApiRequest) -> Handling {
         let broker = &self.0;
         let quota_client = request.client.quota_client(request.header.client_id.as_deref());
-        if !broker.quotas.limits_time(&broker.host.image.load(), quota_client) {
+        if !broker.quotas.limits_time(&broker.shared.image.load(), quota_client) {
             return dispatch(broker, request);
         }
         let (client, client_id) = (Arc::clone(&request.client), request.header.client_id.clone());
@@ -58,7 +58,7 @@ async fn metered(
         polled
     })
     .await;
-    let (image, now) = (broker.host.image.load(), broker.host.clock.now());
+    let (image, now) = (broker.shared.image.load(), broker.shared.clock.now());
     let quota_client = client.quota_client(client_id.as_deref());
     client.mute(broker.quotas.charge_time(&image, quota_client, spent, now));
     handled

@@ -88,7 +88,7 @@ impl KafkaServer {
             settings,
             connections: ConnectionLimits::new(Limits::default()),
             creation_rates: Mutex::default(),
-            metrics: Arc::clone(&broker.host.metrics),
+            metrics: Arc::clone(&broker.shared.metrics),
             serving,
             next_id: AtomicU64::new(0),
         })
@@ -164,7 +164,7 @@ impl KafkaServer {
 
     /// Applies the current connection limits (KIP-226), and returns the rates for new connections.
     fn renew_limits(&self) -> Arc<CreationRates> {
-        let image = self.broker.host.image.load_full();
+        let image = self.broker.shared.image.load_full();
         let mut rates = self.creation_rates.lock();
         if !std::ptr::eq(rates.0.as_ptr(), Arc::as_ptr(&image)) {
             let configs = self.broker.replicas.configs(&image);
@@ -185,7 +185,7 @@ impl KafkaServer {
             return;
         }
         let _turn = accepted.turn.lock().await;
-        let now = self.broker.host.clock.now();
+        let now = self.broker.shared.clock.now();
         let accept = |listener, limit| self.broker.quotas.accept(listener, limit, now);
         let waits = [
             of_all.map(|limit| accept(None, limit)),
@@ -238,7 +238,7 @@ impl KafkaServer {
 
     fn serves_nodes(&self, listener: &str) -> bool {
         listener == self.broker.config.listeners.inter_broker
-            || self.broker.host.image.load().is_inter_broker_listener(listener)
+            || self.broker.shared.image.load().is_inter_broker_listener(listener)
     }
 
     /// Runs TLS and SASL. The limits on new connections apply first, because they protect against too many handshakes.
@@ -272,7 +272,7 @@ impl KafkaServer {
         let (broker, peer) = (&self.broker, accepted.peer);
         let admitted = broker
             .quotas
-            .admit(&broker.host.image.load(), peer.ip(), broker.host.clock.now());
+            .admit(&broker.shared.image.load(), peer.ip(), broker.shared.clock.now());
         if let Err(wait) = admitted {
             // The connection is closed after a delay. Otherwise the client would reconnect at once (KIP-612).
             tokio::select! {
@@ -467,7 +467,7 @@ mod tests {
     #[tokio::test]
     async fn limits_may_be_set_while_the_broker_runs() {
         let lone = LoneBroker::with_topics(&["a"]).await;
-        let mut image = MetadataImage::clone(&lone.context().host.image.load());
+        let mut image = MetadataImage::clone(&lone.context().shared.image.load());
         let limit = |image: &mut MetadataImage, value: Option<&str>| {
             let limit = Config {
                 resource_type: ConfigResource::DefaultBroker.resource_type().into(),
@@ -507,7 +507,7 @@ mod tests {
     #[tokio::test]
     async fn an_address_that_connects_too_often_is_closed_without_an_answer() {
         let lone = LoneBroker::with_topics(&["a"]).await;
-        let mut image = MetadataImage::clone(&lone.context().host.image.load());
+        let mut image = MetadataImage::clone(&lone.context().shared.image.load());
         let part = QuotaEntityPart {
             kind: "ip".to_owned(),
             name: Some("127.0.0.1".to_owned()),

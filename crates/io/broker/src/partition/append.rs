@@ -109,7 +109,7 @@ impl Partition {
         leader_epoch: Option<LeaderEpoch>,
     ) -> Result<Appended, AppendError> {
         let header = batch.header;
-        let now = self.host.clock.now();
+        let now = self.shared.clock.now();
         let _writer = self.writer_or_offline().map_err(AppendError::Log)?;
         let mut state = self.lock();
         let decision = state.decide_append(kind, batch, acks, leader_epoch, now);
@@ -119,7 +119,9 @@ impl Partition {
         let decision = decision.map_err(|error| match error {
             // This broker may have been deposed (LEASE-1). The batches missing from the sequence may be on the new
             // leader.
-            AppendError::Refused(AdmissionRefusal::Sequence(_)) if self.host.lease.is_over() => AppendError::NotLeader,
+            AppendError::Refused(AdmissionRefusal::Sequence(_)) if self.shared.lease.is_over() => {
+                AppendError::NotLeader
+            }
             error => error,
         })?;
         let (bytes, decided) = match decision {

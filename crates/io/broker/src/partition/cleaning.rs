@@ -58,7 +58,7 @@ impl Partition {
             if state.retired {
                 return Ok(());
             }
-            let now = self.host.clock.now();
+            let now = self.shared.clock.now();
             state.log.roll(now).inspect_err(|error| self.report_fault(error))?;
         }
         self.flush().map(drop)
@@ -74,7 +74,7 @@ impl Partition {
         checkpointed: Offset,
         key_bytes_max: usize,
     ) -> Result<Option<Cleaning>, LogError> {
-        let now = self.host.clock.now();
+        let now = self.shared.clock.now();
         let ages = self.lock().log.ages_for_cleaning(now);
         if let Some(ages) = ages {
             ages.run().inspect_err(|error| self.report_fault(error))?;
@@ -83,13 +83,13 @@ impl Partition {
         if state.retired {
             return Ok(None);
         }
-        let image = self.host.image.load();
+        let image = self.shared.image.load();
         let is_isr_full = image
             .partition(self.id)
             .is_some_and(|partition| partition.replicas.iter().all(|id| partition.isr.contains(id)));
         let input = CleaningInput {
             // If this broker may have been fenced (its lease is over), its view of the ISR may be outdated.
-            all_in_sync: is_isr_full && !self.host.lease.is_over(),
+            all_in_sync: is_isr_full && !self.shared.lease.is_over(),
             now,
             high_watermark: state.high_watermark(),
             checkpointed,
@@ -113,7 +113,7 @@ impl Partition {
             .log
             .install_cleaned(group)
             .inspect_err(|error| self.report_fault(error))?;
-        self.host.delete_later(deletion);
+        self.shared.delete_later(deletion);
         Ok(installed)
     }
 

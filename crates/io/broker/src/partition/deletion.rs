@@ -48,12 +48,12 @@ impl Partition {
                 return Err(DeleteRecordsError::OutOfRange(before));
             }
             if before > state.log.log_start_offset() {
-                let now = self.host.clock.now();
+                let now = self.shared.clock.now();
                 let retired = state
                     .log
                     .advance_log_start(before, now)
                     .inspect_err(|error| self.report_fault(error))?;
-                self.host.delete_later(retired.deletion);
+                self.shared.delete_later(retired.deletion);
             }
             let wakes = super::wakes::Wakes {
                 marks: state.followers(),
@@ -89,7 +89,7 @@ impl Partition {
         if self.given_up.load(Ordering::Acquire) {
             return Err(DeleteRecordsError::NotLeader);
         }
-        let image = self.host.image.load();
+        let image = self.shared.image.load();
         let state = self.lock();
         let Role::Leader(_) = &state.role else {
             return Err(DeleteRecordsError::NotLeader);
@@ -100,14 +100,14 @@ impl Partition {
         };
         let lives = |id| image.broker(id).is_some_and(|broker| !broker.fenced);
         let others = registration.replicas.iter().copied();
-        let others = others.filter(|id| *id != self.host.local && lives(*id));
+        let others = others.filter(|id| *id != self.shared.local && lives(*id));
         let of_others = others.map(|id| state.log_start_of(id).unwrap_or(Offset(-1)));
         Ok(of_others.fold(own, Offset::min))
     }
 
     /// Forgets producers that have written nothing for `expiration_ms` (`producer.id.expiration.ms`).
     pub fn expire_producers(&self, expiration_ms: i64) {
-        let now = self.host.clock.now();
+        let now = self.shared.clock.now();
         let mut state = self.lock();
         if !state.retired {
             state.log.producers_mut().expire(now, expiration_ms);
@@ -121,7 +121,7 @@ impl Partition {
     /// # Errors
     /// A disk error.
     pub fn apply_retention(&self) -> Result<(), LogError> {
-        let now = self.host.clock.now();
+        let now = self.shared.clock.now();
         let ages = self.lock().log.ages_for_retention(now);
         if let Some(ages) = ages {
             ages.run().inspect_err(|error| self.report_fault(error))?;
@@ -150,7 +150,7 @@ impl Partition {
                 // more that would trigger an acknowledgement, so one is sent now.
                 acks.mark(follow_id);
             }
-            self.host.delete_later(retired.deletion);
+            self.shared.delete_later(retired.deletion);
             super::wakes::Wakes {
                 marks,
                 ..super::wakes::Wakes::default()
@@ -180,7 +180,7 @@ mod tests {
         let replicas = &lone.context().replicas;
         let partition = replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
         let mut batch = BatchBuilder::new();
-        let written = TimestampMs(lone.context().host.clock.now().0 - 10_000);
+        let written = TimestampMs(lone.context().shared.clock.now().0 - 10_000);
         batch.append(NewRecord::new(written, "k", "v"));
         let batch = Batch::parse(&batch.finish().unwrap()).unwrap();
         partition.append(batch, Acks::All, None).unwrap();
@@ -191,7 +191,7 @@ mod tests {
     async fn a_follower_acknowledges_the_log_start_after_its_own_retention() {
         let lone = LoneBroker::with_topics(&["a"]).await;
         let partition = led(&lone);
-        let image = lone.context().host.image.load();
+        let image = lone.context().shared.image.load();
         let leader_epoch = LeaderEpoch(7);
         partition.apply_registration(&PartitionRegistration {
             leader: Some(BrokerId(2)),

@@ -23,7 +23,7 @@ impl Partition {
             partition: self.id,
             within,
         };
-        if self.host.flushes.try_send(request).is_err() && is_timed {
+        if self.shared.flushes.try_send(request).is_err() && is_timed {
             self.end_flush_timer();
         }
     }

@@ -31,7 +31,7 @@ fn set_flush(partition: &Partition, messages: Option<i64>, ms: Option<i64>) {
 
 fn append(partition: &Partition) -> Appended {
     let mut batch = BatchBuilder::new();
-    batch.append(NewRecord::new(partition.host.clock.now(), "k", "v"));
+    batch.append(NewRecord::new(partition.shared.clock.now(), "k", "v"));
     let batch = Batch::parse(&batch.finish().unwrap()).unwrap();
     partition.append(batch, Acks::All, None).unwrap()
 }
@@ -172,7 +172,7 @@ async fn a_follower_syncs_the_rest_of_its_log_after_a_truncation() {
 }
 
 fn registration(lone: &LoneBroker, partition: &Partition, leader: BrokerId) -> PartitionRegistration {
-    let image = lone.context().host.image.load();
+    let image = lone.context().shared.image.load();
     PartitionRegistration {
         leader: Some(leader),
         leader_epoch: LeaderEpoch(7),

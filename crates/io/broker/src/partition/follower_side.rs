@@ -132,8 +132,8 @@ impl Partition {
         follower.follow = Some(follow_id);
         state.acks = Some(Arc::clone(acks));
         Some(FollowRequest {
-            replica: self.host.local,
-            broker_epoch: self.host.broker_epoch(),
+            replica: self.shared.local,
+            broker_epoch: self.shared.broker_epoch(),
             follow_id,
             leader_epoch: turn.leader_epoch,
             offset: state.log.log_end_offset(),
@@ -150,7 +150,7 @@ impl Partition {
     pub(crate) fn on_push(&self, follow_id: FollowId, push: &Push) -> Result<PushOutcome, PushError> {
         tracing::trace!(id = %self.id, follow = push.follow_id, base = push.base_offset, bytes = push.records.len(),
             high_watermark = push.high_watermark, "push");
-        let now = self.host.clock.now();
+        let now = self.shared.clock.now();
         let written = self.write_push(follow_id, push, now);
         match written {
             Ok(Taken {
@@ -159,8 +159,8 @@ impl Partition {
                 flush,
                 deletion,
             }) => {
-                self.host.delete_later(deletion);
-                self.host.metrics.replicated_bytes.inc_by(push.records.len() as u64);
+                self.shared.delete_later(deletion);
+                self.shared.metrics.replicated_bytes.inc_by(push.records.len() as u64);
                 self.run(wakes);
                 self.request_flush(flush);
                 Ok(outcome)
@@ -193,12 +193,12 @@ impl Partition {
             tracing::info!(partition = %self.directory_name(), from = %state.log.log_end_offset(), to = %target,
                 "truncating to the offset where this log diverges from the leader's");
         }
-        let now = self.host.clock.now();
+        let now = self.shared.clock.now();
         let truncated = state
             .log
             .truncate_to(target, now)
             .inspect_err(|error| self.report_fault(error))?;
-        self.host.delete_later(truncated.deletion);
+        self.shared.delete_later(truncated.deletion);
         follower.on_truncated(state.log.log_end_offset());
         follower.follow = None;
         // A truncation cancels a running sync, so a new one is requested. Otherwise the follower's acknowledgements
@@ -221,16 +221,16 @@ impl Partition {
         follower.check_follow(follow_id)?;
         tracing::info!(partition = %self.directory_name(), from = %state.log.log_end_offset(), to = %log_start,
             "deleting all records to start at the leader's log start offset");
-        let now = self.host.clock.now();
+        let now = self.shared.clock.now();
         let truncated = state
             .log
             .truncate_fully_and_start_at(log_start, now)
             .inspect_err(|error| self.report_fault(error))?;
         if log_start > Offset::ZERO {
-            let next = self.host.image.load().next_producer_id();
+            let next = self.shared.image.load().next_producer_id();
             state.log.may_have_forgotten_producers_below(next);
         }
-        self.host.delete_later(truncated.deletion);
+        self.shared.delete_later(truncated.deletion);
         follower.high_watermark = log_start;
         follower.follow = None;
         Ok(truncated.recovery_point_lowered)
@@ -344,7 +344,7 @@ mod tests {
         let lone = LoneBroker::with_topics(&["a"]).await;
         let replicas = &lone.context().replicas;
         let partition = replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
-        let image = lone.context().host.image.load();
+        let image = lone.context().shared.image.load();
         let registration = PartitionRegistration {
             leader: Some(BrokerId(2)),
             leader_epoch: LEADER_EPOCH,

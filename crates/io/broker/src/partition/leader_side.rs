@@ -102,7 +102,7 @@ impl Partition {
         stream: Arc<dyn PushStream>,
         tail_lane: bool,
     ) -> FollowReply {
-        let now = self.host.clock.now();
+        let now = self.shared.clock.now();
         let (reply, wakes) = {
             let mut state = self.lock();
             let state = &mut *state;
@@ -118,7 +118,7 @@ impl Partition {
             let answered = leader.on_follow(
                 request,
                 &LogEpochs(&state.log),
-                &|id| self.host.eligible(self.id, id),
+                &|id| self.shared.eligible(self.id, id),
                 now,
             );
             match answered {
@@ -237,7 +237,7 @@ impl Partition {
         let follow_id = FollowId(ack.follow_id);
         let log_start = Offset(ack.log_start_offset);
         let (end, log_end) = (Offset(ack.end), Offset(ack.log_end));
-        let now = self.host.clock.now();
+        let now = self.shared.clock.now();
         let wakes = {
             let mut state = self.lock();
             let state = &mut *state;
@@ -262,7 +262,7 @@ impl Partition {
                 follow_id: slot.follow_id,
                 end,
             };
-            let effects = leader.on_follower_ack(ack, &|id| self.host.eligible(self.id, id), now);
+            let effects = leader.on_follower_ack(ack, &|id| self.shared.eligible(self.id, id), now);
             state.settle(effects)
         };
         self.run(wakes);

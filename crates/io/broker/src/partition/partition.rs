@@ -55,7 +55,7 @@ pub(crate) struct Throttled {
 pub struct Partition {
     pub(super) id: TopicIdPartition,
     pub(super) topic: TopicName,
-    pub(super) host: Arc<BrokerShared>,
+    pub(super) shared: Arc<BrokerShared>,
     /// Index of the data directory. It changes when the future replica takes over (KIP-113).
     pub(super) directory: AtomicUsize,
     pub(super) health: ArcSwap<DirectoryHealth>,
@@ -180,7 +180,7 @@ impl Partition {
     pub fn new(
         id: TopicIdPartition,
         topic: TopicName,
-        host: Arc<BrokerShared>,
+        shared: Arc<BrokerShared>,
         disk: ReplicaDisk,
         settings: PartitionSettings,
         high_watermark: Offset,
@@ -190,10 +190,10 @@ impl Partition {
             directory,
             health,
         } = disk;
-        log.share_tail_budget(&host.tails);
+        log.share_tail_budget(&shared.tails);
         // Any producer id that is already allocated may have written to this log before the restart, or to a deleted
         // topic of the same name. Its state may be missing here, so its first batch needn't have sequence 0.
-        log.may_have_forgotten_producers_below(host.image.load().next_producer_id());
+        log.may_have_forgotten_producers_below(shared.image.load().next_producer_id());
         let high_watermark = high_watermark.max(log.log_start_offset()).min(log.log_end_offset());
         let settings = Arc::new(settings);
         let state = State {
@@ -216,8 +216,8 @@ impl Partition {
         Arc::new(Self {
             id,
             topic,
-            traffic: host.metrics.topics.get_or_create(id.topic_id),
-            host,
+            traffic: shared.metrics.topics.get_or_create(id.topic_id),
+            shared,
             directory: AtomicUsize::new(directory),
             health: ArcSwap::new(health),
             settings: ArcSwap::new(settings),
@@ -248,7 +248,7 @@ impl Partition {
 
     /// The broker's metrics.
     pub(crate) fn metrics(&self) -> Arc<BrokerMetrics> {
-        Arc::clone(&self.host.metrics)
+        Arc::clone(&self.shared.metrics)
     }
 
     pub(super) fn lock(&self) -> StateGuard<'_> {
@@ -287,11 +287,11 @@ impl Partition {
 
     /// On the leader: proposes to remove lagging replicas from the ISR and to add eligible ones.
     pub fn tick(&self) {
-        let now = self.host.clock.now();
+        let now = self.shared.clock.now();
         let wakes = {
             let mut state = self.lock();
             let Role::Leader(leader) = &mut state.role else { return };
-            let effects = leader.on_tick(&|id| self.host.eligible(self.id, id), now);
+            let effects = leader.on_tick(&|id| self.shared.eligible(self.id, id), now);
             state.settle(effects)
         };
         self.log_starts.notify_waiters();
@@ -331,11 +331,11 @@ impl Partition {
 
     /// Wakes the waiting requests and streams. Call it after unlocking.
     pub(super) fn run(&self, wakes: Wakes) {
-        if wakes.run() && self.host.proposals.try_send(self.id).is_err() {
-            self.host.proposals_overflowed.store(true, Ordering::Release);
+        if wakes.run() && self.shared.proposals.try_send(self.id).is_err() {
+            self.shared.proposals_overflowed.store(true, Ordering::Release);
             // The ISR reporter may have emptied the queue before the flag was set. Sending again wakes the reporter, so
             // that it sees the flag.
-            let _ = self.host.proposals.try_send(self.id);
+            let _ = self.shared.proposals.try_send(self.id);
         }
     }
 
@@ -391,7 +391,7 @@ impl Partition {
         if error.is_storage_fault() && !is_elsewhere {
             health.fail(&error.to_string());
         } else if error.is_passing() && !error.is_full() {
-            self.host.warn_of_limit(error);
+            self.shared.warn_of_limit(error);
         }
     }
 

@@ -190,13 +190,13 @@ impl Partition {
         listener: &str,
         request: &ReadRequest,
     ) -> Option<(BrokerId, ReadResult)> {
-        let image = self.host.image.load();
+        let image = self.shared.image.load();
         let is_in_rack = |id: BrokerId| {
             image
                 .broker(id)
                 .is_some_and(|broker| broker.rack.as_deref() == Some(rack))
         };
-        if is_in_rack(self.host.local) {
+        if is_in_rack(self.shared.local) {
             return None;
         }
         let is_near = |id: BrokerId| {
@@ -205,7 +205,7 @@ impl Partition {
                 && broker
                     .is_some_and(|broker| !broker.fenced && !broker.unreachable && broker.listener(listener).is_some())
         };
-        let now = self.host.clock.now();
+        let now = self.shared.clock.now();
         let mut state = self.lock();
         let view = state.view();
         // With a wrong leader epoch there is no redirect. The ordinary read then reports the error.
@@ -293,12 +293,12 @@ impl Partition {
 
 impl ReplicaStanding for Partition {
     fn is_lease_over(&self) -> bool {
-        self.host.lease.is_over()
+        self.shared.lease.is_over()
     }
 
     fn is_in_sync(&self) -> bool {
-        let image = self.host.image.load();
-        let local = self.host.local;
+        let image = self.shared.image.load();
+        let local = self.shared.local;
         let is_unfenced = image.broker(local).is_some_and(|broker| !broker.fenced);
         is_unfenced
             && image

@@ -40,8 +40,8 @@ pub enum RoleChange {
 impl Partition {
     /// Applies the partition's committed metadata (leader, ISR, epochs), unless newer metadata was applied already.
     pub fn apply_registration(&self, registration: &PartitionRegistration) -> RoleChange {
-        let local = self.host.local;
-        let now = self.host.clock.now();
+        let local = self.shared.local;
+        let now = self.shared.clock.now();
         let (wakes, change, flush) = {
             let mut state = self.lock();
             if state.retired {
@@ -86,8 +86,8 @@ impl Partition {
     fn count_isr_change(&self, role: &Role, isr: &[BrokerId]) {
         let Role::Leader(leader) = role else { return };
         let counter = match leader.isr().accepted_change(isr) {
-            Some(IsrChange::Shrink) => &self.host.metrics.isr_shrinks,
-            Some(IsrChange::Expansion) => &self.host.metrics.isr_expands,
+            Some(IsrChange::Shrink) => &self.shared.metrics.isr_shrinks,
+            Some(IsrChange::Expansion) => &self.shared.metrics.isr_expands,
             None => return,
         };
         counter.inc();
@@ -106,7 +106,7 @@ impl Partition {
                 registration.partition_epoch,
                 &registration.replicas,
                 &registration.isr,
-                &|id| self.host.eligible(self.id, id),
+                &|id| self.shared.eligible(self.id, id),
                 now,
             );
             state.proposal = None;
@@ -118,8 +118,8 @@ impl Partition {
             .assign_epoch_start(registration.leader_epoch, state.log.log_end_offset());
         let (leader, effects) = LeaderState::new(
             LeadershipStart {
-                local: self.host.local,
-                local_epoch: self.host.broker_epoch(),
+                local: self.shared.local,
+                local_epoch: self.shared.broker_epoch(),
                 leader_epoch: registration.leader_epoch,
                 partition_epoch: registration.partition_epoch,
                 replicas: registration.replicas.clone(),
@@ -128,7 +128,7 @@ impl Partition {
                 acknowledgeable_end: state.acknowledgeable_end(),
                 high_watermark: state.high_watermark(),
                 min_insync_replicas: state.settings.min_insync_replicas,
-                lag_time_max_ms: self.host.lag_time_max_ms,
+                lag_time_max_ms: self.shared.lag_time_max_ms,
             },
             now,
         );
@@ -141,10 +141,10 @@ impl Partition {
 
     /// Proposes to remove followers from the ISR whose log directory is full and that have fallen behind (ISR-5).
     pub(super) fn leave_full_behind(&self) {
-        if !self.host.any_full.load(Ordering::Relaxed) {
+        if !self.shared.any_full.load(Ordering::Relaxed) {
             return;
         }
-        let image = self.host.image.load();
+        let image = self.shared.image.load();
         let wakes = {
             let mut state = self.lock();
             let Role::Leader(leader) = &mut state.role else { return };
@@ -188,7 +188,7 @@ impl Partition {
             self.request_flush(state.sync_due());
             let mut wakes = Wakes::default();
             if let Role::Leader(leader) = &mut state.role {
-                let effects = leader.on_config_change(min, self.host.lag_time_max_ms);
+                let effects = leader.on_config_change(min, self.shared.lag_time_max_ms);
                 wakes = state.settle(effects);
             }
             wakes.merge(state.on_synced());

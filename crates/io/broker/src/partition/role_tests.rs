@@ -52,7 +52,11 @@ fn propose(partition: &Partition, event: impl FnOnce(&mut LeaderState, &LogEpoch
 }
 
 fn propose_shrink(partition: &Partition) {
-    let late = partition.host.clock.now().plus_ms(2 * partition.host.lag_time_max_ms);
+    let late = partition
+        .shared
+        .clock
+        .now()
+        .plus_ms(2 * partition.shared.lag_time_max_ms);
     propose(partition, |leader, _| leader.on_tick(&|_| None, late));
 }
 
@@ -66,7 +70,7 @@ fn propose_expansion(partition: &Partition) {
         acknowledgeable_end: Offset(0),
         last_epoch: LeaderEpoch::NONE,
     };
-    let now = partition.host.clock.now();
+    let now = partition.shared.clock.now();
     propose(partition, |leader, log| {
         let answered = leader.on_follow(&request, log, &|_| Some(BrokerEpoch(2)), now);
         answered.unwrap().1
@@ -74,7 +78,7 @@ fn propose_expansion(partition: &Partition) {
 }
 
 fn shrinks_and_expansions(partition: &Partition) -> (u64, u64) {
-    let metrics = &partition.host.metrics;
+    let metrics = &partition.shared.metrics;
     (metrics.isr_shrinks.get(), metrics.isr_expands.get())
 }
 

@@ -22,7 +22,7 @@ impl Partition {
         base_sequence: i32,
         version: TransactionVersion,
     ) -> Result<Option<VerificationGuard>, AppendError> {
-        let now = self.host.clock.now();
+        let now = self.shared.clock.now();
         let state = &mut *self.lock();
         let Role::Leader(_) = state.role else {
             return Err(AppendError::NotLeader);
@@ -109,8 +109,12 @@ impl Partition {
             committed: marker.committed,
             coordinator_epoch: marker.coordinator_epoch,
         };
-        let builder =
-            BatchBuilder::end_transaction(marker.producer.id, marker.producer.epoch, record, self.host.clock.now());
+        let builder = BatchBuilder::end_transaction(
+            marker.producer.id,
+            marker.producer.epoch,
+            record,
+            self.shared.clock.now(),
+        );
         Ok(Batch::parse(&builder.finish()?)?)
     }
 }

@@ -127,7 +127,7 @@ async fn a_forgotten_producer_starts_with_its_first_waiting_batch() {
 async fn a_guard_of_an_earlier_leadership_causes_a_retry() {
     let leader = Leader::new(V1).await;
     let old = leader.guard(0, 0);
-    let image = leader.lone.context().host.image.load();
+    let image = leader.lone.context().shared.image.load();
     let mut registration = (**image.partition(leader.partition.id()).unwrap()).clone();
     registration.leader_epoch.0 += 1;
     registration.partition_epoch.0 += 1;
@@ -211,7 +211,7 @@ async fn a_closed_log_takes_no_marker_and_no_new_leadership() {
     leader.send(0, 0).unwrap();
     leader.partition.close().unwrap();
     assert_eq!(leader.abort(0), Err(ErrorCode::NotLeaderOrFollower));
-    let image = leader.lone.context().host.image.load();
+    let image = leader.lone.context().shared.image.load();
     let mut registration = (**image.partition(leader.partition.id()).unwrap()).clone();
     registration.leader_epoch.0 += 1;
     registration.partition_epoch.0 += 1;

@@ -118,7 +118,7 @@ impl Partition {
             Ok(BegunAppend::Pending(pending)) => pending,
             Err(error) => return Err(self.not_written(error)),
         };
-        let written = state.unlocked(|| write(&pending, &self.host.writing, &self.health.load()));
+        let written = state.unlocked(|| write(&pending, &self.shared.writing, &self.health.load()));
         if !has_role(&state) {
             let abandoned = state.log.abandon_append(pending);
             return abandoned.map(|()| Written::Deposed).map_err(NotWritten::Failed);

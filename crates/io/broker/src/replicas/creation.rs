@@ -9,7 +9,7 @@ use storage::{Log, LogConfig};
 use types::{Offset, PartitionIndex, TopicId, TopicIdPartition, TopicName, TopicPartition};
 
 use super::removal::name_of;
-use super::replica_manager::{Hosted, ReplicaManager};
+use super::replica_manager::ReplicaManager;
 use super::role_news::RoleNews;
 use crate::logs::LogManagerError;
 use crate::partition::{Partition, PartitionSettings, ReplicaDisk, RoleChange};
@@ -47,7 +47,7 @@ impl ReplicaManager {
                 let Some((registration, topic)) = registered(image, *id) else {
                     continue;
                 };
-                if registration.replicas.contains(&self.host.local) {
+                if registration.replicas.contains(&self.shared.local) {
                     if let Some(partition) = self.hosted(image, *id, topic, &mut made, &mut settings) {
                         self.apply_role(&partition, registration, topic, &mut news);
                     }
@@ -119,7 +119,7 @@ impl ReplicaManager {
         let mut made = MadeLogs::new();
         let mut jobs = Vec::new();
         for (directory, wanted) in self.wanted_logs(image, ids, settings) {
-            let (logs, now) = (Arc::clone(&self.logs), self.host.clock.now());
+            let (logs, now) = (Arc::clone(&self.logs), self.shared.clock.now());
             let replicas = Arc::clone(self);
             let make = move || {
                 // A failure is only logged. On a full disk, creating the logs also fails, and is retried later.
@@ -169,7 +169,7 @@ impl ReplicaManager {
                 let Some((registration, topic)) = registered(image, *id) else {
                     continue;
                 };
-                let local = registration.replicas.contains(&self.host.local);
+                let local = registration.replicas.contains(&self.shared.local);
                 if local && !hosted.contains_key(id) && !offline.contains(id) {
                     missing.push((*id, registration, topic));
                     names.insert((topic, id.partition), *id);
@@ -238,7 +238,7 @@ impl ReplicaManager {
         let partition = Partition::new(
             id,
             topic.clone(),
-            Arc::clone(&self.host),
+            Arc::clone(&self.shared),
             ReplicaDisk {
                 log,
                 directory,
@@ -247,11 +247,8 @@ impl ReplicaManager {
             settings,
             high_watermark,
         );
-        let hosted = Hosted {
-            partition: Arc::clone(&partition),
-        };
         self.missing.lock().remove(&id);
-        self.hosted.write().insert(id, hosted);
+        self.hosted.write().insert(id, Arc::clone(&partition));
         Some(partition)
     }
 }

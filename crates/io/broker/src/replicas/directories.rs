@@ -143,8 +143,8 @@ impl ReplicaManager {
             let mut hosted = self.hosted.write();
             let gone: Vec<_> = hosted
                 .iter()
-                .filter(|(_, hosted)| hosted.partition.directory() == directory)
-                .map(|(id, hosted)| (*id, Arc::clone(&hosted.partition)))
+                .filter(|(_, partition)| partition.directory() == directory)
+                .map(|(id, partition)| (*id, Arc::clone(partition)))
                 .collect();
             gone.iter().for_each(|(id, _)| drop(hosted.remove(id)));
             gone
@@ -204,9 +204,9 @@ impl ReplicaManager {
     /// Offline replicas that the metadata doesn't show as offline yet, up to 1,000.
     #[must_use]
     pub fn offline_to_report(&self) -> Vec<PartitionId> {
-        let image = self.host.image.load();
+        let image = self.shared.image.load();
         let offline = self.offline.lock();
-        let local = self.host.local;
+        let local = self.shared.local;
         let untold = offline.iter().filter(|id| {
             let assigned = image
                 .partition(**id)
@@ -220,8 +220,8 @@ impl ReplicaManager {
     /// directories that the metadata doesn't mark as full yet. The second has those that it wrongly marks as full.
     #[must_use]
     pub fn full_to_report(&self) -> (Vec<PartitionId>, Vec<PartitionId>) {
-        let image = self.host.image.load();
-        let local = self.host.local;
+        let image = self.shared.image.load();
+        let local = self.shared.local;
         let known = image.broker(local).map(|broker| &broker.full_replicas);
         let mut full: BTreeSet<TopicIdPartition> = self.missing.lock().clone();
         for directory in (0..self.logs.directory_count()).filter(|at| self.logs.health(*at).is_full()) {
@@ -273,7 +273,7 @@ impl ReplicaManager {
                 tracing::debug!(partition = %partition.id(), %error, "retention failed");
             }
         }
-        self.host.hurry.notify_waiters();
+        self.shared.hurry.notify_waiters();
         if !health.has_room() {
             return false;
         }
@@ -298,7 +298,7 @@ impl ReplicaManager {
     pub async fn make_missing(self: &Arc<Self>) {
         let _one = self.applying.lock().await;
         let missing = std::mem::take(&mut *self.missing.lock());
-        let image = self.host.image.load_full();
+        let image = self.shared.image.load_full();
         self.apply_partitions(&image, &missing).await;
     }
 
@@ -308,7 +308,7 @@ impl ReplicaManager {
             let found = self.logs.healths().filter(|health| health.status() == wanted).count();
             i64::try_from(found).unwrap_or(i64::MAX)
         };
-        let metrics = &self.host.metrics;
+        let metrics = &self.shared.metrics;
         metrics.offline_log_directories.set(count(DirectoryStatus::Offline));
         metrics.full_log_directories.set(count(DirectoryStatus::Full));
     }
@@ -331,6 +331,6 @@ impl ReplicaManager {
     fn close_directory(&self, directory: usize, threads: usize) -> Result<(), LogManagerError> {
         on_threads(threads, &self.partitions_in(directory), |partition| partition.close())?;
         self.write_checkpoints(directory)?;
-        self.logs.write_clean_shutdown(directory, self.host.broker_epoch())
+        self.logs.write_clean_shutdown(directory, self.shared.broker_epoch())
     }
 }

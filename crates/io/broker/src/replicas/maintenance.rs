@@ -211,7 +211,7 @@ async fn delete_files(replicas: Arc<ReplicaManager>, mut deletions: mpsc::Receiv
     while let Some(deletion) = deletions.recv().await {
         let replicas = Arc::clone(&replicas);
         tokio::spawn(async move {
-            let hurry = replicas.host().hurry.notified();
+            let hurry = replicas.shared().hurry.notified();
             if !replicas.logs().healths().any(|health| health.is_full()) {
                 tokio::select! {
                     () = sleep(deletion.delay()) => {}

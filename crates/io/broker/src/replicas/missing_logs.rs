@@ -50,12 +50,12 @@ impl ReplicaManager {
     pub(super) fn missing_logs(&self, image: &MetadataImage) -> MissingLogs {
         let (hosted, found) = (self.hosted.read(), self.found.lock());
         let mut missing = MissingLogs::default();
-        for id in image.partitions_of(self.host.local) {
+        for id in image.partitions_of(self.shared.local) {
             let (Some(registration), Some(topic)) = (image.partition(id), image.topic_by_id(id.topic_id)) else {
                 continue;
             };
             // A replica that is being added has no log here yet.
-            let is_coming = registration.is_new() || registration.adding.contains(&self.host.local);
+            let is_coming = registration.is_new() || registration.adding.contains(&self.shared.local);
             let is_here = found.contains_key(&id) || hosted.contains_key(&id);
             if is_coming || is_here || self.logs.directory_of_unopened(id).is_some() {
                 continue;
@@ -111,7 +111,7 @@ mod tests {
         add("added", vec![2, 1], vec![1], 3);
         add("elsewhere", vec![2], vec![], 3);
         let replicas = &lone.context().replicas;
-        assert_eq!(replicas.host().local, BrokerId(1));
+        assert_eq!(replicas.shared().local, BrokerId(1));
         let missing = replicas.missing_logs(&image);
         assert_eq!(missing.copied, ["copied-0"]);
         assert_eq!(missing.lost, ["lost-0"]);

@@ -140,7 +140,7 @@ impl ReplicaManager {
     }
 
     fn prefer(&self, topic: &str, partition: PartitionIndex, to: usize) {
-        let image = self.host.image.load();
+        let image = self.shared.image.load();
         let Some(topic) = image.topic(topic) else { return };
         let mut preferred = self.moves.preferred.lock();
         if preferred.len() < PREFERENCES_MAX {
@@ -350,10 +350,10 @@ impl ReplicaManager {
         }
         // Each data directory has its own replication streams, so a follower that has moved must restart its
         // replication.
-        let image = self.host.image.load();
+        let image = self.shared.image.load();
         if !self.moves.stopped.load(Ordering::Acquire)
             && let Some(registration) = image.partition(partition.id())
-            && let Some(leader) = registration.leader.filter(|leader| *leader != self.host.local)
+            && let Some(leader) = registration.leader.filter(|leader| *leader != self.shared.local)
         {
             self.fetchers.follow(partition, leader, registration.leader_epoch);
         }

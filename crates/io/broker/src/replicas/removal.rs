@@ -29,19 +29,16 @@ impl ReplicaManager {
         let mut retiring: BTreeMap<usize, Vec<Retiring>> = BTreeMap::new();
         for (id, topic) in leaving {
             self.fetchers.unfollow(id);
-            let Some(hosted) = self.hosted.write().remove(&id) else {
+            let Some(partition) = self.hosted.write().remove(&id) else {
                 continue;
             };
-            hosted.partition.retire();
-            retiring
-                .entry(hosted.partition.directory())
-                .or_default()
-                .push(Retiring {
-                    id,
-                    name: name_of(id, topic),
-                    delay: hosted.partition.settings().log.file_delete_delay,
-                    ending: Some(hosted.partition),
-                });
+            partition.retire();
+            retiring.entry(partition.directory()).or_default().push(Retiring {
+                id,
+                name: name_of(id, topic),
+                delay: partition.settings().log.file_delete_delay,
+                ending: Some(partition),
+            });
         }
         self.retire_directories(retiring).await;
     }
@@ -50,8 +47,8 @@ impl ReplicaManager {
     /// holds this broker's registration.
     pub(super) async fn remove_strays(self: &Arc<Self>, image: &Arc<MetadataImage>) {
         if image
-            .broker(self.host.local)
-            .is_none_or(|broker| broker.epoch != self.host.broker_epoch())
+            .broker(self.shared.local)
+            .is_none_or(|broker| broker.epoch != self.shared.broker_epoch())
         {
             return;
         }
@@ -116,7 +113,7 @@ impl ReplicaManager {
         removals.sort_by_key(|(delay, _)| *delay);
         tokio::spawn(async move {
             for (delay, removal) in removals {
-                let hurry = replicas.host().hurry.notified();
+                let hurry = replicas.shared().hurry.notified();
                 if !replicas.logs().health(directory).is_full() {
                     tokio::select! {
                         () = sleep_until(began + delay) => {}

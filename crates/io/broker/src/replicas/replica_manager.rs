@@ -29,15 +29,10 @@ use crate::replication::{ReplicaFetchers, Throttles};
 /// the topic's fifty partitions would take gigabytes, and a new coordinator would load them slowly.
 const OFFSETS_ROLL_BYTES: u64 = 16 << 20;
 
-#[derive(Debug, Clone)]
-pub(super) struct Hosted {
-    pub(super) partition: Arc<Partition>,
-}
-
 /// All replicas on this broker.
 #[derive(Debug)]
 pub struct ReplicaManager {
-    pub(super) host: Arc<BrokerShared>,
+    pub(super) shared: Arc<BrokerShared>,
     pub(super) logs: Arc<LogManager>,
     pub(super) fetchers: ReplicaFetchers,
     pub(super) defaults: BrokerDefaults,
@@ -47,7 +42,7 @@ pub struct ReplicaManager {
     /// A second pool for each directory, for reads of records. Slow reads don't delay syncs, checkpoints or new
     /// replicas.
     pub(super) read_pools: Vec<BlockingPool>,
-    pub(super) hosted: RwLock<HashMap<TopicIdPartition, Hosted>>,
+    pub(super) hosted: RwLock<HashMap<TopicIdPartition, Arc<Partition>>>,
     pub(super) found: Mutex<HashMap<TopicIdPartition, FoundLog>>,
     /// Whether stray logs were removed. That happens once, with the first image.
     pub(super) sorted_out: Mutex<bool>,
@@ -73,7 +68,7 @@ impl ReplicaManager {
     /// Creates a manager without replicas. `found` has the logs that were opened at startup.
     #[must_use]
     pub fn new(
-        host: Arc<BrokerShared>,
+        shared: Arc<BrokerShared>,
         logs: Arc<LogManager>,
         fetchers: ReplicaFetchers,
         defaults: BrokerDefaults,
@@ -85,7 +80,7 @@ impl ReplicaManager {
         let read_pools = (0..logs.directory_count()).map(|_| pool.another()).collect();
         let left = (0..logs.directory_count()).map(|_| AtomicBool::new(true)).collect();
         let manager = Arc::new(Self {
-            host,
+            shared,
             pools,
             read_pools,
             logs,
@@ -112,8 +107,8 @@ impl ReplicaManager {
 
     /// The state that all partitions share.
     #[must_use]
-    pub fn host(&self) -> &Arc<BrokerShared> {
-        &self.host
+    pub fn shared(&self) -> &Arc<BrokerShared> {
+        &self.shared
     }
 
     /// The log directories.
@@ -149,7 +144,7 @@ impl ReplicaManager {
     /// This broker's replica of a partition.
     #[must_use]
     pub fn partition(&self, id: TopicIdPartition) -> Option<Arc<Partition>> {
-        self.hosted.read().get(&id).map(|hosted| Arc::clone(&hosted.partition))
+        self.hosted.read().get(&id).cloned()
     }
 
     /// This broker's replica of a partition, by the topic's name.
@@ -159,7 +154,7 @@ impl ReplicaManager {
     /// - NOT_LEADER_OR_FOLLOWER: this broker has no replica of it.
     /// - KAFKA_STORAGE_ERROR: the replica's directory is offline.
     pub fn partition_by_name(&self, topic: &str, partition: PartitionIndex) -> Result<Arc<Partition>, ErrorCode> {
-        let image = self.host.image.load();
+        let image = self.shared.image.load();
         let found = image.topic(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
         if found.partition(partition).is_none() {
             return Err(ErrorCode::UnknownTopicOrPartition);
@@ -174,11 +169,7 @@ impl ReplicaManager {
     /// All replicas on this broker.
     #[must_use]
     pub fn partitions(&self) -> Vec<Arc<Partition>> {
-        self.hosted
-            .read()
-            .values()
-            .map(|hosted| Arc::clone(&hosted.partition))
-            .collect()
+        self.hosted.read().values().cloned().collect()
     }
 
     /// The replicas in one data directory.
@@ -187,8 +178,8 @@ impl ReplicaManager {
         let hosted = self.hosted.read();
         hosted
             .values()
-            .filter(|hosted| hosted.partition.directory() == directory)
-            .map(|h| Arc::clone(&h.partition))
+            .filter(|partition| partition.directory() == directory)
+            .cloned()
             .collect()
     }
 
@@ -217,13 +208,13 @@ impl ReplicaManager {
 
     /// The current `producer.id.expiration.ms`.
     pub(crate) fn producer_id_expiration_ms(&self) -> i64 {
-        let configs = self.configs(&self.host.image.load());
+        let configs = self.configs(&self.shared.image.load());
         configs.number("producer.id.expiration.ms").unwrap_or(i64::MAX)
     }
 
     /// This broker's configuration, including dynamic changes.
     pub(crate) fn configs(&self, image: &MetadataImage) -> BrokerDefaults {
-        let local = Some(self.host.local);
+        let local = Some(self.shared.local);
         self.defaults
             .with_dynamic(image.broker_config(None), image.broker_config(local))
     }
@@ -231,7 +222,7 @@ impl ReplicaManager {
     /// Applies a new metadata image to the replicas.
     pub async fn apply(self: &Arc<Self>, image: &Arc<MetadataImage>, delta: &ImageDelta) {
         let _one = self.applying.lock().await;
-        warn_of_ignored(self.host.local, self.defaults(), image, delta);
+        warn_of_ignored(self.shared.local, self.defaults(), image, delta);
         let configs = self.configs(image);
         self.throttles.configure(&configs);
         self.cleaner.configure(&configs);
@@ -243,7 +234,7 @@ impl ReplicaManager {
         }
         let broker_defaults = delta.configs_changed.iter().any(|resource| match resource {
             ConfigResource::DefaultBroker => true,
-            ConfigResource::Broker(id) => *id == self.host.local,
+            ConfigResource::Broker(id) => *id == self.shared.local,
             ConfigResource::Topic(_) | ConfigResource::Group(_) | ConfigResource::ClientMetrics(_) => false,
         });
         if !delta.configs_changed.is_empty() {
@@ -278,7 +269,7 @@ impl ReplicaManager {
         let (mut leaders, mut under_replicated, mut under_min_isr, mut waiting) = (0, 0, 0, 0);
         let mut uncleanable = 0;
         let partitions = self.partitions();
-        let image = self.host.image.load();
+        let image = self.shared.image.load();
         for partition in &partitions {
             let status = partition.gauges();
             leaders += i64::from(status.is_leader);
@@ -288,7 +279,7 @@ impl ReplicaManager {
             waiting += i64::from(status.waiting);
             uncleanable += i64::from(partition.is_uncleanable());
         }
-        let metrics = &self.host.metrics;
+        let metrics = &self.shared.metrics;
         metrics
             .partition_count
             .set(i64::try_from(partitions.len()).unwrap_or(i64::MAX));

@@ -146,7 +146,7 @@ impl ReplicaManager {
         replica: BrokerId,
         in_flight: impl FnOnce() -> usize,
     ) -> Sending {
-        let throttled = partition.throttled(self.host().local, replica);
+        let throttled = partition.throttled(self.shared().local, replica);
         if !(throttled.by_leader || throttled.by_follower) || partition.counts(replica) {
             return Sending::Free;
         }
@@ -167,7 +167,7 @@ impl ReplicaManager {
     /// Counts batches from the leader towards the follower throttle. Returns how long to pause, see
     /// [`Self::must_wait`].
     pub(crate) fn taken(&self, partition: &Partition, push: &Push, log_end: Offset) -> Option<Duration> {
-        let local = self.host().local;
+        let local = self.shared().local;
         if !partition.throttled(local, local).by_follower {
             return None;
         }
@@ -182,7 +182,7 @@ impl ReplicaManager {
 
     /// How long the follower throttle pauses replication of this partition, or `None` if it needn't pause.
     pub(crate) fn must_wait(&self, partition: &Partition) -> Option<Duration> {
-        let local = self.host().local;
+        let local = self.shared().local;
         if !partition.throttled(local, local).by_follower || !partition.is_behind() {
             return None;
         }

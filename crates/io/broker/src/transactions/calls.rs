@@ -105,7 +105,7 @@ impl TransactionCalls {
 
     /// The partition's current leader and leader epoch. `None` if this broker doesn't know the partition.
     pub(super) fn leadership<'a>(&self, topic: &'a str, partition: PartitionIndex) -> Option<Leadership<'a>> {
-        let image = self.replicas.host().image.load();
+        let image = self.replicas.shared().image.load();
         let registration = image.topic(topic)?.partition(partition)?;
         Some(Leadership {
             topic,
@@ -137,7 +137,7 @@ impl TransactionCalls {
             call: Some(call),
             ..TransactionCall::default()
         };
-        if to.leader == Some(self.replicas.host().local) {
+        if to.leader == Some(self.replicas.shared().local) {
             return self.answer(call).await;
         }
         let address = to
@@ -158,7 +158,7 @@ impl TransactionCalls {
 
     /// The id of a topic in this broker's image.
     pub(super) fn topic_id(&self, name: &str) -> Option<TopicId> {
-        self.replicas.host().image.load().topic(name).map(|topic| topic.id)
+        self.replicas.shared().image.load().topic(name).map(|topic| topic.id)
     }
 
     pub(super) fn to_message(&self, partition: &TopicPartition) -> NamedPartition {
@@ -171,7 +171,7 @@ impl TransactionCalls {
     }
 
     fn address(&self, broker: BrokerId) -> Option<PeerAddress> {
-        let image = self.replicas.host().image.load();
+        let image = self.replicas.shared().image.load();
         let listener = image.broker(broker)?.listener(&self.inter_broker_listener)?;
         Some(PeerAddress::new(&listener.host, listener.port))
     }
@@ -188,7 +188,7 @@ impl ImageListener for TransactionCalls {
                 Ordering::Relaxed,
             );
         }
-        self.unclean.on_image(image, delta, self.replicas.host().local);
+        self.unclean.on_image(image, delta, self.replicas.shared().local);
         self.image_changes.send_replace(());
     }
 }

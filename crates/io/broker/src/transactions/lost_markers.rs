@@ -108,7 +108,7 @@ impl TransactionCalls {
         producer: ProducerIdAndEpoch,
         name: &TopicPartition,
     ) -> Result<FoundResult, ErrorCode> {
-        let image = self.replicas.host().image.load_full();
+        let image = self.replicas.shared().image.load_full();
         let topic = image.topic(TRANSACTIONS_TOPIC).ok_or(ErrorCode::NotCoordinator)?;
         let calls = (0..).take(topic.partitions.len()).map(|shard| async move {
             let coordinator = self

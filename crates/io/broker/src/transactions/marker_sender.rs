@@ -38,7 +38,7 @@ impl TransactionCalls {
     }
 
     async fn deliver(&self, shard: PartitionIndex, job: &Arc<MarkerJob>, to: &TopicPartition) {
-        let pending = &self.replicas.host().metrics.transactions.pending_markers;
+        let pending = &self.replicas.shared().metrics.transactions.pending_markers;
         pending.inc();
         let (mut pause, mut images) = (PAUSES.0, self.image_changes.subscribe());
         for attempt in 1.. {
@@ -86,18 +86,19 @@ impl TransactionCalls {
     /// contain the partition. So an empty AlterPartition request asks for the controller's metadata offset, which this
     /// broker must have reached.
     async fn confirm_deleted(&self, partition: &TopicPartition) -> Result<(), ErrorCode> {
-        let host = self.replicas.host();
+        let shared = self.replicas.shared();
         let empty = AlterPartitionRequest {
-            broker_id: host.local.0,
-            broker_epoch: host.broker_epoch().0,
+            broker_id: shared.local.0,
+            broker_epoch: shared.broker_epoch().0,
             partitions: Vec::new(),
         };
         let response = self
             .controllers
             .request(Request::AlterPartition(empty), CONTROLLER_TIMEOUT)
             .await;
-        let is_current = response
-            .is_ok_and(|response| response.error_code == 0 && response.metadata_offset <= host.image.load().offset().0);
+        let is_current = response.is_ok_and(|response| {
+            response.error_code == 0 && response.metadata_offset <= shared.image.load().offset().0
+        });
         let is_deleted = is_current && self.leadership(partition.topic.as_str(), partition.partition).is_none();
         is_deleted.then_some(()).ok_or(ErrorCode::UnknownTopicOrPartition)
     }

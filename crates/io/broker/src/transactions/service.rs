@@ -172,7 +172,7 @@ impl TransactionCalls {
     /// Refuses transactions until the cluster's upgrade is finished. Until then a node may be rolled back to release
     /// 0.1, which doesn't support them.
     pub(super) fn check_level(&self) -> Result<(), ErrorCode> {
-        let is_served = self.replicas.host().image.load().level() >= Level::TRANSACTIONS;
+        let is_served = self.replicas.shared().image.load().level() >= Level::TRANSACTIONS;
         is_served.then_some(()).ok_or(ErrorCode::UnsupportedVersion)
     }
 }

@@ -41,7 +41,7 @@ pub(super) fn check(running: &BTreeMap<NodeId, &Node>, newest: Option<&Arc<Metad
             return Err(broken(format!("node {id} reports that its image differs")));
         }
         let epoch = image.broker(BrokerId(*id)).map(|registration| registration.epoch);
-        let serves = broker.is_some_and(|broker| Some(broker.host.broker_epoch()) == epoch)
+        let serves = broker.is_some_and(|broker| Some(broker.shared.broker_epoch()) == epoch)
             || controller.is_some_and(|controller| controller.quorum().leadership().borrow().active);
         if serves && image.level() > node.release.newest {
             return Err(broken(format!(

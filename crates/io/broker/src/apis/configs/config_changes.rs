@@ -59,7 +59,7 @@ pub(crate) async fn alter(
         .collect();
     let mut decided = decide(broker, resources, validate_only).await.into_iter();
     if reloads {
-        let configs = broker.replicas.configs(&broker.host.image.load());
+        let configs = broker.replicas.configs(&broker.shared.image.load());
         let (security, config) = (Arc::clone(&broker.security), Arc::clone(&broker.config));
         broker
             .replicas
@@ -80,8 +80,8 @@ async fn check(broker: &BrokerContext, access: &RequestAccess<'_>, item: &AlterC
     if item.resource_type() != ConfigResourceType::Broker {
         return Ok(());
     }
-    let local = broker.host.local;
-    let image = broker.host.image.load_full();
+    let local = broker.shared.local;
+    let image = broker.shared.image.load_full();
     let resource = ConfigResource::from_wire(ConfigResourceType::Broker, &item.resource_name);
     if let Some(ConfigResource::Broker(id)) = resource
         && id != local

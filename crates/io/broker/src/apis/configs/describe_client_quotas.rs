@@ -20,7 +20,7 @@ const ANY: i8 = 2;
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;
     let body: DescribeClientQuotasRequest = decode(&header, request.body)?;
-    let response = match entries(&broker.host.image.load(), &body) {
+    let response = match entries(&broker.shared.image.load(), &body) {
         Ok(entries) => DescribeClientQuotasResponse::default()
             .with_error_message(None)
             .with_entries(Some(entries)),

@@ -69,11 +69,11 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 
 /// This broker's configuration: its configuration file, overridden by the dynamic values in the metadata.
 pub(crate) fn broker_defaults(broker: &BrokerContext) -> BrokerDefaults {
-    defaults_in(broker, &broker.host.image.load())
+    defaults_in(broker, &broker.shared.image.load())
 }
 
 fn defaults_in(broker: &BrokerContext, image: &MetadataImage) -> BrokerDefaults {
-    let own = image.broker_config(Some(broker.host.local));
+    let own = image.broker_config(Some(broker.shared.local));
     broker.replicas.defaults().with_dynamic(image.broker_config(None), own)
 }
 
@@ -82,7 +82,7 @@ fn describe(
     resource: &DescribeConfigsResource,
     detail: Detail,
 ) -> Result<Vec<DescribeConfigsResourceResult>, ApiError> {
-    let image = broker.host.image.load();
+    let image = broker.shared.image.load();
     let name = resource.resource_name.as_str();
     let kind = ConfigResourceType::try_from(i32::from(resource.resource_type)).ok();
     let wanted = kind
@@ -101,7 +101,7 @@ fn describe(
         }
         ConfigResource::DefaultBroker => describe_cluster_default(&defaults_in(broker, &image)),
         ConfigResource::Broker(id) => {
-            check_broker(broker.host.local, *id)?;
+            check_broker(broker.shared.local, *id)?;
             describe_broker(&defaults_in(broker, &image))
         }
         ConfigResource::Group(group) if group.is_empty() => {

@@ -38,7 +38,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let response = ListConfigResourcesResponse::default();
     let response = match wanted(&body.resource_types, supported) {
         Some(types) => {
-            let image = broker.host.image.load();
+            let image = broker.shared.image.load();
             let resources = types
                 .into_iter()
                 .flat_map(|resource_type| names(&image, &request.client.listener, resource_type));

@@ -31,7 +31,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let body: messages::ConsumerGroupDescribeRequest = decode(&header, request.body)?;
     let described = body.group_ids.iter().map(|group| describe(&broker, &access, group));
-    let image = broker.replicas.host().image.load_full();
+    let image = broker.replicas.shared().image.load_full();
     let groups = join_all(described).await.into_iter().zip(&body.group_ids);
     let groups = groups.map(|(answer, group)| match answer {
         Ok(answer) => {
@@ -99,7 +99,10 @@ fn to_response(
     if !answer.error.is_none() {
         return group.with_authorized_operations(operations);
     }
-    let members = answer.members.iter().map(|member| shown_member(member, image, version));
+    let members = answer
+        .members
+        .iter()
+        .map(|member| to_response_member(member, image, version));
     group
         .with_authorized_operations(operations)
         .with_group_state(text(answer.state.name()))
@@ -109,7 +112,7 @@ fn to_response(
         .with_members(members.collect())
 }
 
-fn shown_member(member: &DescribedConsumer, image: &MetadataImage, version: i16) -> Member {
+fn to_response_member(member: &DescribedConsumer, image: &MetadataImage, version: i16) -> Member {
     let wants = &member.subscription;
     let kind = match &wants.classic {
         _ if version < FIRST_VERSION_WITH_MEMBER_TYPE => UNKNOWN,

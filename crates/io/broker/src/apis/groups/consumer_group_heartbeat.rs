@@ -23,7 +23,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     if let Err(error) = authorize(&access, &body) {
         return respond(&header, &to_response(Err(error)));
     }
-    if !broker.config.groups.consumer_protocol || !serves_consumer_groups(&broker.host.image.load()) {
+    if !broker.config.groups.consumer_protocol || !serves_consumer_groups(&broker.shared.image.load()) {
         let refusal = ConsumerGroupHeartbeatResponse::error(ErrorCode::UnsupportedVersion, None);
         return respond(&header, &to_response(Ok(refusal)));
     }

@@ -118,7 +118,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 async fn image_for(broker: &BrokerContext, kind: i8) -> Result<(Arc<MetadataImage>, &'static str), ApiError> {
     let (topic, creation) = match kind {
         GROUP => (OFFSETS_TOPIC, broker.groups.creation()),
-        TRANSACTION if broker.host.image.load().level() >= Level::TRANSACTIONS => {
+        TRANSACTION if broker.shared.image.load().level() >= Level::TRANSACTIONS => {
             (TRANSACTIONS_TOPIC, broker.transaction_calls.coordinator.creation())
         }
         TRANSACTION => {
@@ -136,7 +136,7 @@ async fn image_for(broker: &BrokerContext, kind: i8) -> Result<(Arc<MetadataImag
         }
     };
     let present = || {
-        let image = broker.host.image.load_full();
+        let image = broker.shared.image.load_full();
         image.topic(topic).is_some().then_some((image, topic))
     };
     if let Some(image) = present() {
@@ -172,7 +172,7 @@ fn coordinator_of(
         let partition = topic.partition(partition_for(key, topic.partition_count()))?;
         image
             .broker(partition.leader?)
-            .filter(|leader| !leader.fenced && !broker.host.peers.is_lost(leader.id))
+            .filter(|leader| !leader.fenced && !broker.shared.peers.is_lost(leader.id))
     });
     let found = leader.and_then(|leader| {
         let address = leader.listener(listener)?;

@@ -21,7 +21,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let mut body: messages::OffsetCommitRequest = decode(&header, request.body)?;
     let mut topics = {
-        let image = broker.host.image.load();
+        let image = broker.shared.image.load();
         // Topic ids are resolved only in versions that use them. An older response has topic names, so it would reveal
         // the name that belongs to an id.
         if header.api_version >= FIRST_VERSION_WITH_TOPIC_IDS {

@@ -21,7 +21,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let body: messages::OffsetDeleteRequest = decode(&header, request.body)?;
     let permitted = |name: &TopicName| access.check(Operation::Read, Resource::topic(name.as_str()));
     let topics: Vec<TopicPartitions> = {
-        let image = broker.host.image.load();
+        let image = broker.shared.image.load();
         let exists = |name: &TopicName, index: i32| {
             image
                 .topic(name.as_str())

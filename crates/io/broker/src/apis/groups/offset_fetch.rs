@@ -36,7 +36,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let body: messages::OffsetFetchRequest = decode(&header, request.body)?;
     let stability = stability(&broker, body.require_stable);
     if version >= FIRST_VERSION_WITH_GROUPS {
-        let image = broker.host.image.load_full();
+        let image = broker.shared.image.load_full();
         let known = |group: &OffsetFetchRequestGroup| -> Option<Vec<TopicPartitions>> {
             let known = group.topics.as_ref()?.iter().filter_map(|topic| {
                 let name = match topic_reference(&topic.name) {
@@ -107,7 +107,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 fn stability(broker: &BrokerContext, require_stable: bool) -> Stability {
     if !require_stable {
         Stability::NotRequired
-    } else if broker.host.lease.is_over() && broker.host.image.load().topic(TRANSACTIONS_TOPIC).is_some() {
+    } else if broker.shared.lease.is_over() && broker.shared.image.load().topic(TRANSACTIONS_TOPIC).is_some() {
         Stability::RequiredWithProof
     } else {
         Stability::Required
@@ -381,7 +381,7 @@ mod tests {
             let lone = crate::apis::fixture::LoneBroker::with_topics(&[topic]).await;
             let broker = lone.context();
             assert_eq!(stability(broker, true), Stability::Required);
-            broker.host.lease.renew(tokio::time::Instant::now());
+            broker.shared.lease.renew(tokio::time::Instant::now());
             assert_eq!(stability(broker, true), expected);
             assert_eq!(stability(broker, false), Stability::NotRequired);
         }

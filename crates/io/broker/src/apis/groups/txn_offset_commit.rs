@@ -30,7 +30,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let version = header.api_version;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let body: TxnOffsetCommitRequest = decode(&header, request.body)?;
-    let (mut topics, offsets) = check(&broker.host.image.load(), &access, &body);
+    let (mut topics, offsets) = check(&broker.shared.image.load(), &access, &body);
     if !offsets.is_empty() {
         let result = commit(&broker, body, version, offsets).await;
         // The coordinator's results have the same order as the partitions without an error.

@@ -37,7 +37,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             &ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code()),
         );
     }
-    respond(&header, &response(&broker.host.image.load(), header.api_version))
+    respond(&header, &response(&broker.shared.image.load(), header.api_version))
 }
 
 /// Checks the cluster id and node id that the client expects at this address (KIP-1242). If the address was given to
@@ -47,9 +47,9 @@ fn check_meant(broker: &BrokerContext, meant: (Option<String>, i32)) -> Result<(
         (None, ..0) => Ok(()),
         (Some(_), ..0) | (None, 0..) => Err(ErrorCode::InvalidRequest),
         (Some(cluster), node) => {
-            let image = broker.host.image.load();
+            let image = broker.shared.image.load();
             let ours = image.cluster_id().is_none_or(|ours| ours.0 == cluster);
-            if ours && node == broker.host.local.0 {
+            if ours && node == broker.shared.local.0 {
                 Ok(())
             } else {
                 Err(ErrorCode::RebootstrapRequired)

@@ -24,7 +24,7 @@ pub(crate) async fn change_voters(
     change: ChangeVotersCall,
     timeout_ms: i32,
 ) -> Result<(), ApiError> {
-    let image = broker.host.image.load();
+    let image = broker.shared.image.load();
     if let (Some(asked), Some(ours)) = (cluster, image.cluster_id())
         && asked != ours.0
     {

@@ -37,7 +37,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .with_error_message(Some(text(&message)));
         return respond(&header, &response);
     }
-    let image = broker.host.image.load();
+    let image = broker.shared.image.load();
     let fenced_too = header.api_version >= FIRST_VERSION_WITH_FENCED && body.include_fenced_brokers;
     let brokers: Vec<DescribeClusterBroker> = image
         .brokers()
@@ -65,7 +65,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     };
     let mut ids = brokers.iter().map(|shown| shown.broker_id.0).filter(alive);
     let first = ids.clone().next();
-    let controller = ids.find(|id| *id == broker.host.local.0).or(first).unwrap_or(-1);
+    let controller = ids.find(|id| *id == broker.shared.local.0).or(first).unwrap_or(-1);
     let operations = if body.include_cluster_authorized_operations {
         access.authorized_cluster_operations()
     } else {

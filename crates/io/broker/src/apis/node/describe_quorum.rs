@@ -37,7 +37,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         Ok(status) => status,
         Err(error) => return respond(&header, &refusal(&error.into(), version)),
     };
-    let now = broker.host.clock.now();
+    let now = broker.shared.clock.now();
     let replicas = |replicas: &[QuorumReplica]| {
         replicas
             .iter()

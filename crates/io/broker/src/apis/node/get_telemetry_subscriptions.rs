@@ -20,7 +20,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         ClientInstanceId::ZERO => ClientInstanceId(broker.new_uuid.new_uuid()),
         known => known,
     };
-    let image = broker.host.image.load();
+    let image = broker.shared.image.load();
     let response = match broker.telemetry.ask(&image, instance_id, &client) {
         Ok(subscription) => GetTelemetrySubscriptionsResponse::default()
             .with_client_instance_id(instance_id.0)

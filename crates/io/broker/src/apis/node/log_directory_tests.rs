@@ -81,7 +81,7 @@ async fn replicas_in_a_full_directory_are_reported_until_the_metadata_shows_it()
     assert!(!there.is_empty() && there.len() < replicas.partitions().len());
     assert_eq!(replicas.full_to_report(), (there.clone(), Vec::new()));
 
-    let image = context.host.image.load_full();
+    let image = context.shared.image.load_full();
     let replica = |id: &PartitionId| ReplicaOf {
         topic_id: id.topic_id.clone(),
         index: id.index,
@@ -139,7 +139,7 @@ async fn a_topic_made_again_takes_nothing_from_the_checkpoints_of_the_old_one() 
     let tells_of_the_record = || std::fs::read_to_string(&file).unwrap().contains("a 0 1\n");
     assert!(tells_of_the_record());
     let publish = async |records: &[MetadataRecord]| {
-        let base = context.host.image.load().offset();
+        let base = context.shared.image.load().offset();
         context.publisher.publish(base, records).await.unwrap();
     };
     let topic_id = Bytes::copy_from_slice(topic_id_of("a").0.as_bytes());

@@ -21,7 +21,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         codec: body.compression_type,
         bytes: body.metrics.len(),
     };
-    let image = broker.host.image.load_full();
+    let image = broker.shared.image.load_full();
     let outcome = broker.telemetry.push(&image, &push, body.metrics, &client).await;
     let error = outcome.err().map_or(ErrorCode::None, |TelemetryError(error)| error);
     respond(&header, &PushTelemetryResponse::default().with_error_code(error.code()))

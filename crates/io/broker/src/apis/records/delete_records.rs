@@ -82,7 +82,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 }
 
 fn exists(broker: &BrokerContext, topic: &TopicName, asked: &DeleteRecordsPartition) -> Result<(), ErrorCode> {
-    let image = broker.host.image.load();
+    let image = broker.shared.image.load();
     let topic = image.topic(topic.as_str());
     topic
         .and_then(|topic| topic.partition(PartitionIndex(asked.partition_index)))
@@ -95,7 +95,7 @@ fn allowed(broker: &BrokerContext, topic: &TopicName) -> Result<(), ErrorCode> {
     if is_internal(topic.as_str()) {
         return Err(ErrorCode::InvalidTopicException);
     }
-    let log = broker.replicas.settings(&broker.host.image.load(), topic).log;
+    let log = broker.replicas.settings(&broker.shared.image.load(), topic).log;
     if log.delete || log.compaction.is_none() {
         Ok(())
     } else {

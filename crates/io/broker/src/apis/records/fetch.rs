@@ -62,7 +62,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let client = request.client.quota_client(header.client_id.as_deref());
     let allowed = broker
         .quotas
-        .most_at_once(&broker.host.image.load(), QuotaKind::Fetch, client);
+        .most_at_once(&broker.shared.image.load(), QuotaKind::Fetch, client);
     // Limits the response to the bytes that the client's quota allows at once. A larger response would be throttled
     // each time.
     let most = allowed.unwrap_or(usize::MAX);
@@ -89,8 +89,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     };
     let mut answers = reader.read_or_wait(&context.partitions, arrived).await;
     let read: usize = answers.iter().map(|(_, answer)| answer.records_bytes()).sum();
-    let image = broker.host.image.load_full();
-    let now = broker.host.clock.now();
+    let image = broker.shared.image.load_full();
+    let now = broker.shared.clock.now();
     let charge = broker.quotas.charge(&image, QuotaKind::Fetch, client, read, now);
     let throttle_time_ms = charge.as_ref().map_or(0, Charge::throttle_time_ms);
     if let Some(charge) = charge.filter(|charge| !charge.wait().is_zero()) {
@@ -116,7 +116,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         .fetch_sessions
         .finish(context, &mut answers, &mut new_id, Instant::now());
     let bytes: usize = answers.iter().map(|(_, answer)| answer.records_bytes()).sum();
-    broker.host.metrics.fetched_bytes.inc_by(bytes as u64);
+    broker.shared.metrics.fetched_bytes.inc_by(bytes as u64);
     let mut response = fetch_response::response(&image, &request.client.listener, version, session_id, answers);
     response.throttle_time_ms = throttle_time_ms;
     Ok(Some(response.encode(version, header.correlation_id)?))
@@ -126,7 +126,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 fn count_by_topic(broker: &BrokerContext, image: &MetadataImage, answers: &Answers) {
     for of_topic in answers.chunk_by(|(left, _), (right, _)| left.id == right.id && left.name == right.name) {
         if let Ok(topic) = fetch_response::find_topic(image, &of_topic[0].0)
-            && let Some(traffic) = broker.host.metrics.topics.get(topic.id)
+            && let Some(traffic) = broker.shared.metrics.topics.get(topic.id)
         {
             traffic.on_fetch(of_topic.iter().map(|(_, answer)| answer));
         }
@@ -241,7 +241,7 @@ impl Reader<'_> {
             return answers;
         }
         drop(answers);
-        let lease = &self.broker.host.lease;
+        let lease = &self.broker.shared.lease;
         loop {
             // Each pass of the loop registers a new waiter. The partitions remove the previous pass's waiter later.
             let waiter = ReadWaiter::default();
@@ -348,7 +348,7 @@ impl Reader<'_> {
         if self.claims_replica {
             return Err(ErrorCode::TopicAuthorizationFailed);
         }
-        let image = self.broker.host.image.load();
+        let image = self.broker.shared.image.load();
         let topic = fetch_response::find_topic(&image, target);
         let name = topic.map_or(&target.name, |topic| &topic.name);
         // An unknown topic id needs no permission, because it has no name to protect.

@@ -198,14 +198,14 @@ async fn a_leader_that_may_be_deposed_does_not_call_an_offset_out_of_range() {
     let lone = LoneBroker::with_topics(&["a"]).await;
     lone.ask(9, &produce(9, -1, 0, "value")).await;
     let beyond = fetch(vec![fetch_topic(11, "a", 0, 2)]);
-    let lease = &lone.context().host.lease;
+    let lease = &lone.context().shared.lease;
     lease.renew(Instant::now() + Duration::from_secs(3_600));
     let answer = lone.ask(11, &beyond).await;
     assert_eq!(first(&answer).error_code, ErrorCode::OffsetOutOfRange.code());
 
     let lone = LoneBroker::with_topics(&["a"]).await;
     lone.ask(9, &produce(9, -1, 0, "value")).await;
-    lone.context().host.lease.renew(Instant::now());
+    lone.context().shared.lease.renew(Instant::now());
     let answer = lone.ask(11, &beyond).await;
     assert_eq!(first(&answer).error_code, ErrorCode::NotLeaderOrFollower.code());
     // Below its log start offset, the replica can answer without a lease: a log start offset never decreases.
@@ -214,7 +214,7 @@ async fn a_leader_that_may_be_deposed_does_not_call_an_offset_out_of_range() {
 }
 
 async fn limit_fetches(lone: &LoneBroker, bytes_a_second: f64) {
-    let mut image = metadata::MetadataImage::clone(&lone.context().host.image.load());
+    let mut image = metadata::MetadataImage::clone(&lone.context().shared.image.load());
     let part = metadata::proto::QuotaEntityPart {
         kind: "user".to_owned(),
         name: None,
@@ -260,7 +260,7 @@ async fn a_batch_that_is_larger_than_the_quota_comes_and_is_waited_for() {
 
 /// Adds partition 3 to topic `a`, with broker 2 as its leader and this ISR.
 async fn follow(lone: &LoneBroker, isr: &[i32]) {
-    let mut image = metadata::MetadataImage::clone(&lone.context().host.image.load());
+    let mut image = metadata::MetadataImage::clone(&lone.context().shared.image.load());
     let topic_id = bytes::Bytes::copy_from_slice(topic_id_of("a").0.as_bytes());
     let isr = isr.to_vec();
     let topic = image.topic("a").unwrap();
@@ -294,7 +294,7 @@ async fn a_fetch_that_waits_at_a_follower_ends_with_the_lease() {
     follow(&lone, &[2, 1]).await;
     let lease = Duration::from_secs(2);
     let begun = Instant::now();
-    lone.context().host.lease.renew(begun + lease);
+    lone.context().shared.lease.renew(begun + lease);
     let response = lone.ask(11, &fetch(vec![fetch_topic(11, "a", 3, 0)])).await;
     assert_eq!(first(&response).error_code, ErrorCode::NotLeaderOrFollower.code());
     assert!((lease..2 * lease).contains(&begun.elapsed()), "{:?}", begun.elapsed());

@@ -86,14 +86,14 @@ mod tests {
     async fn an_epoch_that_nobody_knows_is_undefined_unless_a_newer_leader_may_know_it() {
         let lone = LoneBroker::with_topics(&["a"]).await;
         lone.context()
-            .host
+            .shared
             .lease
             .renew(Instant::now() + Duration::from_secs(3_600));
         let unknown = end_of(&lone, 1_000).await;
         assert_eq!((unknown.error_code, unknown.end_offset), (0, -1));
 
         let lone = LoneBroker::with_topics(&["a"]).await;
-        lone.context().host.lease.renew(Instant::now());
+        lone.context().shared.lease.renew(Instant::now());
         let unknown = end_of(&lone, 1_000).await;
         assert_eq!(unknown.error_code, ErrorCode::NotLeaderOrFollower.code());
     }

@@ -65,7 +65,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let deadline = Instant::now() + timeout(timeout_ms).min(WAIT_MAX);
     let acks = Acks::from_wire(acks);
     let transactional_id = transactional_id.map(|id| id.to_string());
-    let doorkeeper = Doorkeeper {
+    let appender = BatchAppender {
         has_several_producers: transactional_id.is_some() && has_several_producers(&topic_data),
         broker: &broker,
         version,
@@ -81,17 +81,17 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         // Copies the topic's name. As a slice of the request's frame, it would keep the frame in memory (PRODUCE-4).
         topic.name = TopicName(text(&topic.name.0));
     }
-    let mut topics: Vec<Topic> = topic_data.into_iter().map(|topic| doorkeeper.topic(topic)).collect();
+    let mut topics: Vec<Topic> = topic_data.into_iter().map(|topic| appender.topic(topic)).collect();
     if let Some(id) = &transactional_id {
         // `try_lock` always succeeds, because the connection reads no further request while this lock is held (CONN-7).
         let _pending = request.client.pending_append.try_lock();
         // Boxed, so that requests without a transaction keep a small future.
-        Box::pin(doorkeeper.append_first_batches(id, &mut topics, deadline)).await;
+        Box::pin(appender.append_first_batches(id, &mut topics, deadline)).await;
     }
     // The quota is charged just before the response, so that the whole throttle time follows the response.
     let throttle = || {
         let client = request.client.quota_client(header.client_id.as_deref());
-        let (image, now) = (broker.host.image.load(), broker.host.clock.now());
+        let (image, now) = (broker.shared.image.load(), broker.shared.clock.now());
         let charge = broker.quotas.charge(&image, QuotaKind::Produce, client, bytes, now);
         charge.map_or(0, |charge| {
             request.client.mute(charge.wait());
@@ -119,7 +119,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     .await;
 
     let mut leaders = NamedLeaders::default();
-    let image = broker.host.image.load();
+    let image = broker.shared.image.load();
     let mut name_leader = |part: &ProducedPartition| {
         let wrong = matches!(&part.outcome, Err(failure) if failure.error == ErrorCode::NotLeaderOrFollower);
         part.id
@@ -187,7 +187,7 @@ struct BatchPosition {
 }
 
 /// Checks and appends the batches of a request.
-struct Doorkeeper<'a> {
+struct BatchAppender<'a> {
     broker: &'a BrokerContext,
     version: i16,
     acks: Option<Acks>,
@@ -198,9 +198,9 @@ struct Doorkeeper<'a> {
     frame_bytes: usize,
 }
 
-impl Doorkeeper<'_> {
+impl BatchAppender<'_> {
     fn topic(&self, data: TopicProduceData) -> Topic {
-        let image = self.broker.host.image.load();
+        let image = self.broker.shared.image.load();
         let found = self.find(&image, &data);
         let partitions = data.partition_data.into_iter().map(|part| {
             let index = PartitionIndex(part.index);
@@ -372,7 +372,7 @@ impl Doorkeeper<'_> {
         } else {
             partition.append(batch, acks, None)?
         };
-        let metrics = &self.broker.host.metrics;
+        let metrics = &self.broker.shared.metrics;
         metrics.produced_bytes.inc_by(size_bytes as u64);
         metrics.produced_records.inc_by(u64::from(record_count));
         partition.traffic().on_append(size_bytes, record_count);
@@ -393,7 +393,7 @@ impl Doorkeeper<'_> {
     }
 
     fn check(&self, settings: &PartitionSettings, records: Option<&Bytes>) -> Result<Batch, Failure> {
-        check_batch(settings, records, self.broker.host.clock.now())
+        check_batch(settings, records, self.broker.shared.clock.now())
     }
 }
 

@@ -57,8 +57,8 @@ impl ProducerIdAllocator {
 
 async fn next_block(broker: &BrokerContext) -> Result<Range<i64>, ErrorCode> {
     let request = AllocateProducerIdsRequest {
-        broker_id: broker.host.local.0,
-        broker_epoch: broker.host.broker_epoch().0,
+        broker_id: broker.shared.local.0,
+        broker_epoch: broker.shared.broker_epoch().0,
     };
     let answer = broker
         .controllers

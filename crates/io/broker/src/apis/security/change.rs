@@ -13,7 +13,7 @@ use crate::context::BrokerContext;
 const REQUEST_BYTES_MAX: usize = 16 << 20;
 
 pub(super) async fn change(broker: &BrokerContext, request: Request) -> Result<Response, ApiError> {
-    check_security_level(&broker.host.image.load()).map_err(|error| ApiError::new(error.code, error.message))?;
+    check_security_level(&broker.shared.image.load()).map_err(|error| ApiError::new(error.code, error.message))?;
     if request.encoded_len() > REQUEST_BYTES_MAX {
         return Err(ApiError::new(
             ErrorCode::PolicyViolation,

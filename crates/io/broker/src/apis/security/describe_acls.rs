@@ -26,7 +26,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         operation: body.operation.into(),
         permission_type: body.permission_type.into(),
     };
-    let image = broker.host.image.load();
+    let image = broker.shared.image.load();
     // As in Kafka, a filter with an unknown code matches nothing.
     let acls: Vec<&Acl> = AclFilter::try_from(&filter)
         .map(|filter| image.acls().matching(&filter).collect())

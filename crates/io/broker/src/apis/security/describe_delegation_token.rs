@@ -44,7 +44,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         let mut users = token.renewers.iter().chain([&token.owner, &token.requester]);
         body.owners.is_none() || users.any(|user| wanted.contains(user.as_str()))
     };
-    let image = broker.host.image.load_full();
+    let image = broker.shared.image.load_full();
     for token in Vec::from_iter(image.delegation_tokens()) {
         if is_wanted(token) && is_visible(token) {
             let hmac = token_hmac(&settings.secret_key, &token.token_id);

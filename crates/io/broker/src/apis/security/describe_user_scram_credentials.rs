@@ -15,7 +15,7 @@ use crate::context::{ApiRequest, BrokerContext};
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let body: DescribeUserScramCredentialsRequest = decode(&request.header, request.body.clone())?;
-    let image = broker.host.image.load();
+    let image = broker.shared.image.load();
     let mut times_named = BTreeMap::new();
     for user in body.users.iter().flatten() {
         *times_named.entry(user.name.as_str()).or_default() += 1;

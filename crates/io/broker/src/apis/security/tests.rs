@@ -79,7 +79,7 @@ async fn acls_are_created_described_and_deleted_in_every_version() {
                 .map(|result| (result.error_code, result.matching_acls.len()))
                 .eq([(0, 3), (42, 0)])
         );
-        assert_eq!(lone.context().host.image.load().acls().len(), 1);
+        assert_eq!(lone.context().shared.image.load().acls().len(), 1);
     }
 }
 
@@ -102,7 +102,7 @@ async fn a_user_is_stored_with_derived_keys_and_described() {
     let keys = ScramCredential::from_salted_password(ScramMechanism::Sha512, b"salted", b"salt", 5_000);
     assert_eq!(
         lone.context()
-            .host
+            .shared
             .image
             .load()
             .scram_credential("ann", ScramMechanism::Sha512),

@@ -50,7 +50,7 @@ pub(super) async fn find(
     user: &str,
     hmac: &[u8],
 ) -> Result<String, ErrorCode> {
-    let image = broker.host.image.load_full();
+    let image = broker.shared.image.load_full();
     let (own, others): (Vec<_>, Vec<_>) = image.delegation_tokens().partition(|token| token.names(user));
     for token in own.into_iter().chain(others) {
         if token_hmac(&settings.secret_key, &token.token_id).ct_eq(hmac).into() {

@@ -66,7 +66,7 @@ pub(crate) async fn create_topics(
 
 /// The reason why the topic can't be created. If there are too few brokers, it names the setting to change.
 fn reason(broker: &BrokerContext, topic: &TopicName, error: ErrorCode, message: &str) -> String {
-    let image = broker.host.image.load();
+    let image = broker.shared.image.load();
     let lacks_brokers = error == ErrorCode::LeaderNotAvailable && image.brokers().any(|broker| broker.is_active());
     if !lacks_brokers {
         return message.to_owned();

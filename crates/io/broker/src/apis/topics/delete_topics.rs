@@ -70,7 +70,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
                     continue;
                 }
                 _ => {
-                    match denial(&broker.host.image.load(), &access, topic) {
+                    match denial(&broker.shared.image.load(), &access, topic) {
                         Some(denied) => results.push(denied),
                         None => items.push(topic.clone()),
                     }

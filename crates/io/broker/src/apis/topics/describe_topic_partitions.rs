@@ -23,7 +23,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let header = request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let body: DescribeTopicPartitionsRequest = decode(&header, request.body)?;
-    let image = broker.host.image.load();
+    let image = broker.shared.image.load();
     let mut names: BTreeSet<TopicName> = if body.topics.is_empty() {
         image.topics().map(|topic| topic.name.clone()).collect()
     } else {

@@ -14,7 +14,7 @@ use crate::context::{ApiRequest, BrokerContext};
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;
     let body: ListPartitionReassignmentsRequest = decode(&header, request.body)?;
-    let image = broker.host.image.load();
+    let image = broker.shared.image.load();
     let topics: Vec<OngoingTopicReassignment> = match &body.topics {
         None => image
             .topics()

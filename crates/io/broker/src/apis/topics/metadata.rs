@@ -50,13 +50,13 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     };
     let is_known = request.client.opened.elapsed() > SETTLED;
     let asker = if is_known { Asker::Known } else { Asker::New };
-    let concerns = |id| leads_what_is_asked(&broker.host.image.load(), wanted.as_deref(), id);
-    broker.host.peers.all_heard(asker, Instant::now(), concerns).await;
-    broker.host.peers.all_replaced(concerns).await;
-    let image = broker.host.image.load();
+    let concerns = |id| leads_what_is_asked(&broker.shared.image.load(), wanted.as_deref(), id);
+    broker.shared.peers.all_heard(asker, Instant::now(), concerns).await;
+    broker.shared.peers.all_replaced(concerns).await;
+    let image = broker.shared.image.load();
     let view = View {
         image: &image,
-        peers: &broker.host.peers,
+        peers: &broker.shared.peers,
         listener: &request.client.listener,
         version,
         access,
@@ -72,7 +72,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         Some(wanted) => wanted.iter().map(|asked| view.to_response(asked, &refused)).collect(),
     };
     let brokers = view.brokers();
-    let controller = view.controller(&brokers, broker.host.local);
+    let controller = view.controller(&brokers, broker.shared.local);
     let response = MetadataResponse::default()
         .with_brokers(brokers)
         .with_cluster_id(image.cluster_id().map(|id| text(&id.0)))
@@ -103,7 +103,7 @@ async fn create_missing(
     account: MutationClient,
 ) -> HashMap<TopicName, ErrorCode> {
     let mut missing: Vec<TopicName> = {
-        let image = broker.host.image.load();
+        let image = broker.shared.image.load();
         let names = wanted
             .iter()
             .filter(|asked| asked.topic_id.is_nil())

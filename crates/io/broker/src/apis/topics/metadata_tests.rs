@@ -122,7 +122,7 @@ async fn unknown_and_invalid_topics_are_told_apart() {
 #[tokio::test(start_paused = true)]
 async fn a_leader_that_is_lost_is_not_named_until_it_is_reached() {
     let lone = LoneBroker::with_topics(&["a"]).await;
-    let peers = &lone.context().host.peers;
+    let peers = &lone.context().shared.peers;
     peers.on_lost(BrokerId(2));
     let response = lone.ask(12, &request(None)).await;
     assert_eq!(codes(&response.topics[0])[1], ErrorCode::LeaderNotAvailable.code());

@@ -53,7 +53,7 @@ async fn add(
     version: i16,
     transaction: &AddPartitionsToTxnTransaction,
 ) -> Vec<AddPartitionsToTxnTopicResult> {
-    let (image, from_client) = (broker.host.image.load_full(), version < FOR_BROKERS_SINCE);
+    let (image, from_client) = (broker.shared.image.load_full(), version < FOR_BROKERS_SINCE);
     let check = |TopicPartition { topic, partition }: &TopicPartition| {
         if from_client {
             access.check(

@@ -83,7 +83,7 @@ impl GroupCoordinator {
         let kind = GroupKind {
             config: group_config(config),
             commit_timeout: config.offsets_commit_timeout,
-            metrics: Arc::clone(&replicas.host().metrics),
+            metrics: Arc::clone(&replicas.shared().metrics),
         };
         Arc::new(Self {
             runtime: CoordinatorRuntime::new(kind, replicas),

@@ -56,7 +56,7 @@ struct Followed {
 /// The follower's end of one replication stream (a lane) to a leader's broker.
 #[derive(Debug)]
 pub(super) struct LaneTask {
-    shared: Arc<FetcherShared>,
+    fetcher: Arc<FetcherShared>,
     leader: BrokerId,
     lane: Lane,
     followed: HashMap<TopicIdPartition, Followed>,
@@ -68,9 +68,9 @@ pub(super) struct LaneTask {
 }
 
 impl LaneTask {
-    pub(super) fn new(shared: Arc<FetcherShared>, leader: BrokerId, lane: Lane) -> Self {
+    pub(super) fn new(fetcher: Arc<FetcherShared>, leader: BrokerId, lane: Lane) -> Self {
         Self {
-            shared,
+            fetcher,
             leader,
             lane,
             followed: HashMap::new(),
@@ -96,18 +96,18 @@ impl LaneTask {
             match self.open().await {
                 Some(link) => {
                     pause = REOPEN_PAUSE;
-                    self.shared.host.peers.on_reached(self.leader);
+                    self.fetcher.shared.peers.on_reached(self.leader);
                     let goes_on = self.serve(link, &mut commands).await;
                     self.questions.clear();
                     if goes_on && !self.followed.is_empty() {
-                        self.shared.host.peers.on_lost(self.leader);
+                        self.fetcher.shared.peers.on_lost(self.leader);
                     }
-                    self.shared.host.peers.on_closed(self.leader);
+                    self.fetcher.shared.peers.on_closed(self.leader);
                     if !goes_on {
                         return;
                     }
                 }
-                None => self.shared.host.peers.on_lost(self.leader),
+                None => self.fetcher.shared.peers.on_lost(self.leader),
             }
             self.by_follow.clear();
             for followed in self.followed.values_mut() {
@@ -149,17 +149,18 @@ impl LaneTask {
     }
 
     fn address(&self) -> Option<PeerAddress> {
-        let image = self.shared.host.image.load();
+        let image = self.fetcher.shared.image.load();
         let listener = image
             .broker(self.leader)?
-            .listener(&self.shared.inter_broker_listener)?
+            .listener(&self.fetcher.inter_broker_listener)?
             .clone();
         Some(PeerAddress::new(&listener.host, listener.port))
     }
 
     async fn open(&self) -> Option<Link<FollowerToLeader, LeaderToFollower>> {
         let address = self.address()?;
-        let mut link = match self.shared.network.replication(&address, self.lane, OPEN_TIMEOUT).await {
+        let opened = self.fetcher.network.replication(&address, self.lane, OPEN_TIMEOUT);
+        let mut link = match opened.await {
             Ok(link) => link,
             Err(error) => {
                 tracing::debug!(leader = %self.leader, %error, "a replication stream could not be opened");
@@ -167,7 +168,7 @@ impl LaneTask {
             }
         };
         let hello = ToLeader::Hello(ReplicationHello {
-            header: Some(self.shared.identity.header(self.shared.host.broker_epoch())),
+            header: Some(self.fetcher.identity.header(self.fetcher.shared.broker_epoch())),
             lane: self.lane.into(),
             largest_pushes_bytes: PUSHES_BYTES as u64,
         });
@@ -188,7 +189,7 @@ impl LaneTask {
     ) -> bool {
         let Link { tx, mut rx } = link;
         let acks = Arc::clone(&self.acks);
-        let mut questions = self.shared.host.peers.questions();
+        let mut questions = self.fetcher.shared.peers.questions();
         let ids: Vec<TopicIdPartition> = self.followed.keys().copied().collect();
         for id in ids {
             if !self.follow(id, &tx).await {
@@ -200,7 +201,7 @@ impl LaneTask {
             tokio::select! {
                 message = rx.recv() => {
                     let Some(message) = message else { return true };
-                    self.shared.host.peers.on_heard(self.leader);
+                    self.fetcher.shared.peers.on_heard(self.leader);
                     if !self.handle(message, &tx).await {
                         return true;
                     }
@@ -289,11 +290,11 @@ impl LaneTask {
         // partition gets no new records.
         followed.lacks_room &= partition.health().is_full();
         let full = followed.lacks_room.then_some(FULL_PAUSE);
-        if let Some(wait) = full.or_else(|| self.shared.must_wait(partition)) {
+        if let Some(wait) = full.or_else(|| self.fetcher.must_wait(partition)) {
             self.retry_after(id, wait);
             return unfollow(tx, before).await;
         }
-        let follow_id = self.shared.next_follow_id();
+        let follow_id = self.fetcher.next_follow_id();
         let Some(request) = partition.begin_follow(&followed.turn, follow_id, &self.acks) else {
             // The replica has another role or a newer follow command by now, so this command is obsolete.
             self.followed.remove(&id);
@@ -351,7 +352,7 @@ impl LaneTask {
             Some(FromLeader::Behind(behind)) => self.move_to(Lane::CatchUp, FollowId(behind.follow_id), tx).await,
             Some(FromLeader::Probed(_)) => {
                 if let Some(question) = self.questions.pop_front() {
-                    self.shared.host.peers.on_answered(self.leader, question);
+                    self.fetcher.shared.peers.on_answered(self.leader, question);
                 }
                 true
             }
@@ -377,7 +378,7 @@ impl LaneTask {
                         .get(&id)
                         .map(|followed| followed.turn.partition.directory());
                     if let Some(directory) = directory {
-                        self.shared.write_checkpoints(directory).await;
+                        self.fetcher.write_checkpoints(directory).await;
                     }
                 }
                 self.follow(id, tx).await
@@ -402,7 +403,7 @@ impl LaneTask {
             Ok(written) => {
                 if !push.records.is_empty() {
                     self.acks.mark(follow_id);
-                    if let Some(wait) = self.shared.taken(&partition, push, written.log_end) {
+                    if let Some(wait) = self.fetcher.taken(&partition, push, written.log_end) {
                         return self.pause(partition.id(), wait, tx).await;
                     }
                     if push.near && self.lane == Lane::CatchUp {
@@ -474,7 +475,7 @@ impl LaneTask {
         let before = self.forget(id);
         let alive = unfollow(tx, before).await;
         if let Some(followed) = self.followed.remove(&id) {
-            self.shared.hand_over(self.leader, lane, followed.turn);
+            self.fetcher.hand_over(self.leader, lane, followed.turn);
         }
         alive
     }

@@ -26,7 +26,7 @@ const COMMAND_DEPTH: usize = 65_536;
 /// The state that all of this broker's replication streams to leaders (lanes) share.
 #[derive(Debug)]
 pub(crate) struct FetcherShared {
-    pub(crate) host: Arc<BrokerShared>,
+    pub(crate) shared: Arc<BrokerShared>,
     pub(crate) network: Arc<dyn Network>,
     pub(crate) identity: PeerIdentity,
     pub(crate) inter_broker_listener: String,
@@ -70,11 +70,11 @@ impl FetcherShared {
     }
 
     fn lane(&self, leader: BrokerId, lane: Lane, directory: usize) -> Option<mpsc::Sender<LaneCommand>> {
-        let shared = self.this.get()?.upgrade()?;
+        let fetcher = self.this.get()?.upgrade()?;
         let mut lanes = self.lanes.lock();
         let tx = lanes.entry((leader, lane == Lane::Tail, directory)).or_insert_with(|| {
             let (tx, rx) = mpsc::channel(COMMAND_DEPTH);
-            self.runtime.spawn(LaneTask::new(shared, leader, lane).run(rx));
+            self.runtime.spawn(LaneTask::new(fetcher, leader, lane).run(rx));
             tx
         });
         Some(tx.clone())
@@ -92,7 +92,7 @@ impl FetcherShared {
 /// Starts and stops the replication of partitions from their leaders.
 #[derive(Debug)]
 pub struct ReplicaFetchers {
-    shared: Arc<FetcherShared>,
+    fetcher: Arc<FetcherShared>,
     /// The leader of each followed partition, and the index of its data directory.
     following: Mutex<HashMap<TopicIdPartition, (BrokerId, usize)>>,
 }
@@ -101,14 +101,14 @@ impl ReplicaFetchers {
     /// Creates the fetchers, with no partition yet. They connect to leaders on `inter_broker_listener`.
     #[must_use]
     pub fn new(
-        host: Arc<BrokerShared>,
+        shared: Arc<BrokerShared>,
         network: Arc<dyn Network>,
         identity: PeerIdentity,
         inter_broker_listener: String,
     ) -> Self {
-        let first_follow_id = u64::try_from(host.clock.now().0).unwrap_or(0) << 20;
-        let shared = Arc::new(FetcherShared {
-            host,
+        let first_follow_id = u64::try_from(shared.clock.now().0).unwrap_or(0) << 20;
+        let fetcher = Arc::new(FetcherShared {
+            shared,
             network,
             identity,
             inter_broker_listener,
@@ -120,16 +120,16 @@ impl ReplicaFetchers {
             this: OnceLock::new(),
             replicas: OnceLock::new(),
         });
-        let _ = shared.this.set(Arc::downgrade(&shared));
+        let _ = fetcher.this.set(Arc::downgrade(&fetcher));
         Self {
-            shared,
+            fetcher,
             following: Mutex::new(HashMap::new()),
         }
     }
 
     /// Sets the replica manager. Call it once, before the first follow.
     pub(crate) fn belong_to(&self, replicas: &Arc<ReplicaManager>) {
-        let _ = self.shared.replicas.set(Arc::downgrade(replicas));
+        let _ = self.fetcher.replicas.set(Arc::downgrade(replicas));
     }
 
     /// Starts to replicate the partition from `leader`, and stops replicating it from its previous leader.
@@ -139,7 +139,7 @@ impl ReplicaFetchers {
         let turn = FollowTurn {
             partition: Arc::clone(partition),
             leader_epoch,
-            number: self.shared.turns.fetch_add(1, Ordering::Relaxed),
+            number: self.fetcher.turns.fetch_add(1, Ordering::Relaxed),
         };
         partition.begin_turn(&turn);
         let before = self.following.lock().insert(id, (leader, directory));
@@ -164,21 +164,21 @@ impl ReplicaFetchers {
     /// Stops all replication, because the node shuts down.
     pub fn stop(&self) {
         self.following.lock().clear();
-        self.shared.lanes.lock().clear();
+        self.fetcher.lanes.lock().clear();
     }
 
     fn command(&self, (leader, directory): (BrokerId, usize), lane: Lane, command: LaneCommand) {
         let is_unfollow = matches!(command, LaneCommand::Unfollow(_));
         if is_unfollow
             && !self
-                .shared
+                .fetcher
                 .lanes
                 .lock()
                 .contains_key(&(leader, lane == Lane::Tail, directory))
         {
             return;
         }
-        if let Some(tx) = self.shared.lane(leader, lane, directory)
+        if let Some(tx) = self.fetcher.lane(leader, lane, directory)
             && tx.try_send(command).is_err()
         {
             tracing::info!(

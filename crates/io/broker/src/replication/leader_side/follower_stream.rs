@@ -320,7 +320,7 @@ impl ReplicationService for ReplicationServer {
         };
         let stream = Arc::new(FollowerStream::new(peer.replica, hello.largest_pushes_bytes));
         let accepted = ReplicationAccepted {
-            broker_epoch: self.replicas.host().broker_epoch().0,
+            broker_epoch: self.replicas.shared().broker_epoch().0,
         };
         stream.reply(ToFollower::Accepted(accepted));
         let read = async {

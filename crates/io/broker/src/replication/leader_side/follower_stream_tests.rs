@@ -25,7 +25,7 @@ fn hello(largest_pushes_bytes: u64) -> FromFollower {
 fn follow(lone: &LoneBroker, follow_id: u64, topic: &str, bytes: usize) -> FromFollower {
     let replicas = &lone.context().replicas;
     let partition = replicas.partition_by_name(topic, PartitionIndex(0)).unwrap();
-    let image = lone.context().host.image.load();
+    let image = lone.context().shared.image.load();
     partition.apply_registration(&PartitionRegistration {
         replicas: vec![BrokerId(1), BrokerId(2)],
         leader_epoch: LeaderEpoch(7),
@@ -33,7 +33,7 @@ fn follow(lone: &LoneBroker, follow_id: u64, topic: &str, bytes: usize) -> FromF
         ..(**image.partition(partition.id()).unwrap()).clone()
     });
     let mut batch = BatchBuilder::new();
-    batch.append(NewRecord::new(lone.context().host.clock.now(), "k", vec![7; bytes]));
+    batch.append(NewRecord::new(lone.context().shared.clock.now(), "k", vec![7; bytes]));
     let batch = Batch::parse(&batch.finish().unwrap()).unwrap();
     partition.append(batch, Acks::Leader, None).unwrap();
     FromFollower::Follow(FollowPartition {

@@ -49,7 +49,7 @@ pub(crate) async fn report_isr_changes(
                     replicas.partition(*id).is_some_and(|partition| partition.pending_proposal().is_some())
                 };
                 waiting.retain(proposes);
-                if replicas.host().proposals_overflowed.swap(false, Ordering::AcqRel) {
+                if replicas.shared().proposals_overflowed.swap(false, Ordering::AcqRel) {
                     waiting.extend(replicas.partitions_with_proposals());
                 }
                 due.clone_from(&waiting);
@@ -102,8 +102,8 @@ async fn send(replicas: &ReplicaManager, controller: &ControllerClient, due: BTr
         .filter_map(|item| Some((id_of(item.partition.as_ref()?)?, PartitionEpoch(item.partition_epoch))))
         .collect();
     let request = AlterPartitionRequest {
-        broker_id: replicas.host().local.0,
-        broker_epoch: replicas.host().broker_epoch().0,
+        broker_id: replicas.shared().local.0,
+        broker_epoch: replicas.shared().broker_epoch().0,
         partitions,
     };
     let response = match controller.request(Request::AlterPartition(request), DEADLINE).await {
