@@ -11,7 +11,7 @@
 #   dump      kafka.tools.DumpLogSegments checks every segment, index and snapshot that the earlier parts wrote
 #   log-dirs  replicas move between log directories, on a cluster of their own
 #   security  the clients and tools with TLS, SASL and ACLs, on a cluster of their own
-#   dev       the client settings that `klamm dev --secure` prints, with kcat, confluent-kafka and franz-go
+#   dev       the client settings that `klamm dev --secure` prints, with Java, kcat, confluent-kafka and franz-go
 #
 # KLAMM_BIN      the binary (default: the release build)
 # BOOTSTRAP      a running cluster to use instead; `dump` needs its log directories in LOG_DIRS then

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Runs the client settings that `klamm dev --secure` prints, unchanged. Needs KLAMM_BIN, WORK, kcat, Python and Go.
+# Runs the client settings that `klamm dev --secure` prints, unchanged. Needs KLAMM_BIN, WORK, a JDK, Maven, kcat, Python and Go.
 set -uo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/../check.sh"
+. "$here/../java/jars.sh"
 KLAMM_BIN=$(realpath "$KLAMM_BIN") WORK=$WORK/dev
 mkdir "$WORK" && cd "$WORK" || exit
 
@@ -18,6 +19,15 @@ export BOOTSTRAP=${BOOTSTRAP:?klamm dev printed no addresses}
 printed() { sed -n "/^$1/,/^\$/p" printed.txt | tail -n +2; } # printed HEADING: the lines below it
 as_admin() { timeout 60 "$KLAMM_BIN" "$@" -b "$BOOTSTRAP" --command-config "$data/security/client.properties"; }
 has_record() { as_admin consume orders --from-beginning --exit-at-end | grep -x "$1"; }
+
+with_java() {
+  local file options
+  file=$(sed -n 's/^Java (\(.*\) has these lines.*/\1/p' printed.txt)
+  options=(--bootstrap-server "$BOOTSTRAP" --command-config "$file" --topic orders)
+  jars tools "$TOOLS_VERSION" tools >/dev/null || return
+  tool ConsoleProducer "${options[@]}" --sync <<<java &&
+    tool consumer.ConsoleConsumer "${options[@]}" --from-beginning --max-messages 1 | grep -x java
+}
 
 with_kcat() { timeout 60 bash -c "$(printed librdkafka) -m 30" | grep 'topic "orders"'; }
 
@@ -54,6 +64,8 @@ X
 }
 
 as_admin topic create orders --partitions 1 >&2 || exit
+# This check is first, because it reads only the first record.
+check "Kafka's console tools write and read with the printed file" with_java
 check 'kcat lists a topic with the printed command' with_kcat
 check 'confluent-kafka writes with the printed settings' with_python
 check 'franz-go writes with the printed settings' with_go
