@@ -43,6 +43,10 @@ for algorithm in none HS256; do
   check "a node names the forbidden algorithm $algorithm" grep -q "the token's algorithm .*$algorithm.* isn't allowed" ./?/node.log
 done
 
+# Administration has tried to delete this topic with a delegation token of alice.
+refusal='Principal = User:alice is Denied operation = DELETE from host = 127.0.0.1 on resource = Topic:LITERAL:token for request = DeleteTopics'
+check 'the audit log names a refusal' grep -q "INFO.*kafka.authorizer.logger.*$refusal" ./?/node.log
+
 is_closed() { timeout 60 cat <&"$1"; }
 check 'a node closes a silent connection' is_closed "$silent"
 check 'a node closes a connection with a partial ClientHello' is_closed "$stalled"
