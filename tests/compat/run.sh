@@ -10,7 +10,7 @@
 #   old       kcat's checks with librdkafka 1.9.2         rust     rskafka
 #   dump      kafka.tools.DumpLogSegments checks every segment, index and snapshot that the earlier parts wrote
 #   log-dirs  replicas move between log directories, on a cluster of their own
-#   security  the clients and tools with TLS, SASL and ACLs, on a cluster of their own
+#   security  the clients and tools with TLS, SASL and ACLs, on a cluster of their own; Apache Kafka starts with the same files
 #   dev       the client settings that `klamm dev --secure` prints, with Java, kcat, confluent-kafka and franz-go
 #
 # KLAMM_BIN      the binary (default: the release build)

@@ -37,9 +37,9 @@ WITHOUT_OAUTH = {"kcat", "kafka-go"}
 WITHOUT_IDEMPOTENCE = {"kafka-go", "rskafka"}
 # The cases in which a client doesn't show the cause that the broker has sent, with the text that it shows instead.
 WITHOUT_CAUSE = {
-    # It drops a response that arrives together with the end of the connection.
+    # It drops a response that arrives together with the end of the connection. It does the same with Apache Kafka 4.4.
     r"kafka-python\.(PLAIN|SCRAM|OAUTHBEARER)": "socket disconnected",
-    # TLS 1.3 refuses a certificate after the client's handshake. They show no alert from then on.
+    # TLS 1.3 refuses a certificate after the client's handshake. They show no alert from then on, also with Apache Kafka 4.4.
     r"(aiokafka|platformatic)\.MTLS.*tls13": "closed",
     # They take the refusal of a token for a success, and send their first request.
     r"(aiokafka|kafkajs|platformatic)\.OAUTHBEARER": "closed",

@@ -1,5 +1,5 @@
-# Sourced by run.sh. Starts three secured nodes with the stores of the current folder. The files also work for Apache Kafka. Writes
-# listeners.tsv with the name and the addresses of each listener.
+# Sourced by run.sh. Starts three secured nodes with the stores of the current folder. apache-kafka.sh starts Apache Kafka with the same
+# files. Writes listeners.tsv with the name and the addresses of each listener.
 
 # Not every client can choose the version of TLS, so listeners do. Each client has its own listener with short sessions, because the
 # metrics count re-authentications by listener.
@@ -83,11 +83,11 @@ start_secured_cluster() {
     ports=("${ports[@]:3}")
   done >listeners.tsv
   write_jaas
+  node_options=("-Djava.security.auth.login.config=$PWD/jaas.conf" "-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=file:$PWD/jwks.json")
   for n in 1 2 3; do
     mkdir $n
     secured_properties $n >$n/server.properties
-    KAFKA_OPTS="-Djava.security.auth.login.config=$PWD/jaas.conf -Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=file:$PWD/jwks.json" \
-      "$KLAMM_BIN" server "$PWD/$n/server.properties" >$n/node.log 2>&1 </dev/null &
+    KAFKA_OPTS="${node_options[*]}" "$KLAMM_BIN" server "$PWD/$n/server.properties" >$n/node.log 2>&1 </dev/null &
     node_pids+=($!)
   done
   await_brokers -b "$(addresses NOTLS)" -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=PLAIN -X sasl.username=admin \

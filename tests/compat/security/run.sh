@@ -69,4 +69,6 @@ stop_cluster
 check 'no secret is in the logs' has_no_secret SCRAM-SHA-512 ./?/node.log
 check 'no secret is in the metrics' has_no_secret SCRAM-SHA-512 ./?/metrics.txt
 check 'no secret is in the descriptions' has_no_secret ssl.keystore.password described.txt
+
+. "$here/apache-kafka.sh"
 finish_part || { cluster_logs >&2 && exit 1; }
