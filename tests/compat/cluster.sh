@@ -63,15 +63,15 @@ start_cluster() {
   await_brokers -b "$BOOTSTRAP"
 }
 
-await_brokers() { # await_brokers KCAT_OPTION..
-  local end=$((SECONDS + 60)) pid
+await_brokers() { # await_brokers KCAT_OPTION.. ; waits for START_SECONDS, by default 60
+  local end=$((SECONDS + ${START_SECONDS:-60})) pid
   while [ $SECONDS -lt $end ]; do
     [ "$(kcat "$@" -m 2 -L 2>/dev/null | grep -c '^  broker ')" = 3 ] && return
     # A node ends if another program has taken its port in the meantime.
     for pid in "${node_pids[@]}"; do kill -0 "$pid" 2>/dev/null || break 2; done
     sleep 0.2
   done
-  echo "not all three brokers started within a minute, or one of them has ended" >&2
+  echo "not all three brokers started in time, or one of them has ended" >&2
   cluster_logs >&2
   return 1
 }

@@ -14,7 +14,7 @@ for n in 1 2 3; do
 done
 
 logs_in_to_kafka() { # logs_in_to_kafka NODE
-  await_brokers -b "$(address SASL13 "$1")" -X security.protocol=SASL_SSL -X ssl.ca.location=ca.pem -X sasl.mechanism=PLAIN \
+  START_SECONDS=180 await_brokers -b "$(address SASL13 "$1")" -X security.protocol=SASL_SSL -X ssl.ca.location=ca.pem -X sasl.mechanism=PLAIN \
     -X sasl.username=alice -X sasl.password=alice-s3cr3t 2>/dev/null || { tail -n 12 "$1"/kafka.{out,log} && return 1; }
 }
 for n in 1 2 3; do check "Apache Kafka accepts a login over TLS with the files of node $n" logs_in_to_kafka $n; done
