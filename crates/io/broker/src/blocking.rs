@@ -6,7 +6,7 @@ use tokio::sync::{Semaphore, watch};
 
 use crate::logs::RecoveryThreads;
 
-/// Maximum jobs at a time. A disk wouldn't complete more of them any faster.
+/// Maximum blocking jobs that a pool runs at the same time. More concurrent jobs wouldn't make a disk faster.
 const POOL_JOBS: usize = 16;
 
 /// Runs blocking work.

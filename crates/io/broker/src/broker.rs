@@ -57,7 +57,7 @@ const DUPLICATE_SESSIONS: u32 = 3;
 pub struct BrokerEnvironment {
     /// The node's configuration.
     pub config: Arc<ServerConfig>,
-    /// The disk.
+    /// The file system that holds the data directories.
     pub file_system: Arc<dyn FileSystem>,
     /// The connections to other nodes.
     pub network: Arc<dyn Network>,
@@ -274,7 +274,7 @@ impl Broker {
         Arc::clone(&self.replication) as Arc<dyn ReplicationService>
     }
 
-    /// The service for other brokers' calls about transactions.
+    /// The gRPC service that answers other brokers' requests about transactions.
     #[must_use]
     pub fn transactions(&self) -> Arc<dyn TransactionService> {
         Arc::clone(&self.context.transaction_calls) as _

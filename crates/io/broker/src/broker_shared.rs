@@ -57,7 +57,7 @@ pub struct BrokerShared {
 /// A request to sync a partition's log.
 #[derive(Debug, Clone, Copy)]
 pub struct FlushRequest {
-    /// The partition.
+    /// The partition whose log needs an fsync.
     pub partition: TopicIdPartition,
     /// The sync is due within this time from now.
     pub within: Duration,
@@ -77,7 +77,7 @@ impl BrokerShared {
         if due && self.limit_warned_at.swap(now, Ordering::Relaxed) == told {
             tracing::warn!(
                 %error,
-                effect = "it rejects records",
+                effect = "the broker rejects produced records",
                 hint = "check ulimit -n",
                 "the broker is out of file descriptors or memory"
             );

@@ -43,7 +43,7 @@ pub struct BrokerContext {
     pub apis: ApiState,
     /// The group coordinator.
     pub groups: Arc<GroupCoordinator>,
-    /// The transaction coordinator, and the calls to those of other brokers.
+    /// This broker's transaction coordinator, and the means to call the transaction coordinators of other brokers.
     pub(crate) transaction_calls: Arc<TransactionCalls>,
     /// The keystores, truststores and login mechanisms, loaded from `config.security`.
     pub security: Arc<NodeSecurity>,
@@ -70,7 +70,7 @@ pub trait NewUuid: std::fmt::Debug + Send + Sync + 'static {
     fn new_uuid(&self) -> Uuid;
 }
 
-/// One request.
+/// A client's Kafka request, as an API handler receives it.
 pub struct ApiRequest {
     /// The request header.
     pub header: RequestHeader,
@@ -81,7 +81,7 @@ pub struct ApiRequest {
 }
 
 impl std::fmt::Debug for ApiRequest {
-    /// Leaves out the body, which may have a password.
+    /// Formats the request without its body, which may contain a password.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("ApiRequest")
             .field("header", &self.header)
@@ -125,7 +125,7 @@ pub struct ClientSoftware {
 }
 
 impl ClientConnection {
-    /// A new connection.
+    /// Creates the state of a newly accepted client connection.
     #[must_use]
     pub fn new(listener: &str, peer: SocketAddr, id: u64) -> Self {
         Self {

@@ -7,7 +7,7 @@ use tokio::sync::watch;
 /// A fault that ends this process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fault {
-    /// The cause.
+    /// Why the process must exit, as text for the operator.
     pub reason: String,
 }
 
@@ -16,7 +16,7 @@ pub struct Fault {
 pub struct FaultSink(Arc<watch::Sender<Option<Fault>>>);
 
 impl FaultSink {
-    /// A sink, and the receiver that the binary waits on.
+    /// Creates the sink for fatal faults, and the receiver through which the main program learns of the first fault.
     #[must_use]
     pub fn new() -> (Self, watch::Receiver<Option<Fault>>) {
         let (tx, rx) = watch::channel(None);

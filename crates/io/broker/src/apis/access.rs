@@ -129,7 +129,7 @@ impl<'a> RequestAccess<'a> {
         self.record(action, verdict, purpose)
     }
 
-    /// Reports the authorizer's verdict for the audit log. Returns whether the verdict allows the action.
+    /// Passes the authorizer's verdict to the audit log. Returns whether the verdict allows the action.
     fn record(&self, action: Action<'_>, verdict: Verdict<'_>, purpose: Purpose) -> bool {
         let entry = AuditEntry {
             requester: self.client.requester(),

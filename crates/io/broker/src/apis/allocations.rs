@@ -13,7 +13,7 @@ use super::exchange::text;
 use super::fixture::LoneBroker;
 
 const VERSION: i16 = 12;
-/// After this number of requests, logs and tables have grown to their normal size.
+/// Requests that are sent before allocations are counted, so that logs and tables reach their normal size first.
 const WARM_UP: usize = 20;
 const COUNTED: u64 = 20;
 
@@ -102,7 +102,7 @@ fn nothing_is_allocated_for_a_record_and_little_for_a_request() {
         many.bytes <= one.bytes + 10_000,
         "produce: {one:?} for 1 record, {many:?} for 1,000"
     );
-    // The batches of 1,000 records come after those of one record.
+    // The offset of the first batch with 1,000 records. The batches before it have one record each.
     let offset = WARM_UP as i64 + COUNTED as i64;
     let (one, many) = (
         for_each(&lone, &runtime, &fetch(0, 1)),

@@ -18,7 +18,7 @@ const TARGET: &str = "kafka.authorizer.logger";
 /// Maximum number of refusals that are logged per second. The metric still counts every refusal.
 const LINES_MAX: usize = 1_000;
 
-/// Why a permission is checked.
+/// Why a permission is checked. This decides the level at which the verdict is logged.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Purpose {
     /// The request names the resource.
@@ -27,7 +27,7 @@ pub(super) enum Purpose {
     Filter,
 }
 
-/// One line of the log.
+/// One authorization verdict, as a line of the audit log.
 pub(super) struct AuditEntry<'a> {
     pub(super) requester: Requester<'a>,
     pub(super) api_key: i16,
@@ -53,8 +53,8 @@ impl AuditLog {
                 if lines == LINES_MAX {
                     tracing::warn!(
                         target: TARGET,
-                        lines,
-                        effect = "no more are logged during this second",
+                        logged_denials = lines,
+                        effect = "further denials in this second are not logged",
                         "too many denied operations"
                     );
                 }

@@ -36,7 +36,7 @@ impl ApiError {
         }
     }
 
-    /// The message for the wire.
+    /// The error message, converted for a Kafka response.
     pub(super) fn text(&self) -> Option<StrBytes> {
         message_of(&self.message)
     }
@@ -145,7 +145,7 @@ pub(super) fn error_code(code: i32) -> ErrorCode {
     ErrorCode::from_code(i16::try_from(code).unwrap_or(-1))
 }
 
-/// Converts a message for a response. An empty one is null.
+/// Converts an error message for a Kafka response. An empty message becomes null.
 pub(super) fn message_of(message: &str) -> Option<StrBytes> {
     (!message.is_empty()).then(|| super::exchange::text(message))
 }

@@ -34,7 +34,7 @@ impl KafkaError for AdmissionRefusal {
         match self {
             Self::Epoch(mismatch) => mismatch.code(),
             Self::NotEnoughReplicas { .. } => ErrorCode::NotEnoughReplicas,
-            // This is the only error code after which every client resends its batches in their original order.
+            // An earlier batch is missing. Only NOT_LEADER_OR_FOLLOWER makes every client resend its batches in order.
             Self::MayOvertake(_) => ErrorCode::NotLeaderOrFollower,
             Self::Sequence(error) => error.code(),
         }

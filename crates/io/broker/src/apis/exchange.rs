@@ -11,7 +11,7 @@ use wire::{DecodeError, EncodeError, RequestHeader, ResponseFrame, decode_body, 
 
 /// A handler's result: a response frame, nothing (acks=0), or the reason to close the connection.
 pub(crate) type Handled = Result<Option<ResponseFrame>, ApiFault>;
-/// A running handler.
+/// The future of a request handler. It yields the handler's result.
 pub(crate) type Handling = BoxFuture<'static, Handled>;
 
 /// The reason why a connection is closed without a response. Kafka does the same where a response has no field for the
@@ -48,7 +48,7 @@ pub(crate) fn respond<T: Encodable + Message>(header: &RequestHeader, response: 
     )?))
 }
 
-/// Converts text for the wire.
+/// Converts a string to the string type of Kafka's messages.
 pub(crate) fn text(value: &str) -> StrBytes {
     StrBytes::from_string(value.to_owned())
 }

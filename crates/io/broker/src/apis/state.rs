@@ -17,7 +17,7 @@ pub struct ApiState {
 }
 
 impl ApiState {
-    /// An empty state.
+    /// Creates the handlers' state for a broker that hasn't served a request yet.
     #[must_use]
     pub fn new(network: &NetworkConfig) -> Self {
         Self {

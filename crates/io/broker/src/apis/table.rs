@@ -23,7 +23,7 @@ type Refuse = fn(&ApiRequest, &ApiError) -> Handled;
 /// One API with its handler, and the permissions that its clients need.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ApiRow {
-    /// Kafka's number of the API.
+    /// The API key in Kafka's protocol.
     pub(super) key: ApiKey,
     /// Kafka's name of the API, for metrics and logs.
     pub(super) name: &'static str,

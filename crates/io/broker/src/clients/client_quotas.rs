@@ -13,14 +13,14 @@ use parking_lot::Mutex;
 use quota::{Applicable, ClientMap, Rate, Windows, applicable};
 use types::TimestampMs;
 
-/// A quota's kind.
+/// What a client quota limits: produced bytes, fetched bytes or request time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum QuotaKind {
     /// Bytes of produce requests.
     Produce,
     /// Bytes of fetched records.
     Fetch,
-    /// Percent of a thread's time.
+    /// The time spent handling requests, in percent of one thread (`request_percentage`).
     Request,
 }
 
@@ -50,9 +50,9 @@ const CONNECTION_RATE: &str = "connection_creation_rate";
 /// The client that a quota applies to.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct QuotaClient<'a> {
-    /// The name of its principal.
+    /// The user name of the client's principal.
     pub(crate) user: &'a str,
-    /// The client id of its requests.
+    /// The client id in the request's header.
     pub(crate) client_id: &'a str,
 }
 
@@ -85,14 +85,14 @@ impl Charge {
         i32::try_from(self.wait_ms).unwrap_or(i32::MAX)
     }
 
-    /// The throttle time.
+    /// How long the client is throttled after this use of its quota.
     pub(crate) fn wait(&self) -> Duration {
         Duration::from_millis(u64::try_from(self.throttle_time_ms()).unwrap_or(0))
     }
 }
 
 impl ClientQuotas {
-    /// Quotas without any recorded use.
+    /// Creates the quota tracker, with no usage recorded for any client.
     #[must_use]
     pub fn new(config: QuotaConfig) -> Self {
         Self {

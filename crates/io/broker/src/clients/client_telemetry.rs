@@ -40,7 +40,7 @@ pub struct ClientTelemetry {
 #[derive(Debug, Default)]
 struct State {
     instances: ClientInstances,
-    /// The configurations that the subscriptions were built from.
+    /// The client metrics configurations that the current metrics subscriptions (KIP-714) were built from.
     configs: Vec<Arc<ConfigMap>>,
 }
 
@@ -124,7 +124,7 @@ fn read(codec: Compression, payload: &Bytes) -> Result<Vec<Sample>, TelemetryErr
 }
 
 impl Collector for ClientTelemetry {
-    /// Adds the last push of each active client.
+    /// Writes the metrics that each active client has last pushed to the Prometheus output.
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let shown = self.state.lock().instances.client_samples(self.clock.now());
         let clients: Vec<(String, &ClientSamples)> = shown.iter().map(|one| (one.instance.to_string(), one)).collect();
@@ -192,7 +192,7 @@ impl EncodeLabelSet for Labels<'_> {
 }
 
 impl State {
-    /// Rebuilds the subscriptions if their configurations in the metadata image have changed.
+    /// Rebuilds the client metrics subscriptions if their configurations in the metadata image have changed.
     fn follow(&mut self, image: &MetadataImage) {
         let same = image
             .client_metrics()
@@ -204,7 +204,7 @@ impl State {
         self.configs = image.client_metrics().cloned().collect();
         let texts = |config: &Arc<ConfigMap>| {
             let texts = config.iter().map(|(key, text)| (key.as_str(), text.as_str()));
-            // The controller has validated the subscriptions. One that only a later release can parse is skipped.
+            // Skips a metrics subscription that only a later release can parse. The controller has validated it.
             ClientMetricsSubscription::parse(texts).ok()
         };
         let subscriptions = self.configs.iter().filter_map(texts).collect();

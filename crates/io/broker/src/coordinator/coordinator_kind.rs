@@ -9,7 +9,7 @@ use types::{LeaderEpoch, PartitionIndex};
 use super::image_view::ImageView;
 use super::shard_metrics::LoadMetrics;
 
-/// One kind of coordinator: its topic, its shards, its settings.
+/// Describes the group or the transaction coordinator: its internal topic, its state per partition, its settings.
 pub(super) trait CoordinatorKind: Debug + Send + Sync + 'static {
     /// The coordinator's state for one partition of its topic. It decides that partition's requests.
     type Shard: CoordinatorShard;
@@ -20,7 +20,7 @@ pub(super) trait CoordinatorKind: Debug + Send + Sync + 'static {
     /// Creates an empty shard, into which the log is then replayed. `leader_epoch` becomes its coordinator epoch.
     fn new_shard(&self, leader_epoch: LeaderEpoch) -> Self::Shard;
 
-    /// The part of the metadata that shards see.
+    /// The view of the cluster metadata that this coordinator uses to decide requests.
     fn cluster(image: &ImageView) -> &<Self::Shard as CoordinatorShard>::Cluster;
 
     /// Maximum wait for a response's records to be committed. It also limits a request's wait for room in the shard's

@@ -164,7 +164,11 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
         round: &Arc<LoadRound>,
     ) -> Option<ShardHandle<Kind>> {
         let Some(partition) = self.replicas.partition(id) else {
-            tracing::error!(topic = Kind::TOPIC, partition = %id.partition, "this broker leads a partition that it doesn't host");
+            tracing::error!(
+                topic = Kind::TOPIC,
+                partition = %id.partition,
+                "can't start the coordinator: this broker leads the partition but has no replica of it"
+            );
             return None;
         };
         let reads = self.replicas.reads_of(partition.directory()).clone();

@@ -7,7 +7,7 @@ use coordinator::Reply;
 use tokio::time::Instant;
 use types::Offset;
 
-/// One reply and the condition for sending it.
+/// A coordinator's reply, with the offset that must be committed before it is sent, and its deadline.
 #[derive(Debug)]
 struct HeldReply<Response> {
     /// The reply is sent when the high watermark reaches this offset.

@@ -29,7 +29,7 @@ impl LoadRound {
         }
     }
 
-    /// Adds a loaded shard.
+    /// Adds one loaded coordinator partition to the totals. `entries` counts its groups or transactional ids.
     pub(super) fn on_loaded(&self, records: u64, entries: usize) {
         let mut loaded = self.loaded.lock();
         loaded.partitions += 1;
@@ -49,9 +49,9 @@ impl Drop for LoadRound {
             let took_ms = self.began.elapsed().as_millis();
             tracing::info!(
                 topic = self.topic,
-                partitions,
-                records,
-                entries,
+                partition_count = partitions,
+                replayed_records = records,
+                groups_or_transactional_ids = entries,
                 took_ms,
                 "coordinator loaded"
             );

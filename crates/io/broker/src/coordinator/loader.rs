@@ -22,7 +22,7 @@ pub(super) enum LoadError {
     Damaged {
         /// The first offset that can't be read.
         at: Offset,
-        /// What is wrong.
+        /// Why the log can't be read at that offset.
         reason: String,
     },
 }

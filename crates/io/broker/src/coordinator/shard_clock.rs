@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use types::{Clock, TimestampMs};
 
-/// Advances steadily, whatever happens to the wall clock.
+/// A coordinator's clock. It starts at the wall clock's time, and ignores later jumps of the wall clock.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ShardClock {
     began: TimestampMs,

@@ -12,7 +12,7 @@ use types::{ErrorCode, TransactionMarker};
 use super::coordinator_kind::{CoordinatorKind, Request, Response, Topic};
 use super::shard_log::InTransaction;
 
-/// The phase of a shard.
+/// Whether a coordinator partition (shard) is loading, serving requests, or no longer led by this broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
     /// The shard's log is being replayed.
@@ -62,7 +62,7 @@ impl<Kind: CoordinatorKind> ShardState<Kind> {
     }
 }
 
-/// What the task appends for a request.
+/// What the coordinator appends to its partition for a request: records, transactional records or a marker.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Write {
     /// The records that the shard returns.

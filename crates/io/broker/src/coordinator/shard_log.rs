@@ -8,18 +8,18 @@ use partition::VerificationGuard;
 use records::Batch;
 use types::{ErrorCode, Offset, ProducerIdAndEpoch, TransactionMarker};
 
-/// The offsets of the log.
+/// The start offset, high watermark and end offset of a coordinator partition's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct LogOffsets {
     /// First offset that isn't committed.
     pub(crate) high_watermark: Offset,
     /// Offset of the next record.
     pub(crate) log_end_offset: Offset,
-    /// First offset that is kept.
+    /// Offset of the first record that hasn't been deleted.
     pub(crate) log_start_offset: Offset,
 }
 
-/// Committed bytes of the log.
+/// The committed record batches that one read of the log returns.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ReadChunk {
     /// Whole batches. The first may begin before the requested offset.

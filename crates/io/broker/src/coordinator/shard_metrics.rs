@@ -1,4 +1,4 @@
-//! The metrics of loading and holding shards.
+//! Metrics of a coordinator's partitions (shards): their loading, and how many groups or transactional ids they hold.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ pub(super) struct LoadMetrics {
     pub(super) load_seconds: Histogram,
     /// Records that were replayed for loading.
     pub(super) loaded_records: Counter,
-    /// Groups, or other entries, held by active shards.
+    /// The number of groups or transactional ids in the loaded coordinator partitions.
     pub(super) entries: Gauge,
 }
 
@@ -44,7 +44,7 @@ impl ShardMetrics {
         self.metrics.loading.dec_by(std::mem::take(&mut self.loading));
     }
 
-    /// Replaces the shard's number of entries.
+    /// Updates the gauge with this coordinator partition's current number of groups or transactional ids.
     pub(super) fn set_entries(&mut self, entries: usize) {
         let entries = i64::try_from(entries).unwrap_or(i64::MAX);
         self.metrics.entries.inc_by(entries.saturating_sub(self.entries));

@@ -34,7 +34,7 @@ const RELOAD_PAUSE: Duration = Duration::from_secs(1);
 /// Pause between two attempts to remove the records about deleted topics.
 const REMOVAL_PAUSE: Duration = Duration::from_secs(1);
 
-/// Owns one shard.
+/// The task that loads one coordinator partition (shard) and then handles its requests.
 #[derive(Debug)]
 pub(super) struct ShardTask<Kind: CoordinatorKind> {
     kind: Arc<Kind>,
@@ -94,7 +94,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         (task, ShardHandle { operations, state })
     }
 
-    /// Logs the loading of this shard together with that of others.
+    /// Makes this shard report its loading in the log line that it shares with the other shards of `round`.
     pub(super) fn in_round(mut self, round: Arc<LoadRound>) -> Self {
         self.round = Some(round);
         self
@@ -198,7 +198,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
 
     fn decide(&mut self, operation: Operation<Kind>) {
         if operation.response.is_closed() {
-            // The client has disconnected or given up while the request was queued.
+            // Skips the request, because the client has disconnected or given up while it was queued.
             return;
         }
         let token = ReplyToken(self.next_token);
@@ -371,7 +371,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         tracing::info!(
             topic = Kind::TOPIC,
             partition = self.partition.0,
-            "coordinator unloaded"
+            "coordinator unloaded its state for this partition"
         );
     }
 }

@@ -155,7 +155,8 @@ impl TransactionCoordinator {
             .and_then(unless_refused)
     }
 
-    /// Asks a shard about a transaction that is open in `partition`. `None` if the shard doesn't have the producer id.
+    /// Asks one coordinator partition (`shard`) for the outcome of a transaction that is open in `partition`. Returns
+    /// `None` if that coordinator partition doesn't have the producer id.
     pub(crate) async fn find_result(
         &self,
         shard: PartitionIndex,

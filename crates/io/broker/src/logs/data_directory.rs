@@ -110,7 +110,7 @@ pub(crate) struct LoadedDirectory {
     pub(crate) previous_epoch: Option<BrokerEpoch>,
 }
 
-/// How the directory was left by the last process.
+/// What the directory's files say about how the previous broker process ended.
 #[derive(Debug, Clone, Copy)]
 struct LastEnd {
     /// The directory has the clean-shutdown marker.
@@ -243,8 +243,8 @@ fn unmark_after_loss(
     };
     tracing::warn!(
         path = %directory.path().display(),
-        logs = lost.len(),
-        %first,
+        log_count = lost.len(),
+        first_partition = %first,
         effect = "the broker assumes an unclean shutdown",
         "logs are missing or shorter than at the clean shutdown"
     );
@@ -312,7 +312,7 @@ fn open_log(
 }
 
 impl Checkpoints {
-    /// The checkpoints of one partition.
+    /// Collects one partition's checkpointed offsets and the last shutdown's state, which are needed to open its log.
     fn remembered(&self, partition: &TopicPartition, last_end: LastEnd, now: TimestampMs) -> UnopenedLog {
         UnopenedLog {
             partition: partition.clone(),

@@ -64,10 +64,10 @@ pub struct FoundLogs {
 pub struct LogManager {
     pub(super) node: BrokerId,
     pub(super) directories: Vec<DataDirectory>,
-    /// The directory with this node's metadata log. The node can't run without it.
+    /// The index of the data directory with this node's metadata log. The node can't run without that directory.
     pub(super) metadata: Option<usize>,
     pub(super) partitions: Mutex<Vec<usize>>,
-    /// The oldest running disk call of each directory, and when it was first seen.
+    /// For each directory, the id of its oldest unfinished write or sync, and when that call was first seen.
     pub(super) pending: Mutex<Vec<Option<(u64, Instant)>>>,
     /// This process's boot id and broker epoch, once it is registered.
     pub(super) incarnation: Mutex<Option<Incarnation>>,
@@ -314,7 +314,11 @@ impl LogManager {
         ) {
             Err(LogError::InconsistentTopicId { found, .. }) => {
                 // The topic was deleted and created again while this broker was down.
-                tracing::info!(%partition, %found, "deleting the log of an earlier topic with the same name");
+                tracing::info!(
+                    %partition,
+                    old_topic_id = %found,
+                    "deleting the log of an earlier topic with the same name"
+                );
                 let retired = directory.retire_partitions(&[(partition, found.0)])?;
                 for removal in retired {
                     removal?.map_or(Ok(()), DirectoryRemoval::run)?;

@@ -52,7 +52,7 @@ pub enum LogManagerError {
         path: PathBuf,
         /// Why it is offline.
         reason: String,
-        /// Why it is needed.
+        /// Why the broker can't run without this directory.
         why: &'static str,
     },
 }

@@ -67,7 +67,7 @@ impl LogManager {
             tracing::warn!(
                 %error,
                 effect = "the next startup may not notice that another data directory has lost writes",
-                "the incarnation file could not be removed"
+                "failed to remove a data directory's incarnation file (boot id and broker epoch)"
             );
         }
     }

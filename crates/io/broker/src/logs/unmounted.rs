@@ -26,13 +26,13 @@ impl LogManager {
         };
         self.forget(left.directory);
         tracing::warn!(
-            path = %left.log.directory().display(),
-            log_end_offset = %left.log.log_end_offset(),
-            served = %kept.log.directory().display(),
+            ignored_path = %left.log.directory().display(),
+            ignored_log_end_offset = %left.log.log_end_offset(),
+            served_path = %kept.log.directory().display(),
             served_log_end_offset = %kept.log.log_end_offset(),
             effect = "the log that is behind is ignored",
             hint = "delete the ignored log if its records aren't needed",
-            "two directories hold a log of this partition"
+            "two directories hold a log of the same partition"
         );
         kept
     }

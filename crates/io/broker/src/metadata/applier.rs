@@ -12,7 +12,7 @@ use super::publisher::MetadataPublisher;
 /// Maximum chunks that wait to be applied. With a full queue, the session stops reading its stream.
 const QUEUE_DEPTH: usize = 256;
 
-/// The session's handle to the applier.
+/// Connects the broker's controller session to the task that applies metadata records.
 #[derive(Debug)]
 pub(super) struct Applier {
     /// Queues chunks of metadata records, in the order in which the controller sent them.

@@ -27,7 +27,7 @@ pub enum ControllerError {
     /// No controller was active before the deadline.
     #[error("no active controller answered in time{}", missing(.unreachable))]
     NoController {
-        /// The controllers that refused the connection.
+        /// The addresses of the controllers that couldn't be reached.
         unreachable: BTreeSet<String>,
     },
     /// The request reached a controller, but the answer was lost. The change may have been made.

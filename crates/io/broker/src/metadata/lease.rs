@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until};
 use types::MetadataOffset;
 
-/// The lease of this broker's session.
+/// The time until which this broker can be sure that the controller hasn't fenced it.
 #[derive(Debug, Default)]
 pub struct SessionLease(Mutex<Option<Instant>>);
 
@@ -62,7 +62,7 @@ impl Renewals {
         }
     }
 
-    /// Removes the replies whose metadata is applied, and returns their longest lease.
+    /// Removes the heartbeat replies whose metadata offset is applied. Returns the latest lease expiry among them.
     pub(crate) fn take_applied(&mut self, applied: MetadataOffset) -> Option<Instant> {
         let mut longest = None;
         while let Some((_, until)) = self.0.pop_front_if(|(offset, _)| *offset <= applied) {

@@ -64,7 +64,7 @@ pub struct Peers {
     noticed: Mutex<Noticed>,
     /// Sequence number of the newest liveness probe. When it changes, each replication stream probes its leader.
     asked: watch::Sender<u64>,
-    /// Changes when a waiting Metadata request should check again.
+    /// Wakes the waiting Metadata requests, so that they check again whether their leaders are alive.
     progress: watch::Sender<u64>,
 }
 
@@ -80,14 +80,14 @@ struct Noticed {
     signs: HashMap<BrokerId, Sign>,
 }
 
-/// Signs of life of a broker.
+/// Evidence from the replication streams that another broker is alive.
 #[derive(Debug)]
 struct Sign {
-    /// Number of open streams.
+    /// Number of open replication streams to the broker.
     streams: usize,
-    /// When its last message came.
+    /// When the last message from the broker arrived.
     heard: Instant,
-    /// Number of the newest probe that it has answered.
+    /// Sequence number of the newest liveness probe that the broker has answered.
     answered: u64,
     /// Whether a Metadata request has timed out waiting for this broker since the broker's last message.
     in_vain: bool,

@@ -33,7 +33,7 @@ pub enum PublishError {
     Gap {
         /// The batch's base offset.
         batch: MetadataOffset,
-        /// The image's offset.
+        /// The offset of the metadata that this broker has applied.
         image: MetadataOffset,
     },
     /// A record can't be replayed.
@@ -41,7 +41,7 @@ pub enum PublishError {
     Replay(#[from] ReplayError),
 }
 
-/// Applies images to the replicas and the listeners.
+/// Applies new cluster metadata to this broker's replicas, then notifies components such as the coordinators.
 #[derive(Debug)]
 pub struct MetadataPublisher {
     shared: Arc<BrokerShared>,
@@ -53,7 +53,7 @@ pub struct MetadataPublisher {
 }
 
 impl MetadataPublisher {
-    /// Applies images to the replicas first, then to `listeners` in their order.
+    /// Creates a publisher that applies new metadata to the replicas first, then notifies `listeners` in their order.
     #[must_use]
     pub fn new(replicas: Arc<ReplicaManager>, listeners: Vec<Arc<dyn ImageListener>>) -> Self {
         let shared = Arc::clone(replicas.shared());
@@ -147,7 +147,7 @@ impl MetadataPublisher {
 
     /// Log end offsets of this broker's replicas for partitions without an eligible leader. Nearly always empty.
     ///
-    /// When every member of the last known ISR has reported, the controller elects the replica with the highest one.
+    /// When every member of the last known ISR has reported, the controller elects the replica with the longest log.
     #[must_use]
     pub fn log_end_reports(&self) -> Vec<ReplicaLogEnd> {
         let image = self.shared.image.load();

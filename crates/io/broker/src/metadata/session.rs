@@ -52,7 +52,7 @@ pub struct BrokerIdentity {
     pub duplicate_wait: Duration,
 }
 
-/// The state of the session.
+/// The state of this broker's session with the active controller.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct SessionState {
     /// The broker epoch, once the broker is registered.
@@ -76,7 +76,7 @@ pub struct SessionState {
     pub answered: Option<Instant>,
 }
 
-/// The session's task.
+/// The task that registers this broker, sends its heartbeats and receives metadata from the active controller.
 #[derive(Debug)]
 pub struct BrokerSession {
     network: Arc<dyn Network>,
@@ -172,11 +172,17 @@ impl BrokerSession {
                     return self.reject(ErrorCode::InconsistentClusterId, message.clone());
                 }
                 if !std::mem::replace(&mut warned, true) {
-                    tracing::warn!(message, "one of the configured controllers belongs to another cluster");
+                    tracing::warn!(
+                        reason = message,
+                        "one of the configured controllers belongs to another cluster"
+                    );
                 }
             }
             if let Some(controllers) = self.search.warning() {
-                tracing::warn!(controllers, "no active controller found, trying again");
+                tracing::warn!(
+                    errors_by_controller = controllers,
+                    "no active controller found, trying again"
+                );
             }
             sleep(pause).await;
             pause = (pause * 2).min(RETRY_PAUSE_MAX);
@@ -258,7 +264,7 @@ impl BrokerSession {
             state.broker_epoch = Some(epoch);
             state.open = true;
         });
-        tracing::info!(controller = %address, %epoch, "opened the session with the active controller");
+        tracing::info!(controller = %address, broker_epoch = %epoch, "opened the session with the active controller");
         let every = Duration::from_millis(u64::from(accepted.heartbeat_interval_ms.max(10)));
         let ended = self.serve(tx, rx, every).await;
         self.state.send_modify(|state| state.open = false);
@@ -281,7 +287,11 @@ impl BrokerSession {
                 Ended::Rejected(code, message.to_owned())
             }
             _ => {
-                tracing::warn!(%code, message, "the session was refused, trying again");
+                tracing::warn!(
+                    error_code = %code,
+                    reason = message,
+                    "the controller refused this broker's session, trying again"
+                );
                 Ended::Retry
             }
         }
@@ -381,7 +391,7 @@ impl BrokerSession {
                                 state.answered = Some(Instant::now());
                                 before != (state.unfenced, state.may_stop, state.remaining_leaderships)
                             });
-                            // If the broker is still fenced, the next heartbeat asks again.
+                            // A reply triggers no extra heartbeat. A fenced broker waits for its next regular one.
                             false
                         }
                         Some(FromController::NotActive(answer)) => {
@@ -404,7 +414,7 @@ impl BrokerSession {
                 silent_beats = 0;
             }
             if silent_beats > UNANSWERED_BEATS {
-                tracing::info!("the controller doesn't answer heartbeats, trying the others");
+                tracing::info!("the controller doesn't answer heartbeats, trying the other controllers");
                 return Ended::Retry;
             }
             if beat {

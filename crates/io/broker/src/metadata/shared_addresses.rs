@@ -36,7 +36,7 @@ impl ImageListener for SharedAddressWatch {
         for SharedAddress { address, other } in shared.difference(&before) {
             tracing::warn!(
                 address,
-                %other,
+                other_broker_id = %other,
                 effect = "clients reach only one of the two brokers",
                 hint = "give each broker its own advertised.listeners",
                 "another broker advertises an address of this broker"

@@ -21,7 +21,7 @@ pub(crate) fn warn_of_ignored(local: BrokerId, defaults: &BrokerDefaults, image:
         for (key, value) in image.config(resource) {
             if let Some(reason) = stored_value_error(resource, key, value) {
                 tracing::warn!(
-                    entity = %entity(resource),
+                    resource = %entity(resource),
                     %reason,
                     hint = "set it again or delete it",
                     "a stored configuration value is ignored"
@@ -38,9 +38,10 @@ pub(crate) fn warn_of_ignored(local: BrokerId, defaults: &BrokerDefaults, image:
         let (first, others) = (entities.first(), entities.len().saturating_sub(1));
         tracing::warn!(
             keys,
-            entity = first,
-            others,
-            "stored configuration has no effect ({instead})"
+            first_resource = first,
+            other_resource_count = others,
+            reason = instead,
+            "stored configuration has no effect"
         );
     }
 }

@@ -51,7 +51,7 @@ pub struct BrokerMetrics {
     pub leader_count: Gauge,
     /// Replicas hosted here.
     pub partition_count: Gauge,
-    /// Partitions led here whose ISR lacks a replica.
+    /// Partitions that this broker leads and whose ISR lacks at least one replica.
     pub under_replicated_partitions: Gauge,
     /// Partitions led here whose ISR is below min ISR.
     pub under_min_isr_partitions: Gauge,
@@ -69,7 +69,7 @@ pub struct BrokerMetrics {
     pub full_log_directories: Gauge,
     /// Replicas whose log can't be compacted.
     pub uncleanable_partitions: Gauge,
-    /// Bytes of segments that were compacted.
+    /// Total size of the segments that compaction has processed, before they were compacted.
     pub cleaner_read_bytes: Counter,
     /// Bytes of the segments that compaction has written.
     pub cleaner_written_bytes: Counter,
@@ -95,7 +95,7 @@ impl Default for BrokerMetrics {
 }
 
 impl BrokerMetrics {
-    /// Metrics at zero.
+    /// Creates the broker's metrics, with all counters and gauges at zero.
     #[must_use]
     pub fn new() -> Self {
         Self {

@@ -32,18 +32,18 @@ type HighWatermarks = HashMap<TopicPartition, Offset>;
 /// A group with its position in each partition.
 #[derive(Debug)]
 pub struct GroupLag {
-    /// The group.
+    /// The consumer group's id.
     pub group_id: String,
-    /// The number of its members.
+    /// The number of members in the group.
     pub members: usize,
-    /// The existing topics for which it has committed offsets.
+    /// The existing topics for which the group has committed offsets, with its lag in each partition.
     pub topics: Vec<(TopicName, Vec<PartitionLag>)>,
 }
 
 /// A group's position in one partition.
 #[derive(Debug)]
 pub struct PartitionLag {
-    /// The partition.
+    /// The partition's index in its topic.
     pub index: PartitionIndex,
     /// The committed offset.
     pub committed: Offset,

@@ -20,7 +20,7 @@ fn bound_seconds(bucket: usize) -> f64 {
     (FIRST_BOUND_MICROS << bucket) as f64 / 1e6
 }
 
-/// The times of one API's requests.
+/// A histogram of how long the requests of one API took.
 #[derive(Debug, Default)]
 pub struct RequestTimes {
     buckets: [AtomicU64; BUCKETS],
@@ -70,7 +70,7 @@ impl TimeCounts {
         self.0.iter().sum()
     }
 
-    /// The requests that were counted after `earlier`.
+    /// The bucket counts minus those of `earlier`, which leaves only the requests since then.
     #[must_use]
     pub fn since(&self, earlier: &Self) -> Self {
         Self(array::from_fn(|at| self.0[at].saturating_sub(earlier.0[at])))

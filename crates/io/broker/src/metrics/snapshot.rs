@@ -27,13 +27,13 @@ const API_KEYS: i16 = 256;
 /// A replica on this broker.
 #[derive(Debug)]
 pub struct ReplicaSnapshot {
-    /// Its topic.
+    /// The name of the replica's topic.
     pub topic: TopicName,
-    /// Its partition.
+    /// The index of the replica's partition.
     pub index: PartitionIndex,
     /// The partition's metadata.
     pub registration: Arc<PartitionRegistration>,
-    /// Its offsets and role.
+    /// The replica's offsets, and whether it is the leader.
     pub gauges: ReplicaGauges,
     /// On the leader: the first offset of a hanging transaction.
     pub late_transaction: Option<Offset>,
@@ -69,11 +69,11 @@ pub struct BrokerSnapshot {
     pub volumes: Vec<VolumeSnapshot>,
     /// Open client connections by listener.
     pub connections: Vec<(String, i64)>,
-    /// The times of answered requests by API.
+    /// For each API, the histogram of how long its answered requests took.
     pub requests: BTreeMap<&'static str, TimeCounts>,
 }
 
-/// Takes the snapshots of one broker.
+/// Collects one broker's state for each metrics scrape.
 #[derive(Debug, Default)]
 pub struct BrokerScraper {
     /// Unfinished queries of the volume's size, by data directory. The next scrape waits for the same query instead of

@@ -62,7 +62,7 @@ pub(super) struct Connection {
     pub(super) session: Option<Box<Session>>,
 }
 
-/// A request that was read but must wait.
+/// A request that was read from the connection, but whose handler can't start yet.
 enum WaitingRequest {
     /// A Fetch waits for an earlier one.
     BehindFetch(Bytes),
@@ -74,7 +74,7 @@ enum WaitingRequest {
 
 /// Why a connection ended.
 enum End {
-    /// The client closed it, it was idle, or this node stops.
+    /// A normal end: the client closed the connection, the connection was idle, or this node is stopping.
     Quiet(&'static str),
     Frame(FrameError),
     /// The SASL session has ended.
@@ -295,15 +295,38 @@ impl Connection {
         let (name, version) = software.map_or(("unknown", "unknown"), |software| (&software.name, &software.version));
         let reason: &dyn std::fmt::Display = match end {
             End::Quiet(reason) => {
-                tracing::debug!(%listener, %address, id, client_id, reason, "connection closed");
+                tracing::debug!(
+                    %listener,
+                    client_address = %address,
+                    connection_id = id,
+                    client_id,
+                    reason,
+                    "connection closed"
+                );
                 return;
             }
             End::Frame(FrameError::Io(error)) | End::Write(error) => {
-                tracing::debug!(%listener, %address, id, client_id, %error, "connection lost");
+                tracing::debug!(
+                    %listener,
+                    client_address = %address,
+                    connection_id = id,
+                    client_id,
+                    %error,
+                    "connection lost"
+                );
                 return;
             }
             End::Fault(ApiFault::Encode(error)) => {
-                tracing::error!(%listener, %address, id, client_id, name, version, %error, "a response could not be encoded");
+                tracing::error!(
+                    %listener,
+                    client_address = %address,
+                    connection_id = id,
+                    client_id,
+                    client_software = name,
+                    client_software_version = version,
+                    %error,
+                    "a response could not be encoded"
+                );
                 return;
             }
             End::Frame(error) => error,
@@ -311,7 +334,16 @@ impl Connection {
             End::Session(reason) => reason,
             End::Stalled => &"the client doesn't read its responses",
         };
-        tracing::info!(%listener, %address, id, client_id, software = name, version, %reason, "closing a connection");
+        tracing::info!(
+            %listener,
+            client_address = %address,
+            connection_id = id,
+            client_id,
+            client_software = name,
+            client_software_version = version,
+            %reason,
+            "closing a connection"
+        );
     }
 }
 
@@ -325,7 +357,7 @@ pub(super) fn remember_software(client: &ClientConnection, header: &RequestHeade
             name: request.client_software_name.to_string(),
             version: request.client_software_version.to_string(),
         };
-        // Only the first ApiVersions request counts.
+        // Keeps the first software name and version. Those of later ApiVersions requests are ignored.
         let _ = client.software.set(software);
     }
 }

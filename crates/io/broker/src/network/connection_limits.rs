@@ -50,7 +50,7 @@ impl CreationRates {
     }
 }
 
-/// A listener's own value: `listener.name.NAME.KEY`.
+/// The number that `listener.name.NAME.KEY` sets for one listener, or `None` if that key isn't set.
 fn own_number(configs: &BrokerDefaults, listener: &str, key: &str) -> Option<i64> {
     let key = format!("listener.name.{}.{key}", listener.to_ascii_lowercase());
     configs.get(&key)?;

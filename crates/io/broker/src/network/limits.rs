@@ -17,7 +17,7 @@ pub(super) struct RequestBudget {
 }
 
 impl RequestBudget {
-    /// A budget in which the largest request fits.
+    /// Creates the memory budget, large enough for at least one request of `request_max_bytes`.
     pub(super) fn new(request_max_bytes: usize) -> Self {
         let whole = units(NODE_REQUEST_BYTES.max(request_max_bytes));
         Self {

@@ -51,7 +51,7 @@ pub(crate) struct ListenerSocket {
     pub(crate) name: String,
     /// The bound socket. The port must be known before the broker advertises it.
     pub(crate) socket: TcpListener,
-    /// Serves other nodes.
+    /// The gRPC server for connections from other nodes.
     pub(crate) grpc: GrpcServer,
     /// Whether this is the inter-broker listener and clients have another one. Then `max.connections` doesn't apply.
     pub(crate) protected: bool,
@@ -152,7 +152,7 @@ impl KafkaServer {
                     };
                     open.spawn(Arc::clone(&self).take(stream, accepted, listener.grpc.clone(), shutdown.clone()));
                 }
-                Err(limit) => tracing::warn!(%address, listener = %name, limit, "a connection was refused"),
+                Err(limit) => tracing::warn!(%address, listener = %name, exceeded = limit, "a connection was refused"),
             }
         }
         drop(listener.socket);

@@ -31,7 +31,7 @@ pub struct Appended {
     pub log_append_time: Option<TimestampMs>,
     /// First offset of the log.
     pub log_start_offset: Offset,
-    /// Set for acks=all while the batch isn't committed.
+    /// The wait for the batch to be committed. Set only for acks=all, if the batch isn't committed yet.
     wait: Option<Wait>,
 }
 
@@ -76,7 +76,7 @@ struct Decided {
     log_start_offset: Offset,
 }
 
-/// The kind of a batch, which decides its checks.
+/// Whether a batch holds records or a transaction marker. They are checked differently before the append.
 #[derive(Clone, Copy)]
 pub(super) enum BatchKind<'a> {
     /// Ordinary records. The first batch of a transaction needs a verification guard (KIP-890).

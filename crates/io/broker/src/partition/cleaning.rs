@@ -106,7 +106,7 @@ impl Partition {
         let _writer = self.writer_or_offline()?;
         let mut state = self.lock();
         if state.retired {
-            // The replica is retired, and its file paths may belong to a new topic of the same name by now.
+            // The replica was deleted or reassigned. Its file paths may now belong to a new topic of the same name.
             return Ok(false);
         }
         let (installed, deletion) = state

@@ -131,7 +131,7 @@ impl Partition {
             let mut state = self.lock();
             let state = &mut *state;
             if state.retired {
-                // The replica is retired, and its file paths may belong to a new topic of the same name by now.
+                // The replica was deleted or reassigned. Its file paths may now belong to a new topic of the same name.
                 return Ok(());
             }
             let high_watermark = state.high_watermark();

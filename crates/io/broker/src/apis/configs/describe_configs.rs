@@ -24,7 +24,7 @@ use crate::context::{ApiRequest, BrokerContext};
 /// The configuration source of client metrics subscriptions (KIP-714).
 const CLIENT_METRICS_SOURCE: i8 = 7;
 
-/// The optional fields that the client requested.
+/// Whether the client requested each key's synonyms and documentation.
 #[derive(Debug, Clone, Copy)]
 struct Detail {
     synonyms: bool,

@@ -23,7 +23,7 @@ const FIRST_VERSION_WITH_MEMBER_TYPE: i16 = 1;
 /// The member type for the `consumer` group protocol. Responses have a member type from version 1 on.
 const CONSUMER: i8 = 1;
 const CLASSIC: i8 = 0;
-/// The member type before version 1.
+/// The member type "unknown", for responses before version 1.
 const UNKNOWN: i8 = -1;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {

@@ -68,7 +68,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let image = if keys.iter().any(|key| permitted(key).is_ok()) {
         image_for(&broker, kind).await
     } else {
-        // No topic is created for a client without permission.
+        // A client without permission is refused here, before its request could create the coordinator's topic.
         Err(denied(ResourceType::Group))
     };
     let find = |key: &str| {
@@ -114,7 +114,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &response)
 }
 
-/// The metadata and the coordinator's topic, which is created if it is missing.
+/// Returns the cluster metadata and the name of the coordinator's internal topic. Creates that topic if it is missing.
 async fn image_for(broker: &BrokerContext, kind: i8) -> Result<(Arc<MetadataImage>, &'static str), ApiError> {
     let (topic, creation) = match kind {
         GROUP => (OFFSETS_TOPIC, broker.groups.creation()),

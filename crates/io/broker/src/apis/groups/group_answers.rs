@@ -24,7 +24,7 @@ pub(crate) async fn ask<T>(
     pick(answer).ok_or(ErrorCode::UnknownServerError)
 }
 
-/// Makes a function that extracts one kind of reply.
+/// Makes a function that extracts one variant of the group coordinator's response.
 macro_rules! pick {
     ($kind:ident) => {
         |answer| match answer {

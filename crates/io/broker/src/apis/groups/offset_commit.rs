@@ -76,7 +76,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &OffsetCommitResponse::default().with_topics(topics))
 }
 
-/// From this version topics have ids instead of names.
+/// From this version on, OffsetCommit names topics by id.
 const FIRST_VERSION_WITH_TOPIC_IDS: i16 = 10;
 
 /// Fills in the names of topics that the request names by id. An unknown id gets an empty name.
@@ -90,7 +90,7 @@ fn name_topics(image: &MetadataImage, body: &mut messages::OffsetCommitRequest) 
     }
 }
 
-/// The response, with an error for every partition that doesn't exist or that the client may not read.
+/// Builds the response's topics, with an error for every partition that doesn't exist or that the client may not read.
 fn skeleton(
     image: &MetadataImage,
     access: &RequestAccess<'_>,

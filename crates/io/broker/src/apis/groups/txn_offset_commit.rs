@@ -153,7 +153,7 @@ fn from_transaction_coordinator(error: ErrorCode) -> ErrorCode {
     }
 }
 
-/// Replaces an error that producers of this version don't know.
+/// Replaces an error code that is too new for this request version with an older code that the producer knows.
 fn known_in(version: i16, error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::CoordinatorLoadInProgress if version < FIRST_VERSION_WITH_LOAD_IN_PROGRESS => {

@@ -98,7 +98,7 @@ fn directory(broker: &BrokerContext, at: usize, wanted: &RequestedPartitions) ->
             .with_usable_bytes(-1);
     }
     let bytes = |bytes: u64| i64::try_from(bytes).unwrap_or(i64::MAX);
-    // A full directory accepts no writes until it has enough room again, so its usable size is 0.
+    // A directory on a full disk accepts no writes until enough space is freed, so it reports 0 usable bytes.
     let is_full = broker.replicas.logs().health(at).is_full();
     let (total, usable) = match broker.replicas.logs().volume(at) {
         Some((total, _)) if is_full => (bytes(total), 0),

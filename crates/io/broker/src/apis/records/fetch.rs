@@ -36,7 +36,7 @@ const REPLICA_STATE_SINCE: i16 = 15;
 /// From this version on, consumers may read from followers (KIP-392).
 const FOLLOWERS_SINCE: i16 = 11;
 
-/// Maximum wait of a fetch.
+/// Upper limit for a Fetch request's `max_wait_ms`.
 const WAIT_MAX: Duration = Duration::from_secs(10 * 60);
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
@@ -149,7 +149,7 @@ fn is_replica(body: &FetchRequest, version: i16) -> bool {
     replica.0 >= 0
 }
 
-/// The limits of a response.
+/// A Fetch response's minimum size, maximum size and maximum wait.
 #[derive(Debug, Clone, Copy)]
 struct Limits {
     min_bytes: usize,
@@ -219,7 +219,7 @@ fn session_request(body: FetchRequest, version: i16, user: &str) -> SessionReque
 
 type Answers = Vec<(FetchTarget, FetchPartition)>;
 
-/// Reads the partitions of a request.
+/// Reads the records of the partitions in one Fetch request.
 struct Reader<'a> {
     broker: &'a BrokerContext,
     access: RequestAccess<'a>,
@@ -243,7 +243,7 @@ impl Reader<'_> {
         drop(answers);
         let lease = &self.broker.shared.lease;
         loop {
-            // Each pass of the loop registers a new waiter. The partitions remove the previous pass's waiter later.
+            // Each pass registers a new waiter, which a change in any partition wakes. Old waiters are removed later.
             let waiter = ReadWaiter::default();
             let mut follows = false;
             for (target, _) in partitions {

@@ -50,7 +50,7 @@ impl FetchSession {
         session
     }
 
-    /// The epoch that the next request must have.
+    /// The session epoch that the client's next Fetch request must have.
     pub(crate) fn epoch(&self) -> i32 {
         self.epoch
     }
@@ -114,7 +114,7 @@ impl FetchSession {
         place
     }
 
-    /// Remembers the offsets of a partition's result. Returns whether the client must receive it.
+    /// Remembers the offsets in a partition's fetch result. Returns whether the response must include the partition.
     fn tell(&mut self, target: &FetchTarget, answer: &FetchPartition) -> bool {
         let Some(cached) = self.cached.get_mut(target) else {
             return true;

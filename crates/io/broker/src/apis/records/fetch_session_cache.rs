@@ -39,7 +39,7 @@ pub(crate) struct FetchTarget {
     pub(crate) partition: PartitionIndex,
 }
 
-/// The position and limit of a requested partition.
+/// The fetch offset, byte limit and leader epochs that the client sent for one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct PartitionRequest {
     pub(crate) from: Offset,
@@ -60,7 +60,7 @@ pub(crate) struct SessionRequest<'a> {
     pub(crate) forgotten: Vec<FetchTarget>,
 }
 
-/// The partitions to read, and the kind of response.
+/// The partitions that one Fetch reads, and whether its response is full, incremental or without a session.
 #[derive(Debug)]
 pub(crate) struct FetchContext {
     pub(crate) partitions: Vec<(FetchTarget, PartitionRequest)>,
@@ -103,7 +103,7 @@ pub(crate) struct FetchSessionCache {
 struct Sessions {
     by_id: HashMap<i32, Entry>,
     by_use: BTreeSet<(Instant, i32)>,
-    /// Sessions that a larger one may evict, with their numbers of partitions, smallest first.
+    /// The partition count and id of each session that a new session with more partitions may evict, smallest first.
     evictable: BTreeSet<(usize, i32)>,
     partitions: usize,
 }
@@ -267,7 +267,7 @@ impl Sessions {
     fn insert(&mut self, session: FetchSession, user: String, new_id: &mut dyn FnMut() -> i32, now: Instant) -> i32 {
         let size = session.len();
         let mut id = new_id() & i32::MAX;
-        // This loop ends, because there are more ids than slots.
+        // Looks for an unused session id. One always exists, because there are more ids than cache slots.
         while id == NO_SESSION || self.by_id.contains_key(&id) {
             id = id.wrapping_add(1) & i32::MAX;
         }

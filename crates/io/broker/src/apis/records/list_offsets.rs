@@ -29,7 +29,7 @@ const EARLIEST_PENDING_UPLOAD: i64 = -6;
 /// Maximum concurrent lookups of one request. The blocking pool runs about this many jobs at a time.
 const LOOKUPS_AT_ONCE: usize = 16;
 
-/// The requested offset of a partition.
+/// Which offset of a partition the client asks for, such as the earliest or the latest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum RequestedOffset {
     Target(ListOffsetsTarget),

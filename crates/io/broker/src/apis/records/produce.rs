@@ -168,11 +168,11 @@ struct ProducedPartition {
     /// `None` if the topic is unknown.
     id: Option<TopicIdPartition>,
     outcome: Result<BatchPosition, Failure>,
-    /// The batch, until it is committed.
+    /// The accepted batch, while it waits for the transaction coordinator or for replication.
     taken: Option<Taken>,
 }
 
-/// A batch that has passed the checks so far.
+/// An accepted batch: it is appended already, or waits for the transaction coordinator.
 enum Taken {
     Appended(Appended),
     Waiting(Box<FirstBatch>),

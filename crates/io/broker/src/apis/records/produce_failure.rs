@@ -6,7 +6,7 @@ use types::ErrorCode;
 use crate::apis::error_codes::KafkaError;
 use crate::partition::AppendError;
 
-/// Why a batch wasn't appended, or may not be committed.
+/// Why a batch wasn't appended, or why it is uncertain whether the appended batch will be committed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Failure {
     pub(super) error: ErrorCode,

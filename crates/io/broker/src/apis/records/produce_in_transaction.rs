@@ -22,7 +22,7 @@ const SECOND_PROTOCOL_SINCE: i16 = 12;
 /// Minimum wait for the coordinator's answer. A request's timeout is meant for replication, and may be 0.
 const COORDINATOR_WAIT_MIN: Duration = Duration::from_secs(5);
 
-/// A checked batch that waits for the coordinator.
+/// A transaction's first batch in a partition. It is validated, and waits for the transaction coordinator.
 pub(super) struct FirstBatch {
     pub(super) name: TopicPartition,
     pub(super) partition: Arc<Partition>,

@@ -33,7 +33,7 @@ pub(super) fn settings<'a>(broker: &'a BrokerContext, client: &ClientConnection)
         .ok_or(ErrorCode::DelegationTokenAuthDisabled)
 }
 
-/// The duration that a client requests, limited to the configured one. Zero or less means the configured duration.
+/// Limits a token duration that a client requests to the configured one. Zero or less means the configured duration.
 pub(super) fn limited_ms(asked_ms: i64, configured: Duration) -> i64 {
     let configured_ms = i64::try_from(configured.as_millis()).unwrap_or(i64::MAX);
     if asked_ms > 0 {

@@ -14,7 +14,7 @@ const REPEATED_AFTER: Duration = Duration::from_secs(600);
 /// Maximum number of remembered reasons. While all of them are recent, other reasons aren't logged.
 const REASONS_MAX: usize = 32;
 
-/// Reasons with the time when they were logged, oldest first.
+/// The recently logged reasons for failed creations, each with the time when it was logged, oldest first.
 #[derive(Debug, Default)]
 pub(crate) struct CreationWarnings(Mutex<VecDeque<(Instant, String)>>);
 

@@ -173,7 +173,7 @@ fn to_response(result: &proto::DeleteTopicResult, item: &DeleteTopicState) -> De
     } else {
         refused(item, &refusal)
     };
-    // For an existing topic, the response has the name and the id.
+    // If the controller's result names the topic, the response gets both the topic's name and its id.
     if result.name.is_empty() {
         return shown;
     }

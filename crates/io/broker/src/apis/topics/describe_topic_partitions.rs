@@ -84,7 +84,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &response)
 }
 
-/// The error for an invalid cursor.
+/// The response to a request with an invalid cursor: INVALID_REQUEST for every requested topic.
 fn refused(body: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsResponse {
     let topics = body.topics.iter().map(|topic| {
         DescribeTopicPartitionsResponseTopic::default()

@@ -255,7 +255,7 @@ impl View<'_> {
         }
         failed(match refused.get(&name) {
             None => ErrorCode::UnknownTopicOrPartition,
-            // A retriable error, because brokers or the controller may still be starting.
+            // These errors become a retriable one, because brokers or the controller may still be starting.
             Some(ErrorCode::InvalidReplicationFactor | ErrorCode::RequestTimedOut | ErrorCode::NotController) => {
                 ErrorCode::LeaderNotAvailable
             }
@@ -316,7 +316,7 @@ impl View<'_> {
             }
             (None, _) => ErrorCode::LeaderNotAvailable,
         };
-        // Clients of version 0 assume that they can reach every listed replica.
+        // Version 0 omits unreachable replicas, because its clients assume that they can reach every listed one.
         let listed = |ids: &[BrokerId]| {
             let ids = ids.iter().filter(|id| self.version > 0 || reachable(id));
             ids.map(|id| id.0.into()).collect::<Vec<_>>()

@@ -39,7 +39,7 @@ impl ClusterView for ImageView {
         GroupOverrides {
             session_timeout_ms: of_group("consumer.session.timeout.ms"),
             heartbeat_interval_ms: of_group("consumer.heartbeat.interval.ms"),
-            // Falls back to the default for all brokers in the metadata, which operators can change at runtime.
+            // If the group doesn't set an interval, the cluster-wide dynamic broker configuration applies.
             assignment_interval_ms: of_group("consumer.assignment.interval.ms").or_else(|| {
                 let all = of_brokers.get("group.consumer.assignment.interval.ms");
                 all.and_then(number)
