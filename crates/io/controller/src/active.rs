@@ -75,8 +75,8 @@ impl Controller {
                 }
                 if let Some(term) = term {
                     tracing::info!(term, "this node is the active controller");
-                    // Pass on the previous active controller. If it has gone silent, the broker on the same node is
-                    // probably dead, too.
+                    // Give the new task the node id of the previous active controller. If that controller has gone
+                    // silent, the broker on the same node is probably dead, too.
                     let deposed = before.take();
                     acting = Some((term, tokio::spawn(Arc::clone(&self).act(term, deposed))));
                 }
@@ -95,7 +95,7 @@ impl Controller {
         self.bootstrap().await;
         let image = self.image();
         for broker in image.brokers().filter(|broker| !broker.fenced) {
-            // No broker has a session yet, so connect to each broker's port. A refusal fences the broker at once.
+            // No broker has a session yet, so connect to each broker's port. A refused connection fences the broker.
             self.spawn_watch(broker.id, broker.epoch, term);
         }
         self.config().first_users.report_missing(&image);

@@ -44,8 +44,8 @@ impl Partition {
             let wakes = {
                 let mut state = self.lock();
                 if state.retired {
-                    // The replica is retired, so its files may be renamed or deleted by now. A sync error is therefore
-                    // ignored.
+                    // Ignores the sync error, because the replica is out of service (retired). Its files may be renamed
+                    // or deleted by now.
                     return Ok(state.log.synced_end());
                 }
                 let synced = match synced {
@@ -63,8 +63,8 @@ impl Partition {
         Ok(self.lock().log.synced_end())
     }
 
-    /// Acknowledges the offset up to which the log is synced. A leader counts it toward the high watermark, and a
-    /// follower sends it to the leader.
+    /// Acknowledges the offset up to which the log is synced. A leader counts this offset toward the high watermark. A
+    /// follower sends this offset to the leader.
     pub(super) fn count_synced_end(&self) {
         let wakes = self.lock().on_synced();
         self.run(wakes);
@@ -73,8 +73,8 @@ impl Partition {
     /// Ends all file access in the partition's directory, which is about to be renamed. The replica is already retired,
     /// so no new append can start. Blocks on the disk.
     pub(crate) fn end_flushes(&self) {
-        // Waits for a running append, which may still open a file by name. After the rename, that name could belong to
-        // a new topic.
+        // Waits for a running append, which may still open a file by name. After the directory is renamed, that path
+        // could belong to a new topic with the same name.
         let _writer = self.writer();
         let end = self.lock().log.end_flushes();
         end.run();
@@ -93,7 +93,7 @@ impl Partition {
         self.lock().log.recovery_point()
     }
 
-    /// Retires the replica and closes its log for a clean shutdown.
+    /// Takes the replica out of service and closes its log for a clean shutdown.
     ///
     /// Coordinators and other brokers may still send markers and records. They must be refused, because the next start
     /// trusts the indexes of a clean log. A late abort marker would be missing there, and its records would look
@@ -127,7 +127,7 @@ impl State {
         }
     }
 
-    /// How soon the log must be synced by `flush.messages` and `flush.ms`; `None` if neither asks for it.
+    /// The time within which `flush.messages` and `flush.ms` require the next sync; `None` if neither requires one.
     pub(super) fn sync_due(&self) -> Option<Duration> {
         let unsynced = self.log.log_end_offset().0 - self.log.synced_end().0;
         self.settings.log.sync_within(unsynced)

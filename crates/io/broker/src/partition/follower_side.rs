@@ -36,12 +36,14 @@ pub struct PushOutcome {
 pub(crate) struct FollowTurn {
     pub(crate) partition: Arc<Partition>,
     pub(crate) leader_epoch: LeaderEpoch,
-    /// The partition accepts only the newest number, so only one stream replicates it at a time (REPL-4). Another
-    /// stream may still hold an older command, because its unfollow command is still queued.
+    /// The command's sequence number. The partition obeys only the highest one, so only one stream replicates the
+    /// partition at a time (REPL-4). Another stream may still hold an older command, because its unfollow command is
+    /// still queued.
     pub(crate) number: u64,
 }
 
-/// The work that is left after the leader's batches were written.
+/// The follower's new offsets after writing the leader's batches, and the wake-ups, sync and file deletion still to
+/// run.
 struct Taken {
     outcome: PushOutcome,
     wakes: Wakes,
@@ -61,7 +63,7 @@ pub enum PushError {
     /// A damaged batch arrived. Nothing was written.
     #[error("the leader sent an invalid batch: {0}")]
     Invalid(#[from] BatchError),
-    /// A batch has a later epoch than the leader, or an earlier one than the batch before it.
+    /// A batch's leader epoch is above the current leader epoch, or below that of the previous batch.
     #[error("the leader's batch at offset {at} has unexpected epoch {epoch} (the leader epoch is {leader_epoch})")]
     Epoch {
         /// Base offset of the batch.
@@ -109,8 +111,8 @@ impl Partition {
         self.turn.fetch_max(turn.number, Ordering::AcqRel);
     }
 
-    /// Starts to replicate: the leader's batches for this follow id are accepted from now on. Returns `None` if the
-    /// replica has another leader epoch or a newer replication command by now.
+    /// Starts the replication session `follow_id`, and accepts the leader's batches of that session from now on.
+    /// Returns `None` if the replica has another leader epoch or a newer replication command by now.
     pub(crate) fn begin_follow(
         &self,
         turn: &FollowTurn,
@@ -142,7 +144,7 @@ impl Partition {
         })
     }
 
-    /// Writes pushed batches unchanged, after checking CRC, order and epochs.
+    /// Writes the leader's batches to the log unchanged, after checking their CRC, order and leader epochs.
     ///
     /// # Errors
     /// The batches are invalid or out of order, this replica no longer follows, or the write failed. Nothing was
@@ -176,7 +178,7 @@ impl Partition {
     /// Truncates to the end of the last epoch that this log shares with the leader's. `end` is where the leader's epoch
     /// ends.
     ///
-    /// Returns whether the recovery point moved back. Then it must be checkpointed before the next append.
+    /// Returns whether the recovery point moved back. If so, the caller must checkpoint it before the next append.
     ///
     /// # Errors
     /// As [`Partition::on_push`].
@@ -190,8 +192,8 @@ impl Partition {
         follower.check_follow(follow_id)?;
         let target = truncation_target(&LogEpochs(&state.log), end);
         if target < state.log.log_end_offset() {
-            tracing::info!(partition = %self.directory_name(), from = %state.log.log_end_offset(), to = %target,
-                "truncating to the offset where this log diverges from the leader's");
+            tracing::info!(partition = %self.directory_name(), old_log_end_offset = %state.log.log_end_offset(),
+                target_offset = %target, "truncating to the offset where this log diverges from the leader's");
         }
         let now = self.shared.clock.now();
         let truncated = state
@@ -207,7 +209,7 @@ impl Partition {
         Ok(truncated.recovery_point_lowered)
     }
 
-    /// Deletes all records and starts at the leader's log start offset.
+    /// Deletes all records of this follower, and restarts its log at the leader's log start offset.
     ///
     /// # Errors
     /// As [`Partition::on_push`].
@@ -219,8 +221,8 @@ impl Partition {
             return Err(PushError::NotFollower);
         };
         follower.check_follow(follow_id)?;
-        tracing::info!(partition = %self.directory_name(), from = %state.log.log_end_offset(), to = %log_start,
-            "deleting all records to start at the leader's log start offset");
+        tracing::info!(partition = %self.directory_name(), old_log_end_offset = %state.log.log_end_offset(),
+            new_log_start_offset = %log_start, "deleting all records to start at the leader's log start offset");
         let now = self.shared.clock.now();
         let truncated = state
             .log
@@ -236,7 +238,7 @@ impl Partition {
         Ok(truncated.recovery_point_lowered)
     }
 
-    /// The offsets to acknowledge to the leader, or `None` if the replication with this follow id has ended.
+    /// The offsets to acknowledge to the leader, or `None` if the replication session `follow_id` has ended.
     pub(crate) fn current_ack(&self, follow_id: FollowId) -> Option<PushOutcome> {
         let state = self.lock();
         match &state.role {

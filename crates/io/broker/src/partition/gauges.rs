@@ -23,7 +23,7 @@ pub struct ReplicaGauges {
     pub under_min_isr: bool,
     /// This replica leads with an ISR of exactly min ISR.
     pub at_min_isr: bool,
-    /// First offset kept.
+    /// Log start offset.
     pub log_start_offset: Offset,
     /// Offset after the last committed record, as far as this replica knows.
     pub high_watermark: Offset,
@@ -42,8 +42,8 @@ pub struct ReplicaGauges {
     pub waiting: u32,
 }
 
-/// A transaction counts as hanging this long after its maximum timeout, as in Kafka. That gives the coordinator time to
-/// abort it.
+/// A transaction counts as hanging when it exceeds `transaction.max.timeout.ms` by this time, as in Kafka. The margin
+/// gives the coordinator time to abort it.
 const LATE_AFTER: Duration = Duration::from_secs(5 * 60);
 
 impl ReplicaGauges {

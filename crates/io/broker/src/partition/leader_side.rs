@@ -30,13 +30,13 @@ pub(super) struct FollowSlot {
     sent_log_start: Offset,
     /// The follower's log start offset, as last acknowledged.
     log_start: Offset,
-    /// Unacknowledged pushes: the log end offset after each one, and its bytes.
+    /// The end offset and the size in bytes of each message that the follower hasn't acknowledged yet.
     in_flight: VecDeque<(Offset, usize)>,
 }
 
 impl FollowSlot {
-    /// Whether this is the given follow. The stream is compared, too: after a restart the follower may reuse a follow
-    /// id while its old stream is half-open.
+    /// Whether this state belongs to the replication session `follow_id` on `stream`. The id alone isn't enough,
+    /// because a restarted follower may reuse it while its old stream is half-open.
     fn is_of(&self, stream: &dyn PushStream, follow_id: FollowId) -> bool {
         self.follow_id == follow_id && std::ptr::addr_eq(&*self.stream, stream)
     }
@@ -48,7 +48,8 @@ impl FollowSlot {
 }
 
 impl Drop for FollowSlot {
-    /// Returns the follower's unacknowledged bytes to the stream's budget, however the replication ends.
+    /// Subtracts this partition's unacknowledged bytes from the stream's total, so that they no longer count toward the
+    /// stream's limit.
     fn drop(&mut self) {
         self.stream.freed(self.in_flight.iter().map(|(_, bytes)| bytes).sum());
     }
@@ -75,7 +76,7 @@ pub(crate) enum FollowReply {
 /// What a replication stream should do next for one partition.
 #[derive(Debug)]
 pub(crate) enum NextPush {
-    /// Send this push.
+    /// Send this message to the follower.
     Push(Push),
     /// There is nothing to send, or the follower no longer replicates the partition.
     Nothing,
@@ -212,7 +213,7 @@ impl Partition {
                 }
                 Ok(CachedRead::Found(_)) => return NextPush::Nothing,
                 Err(error) => {
-                    // The offset is below the log start by now, or the log is unreadable there.
+                    // The follower's next offset is below the log start offset by now, or the log is unreadable there.
                     tracing::warn!(partition = %self.directory_name(), %error, "reading records for a follower failed");
                     self.report_fault(&error);
                     let replica = slot.replica;
@@ -299,8 +300,8 @@ impl State {
     }
 }
 
-/// Returns the result of the disk read `cold`, or continues at the offset where that read stopped short. Without
-/// `cold`, tries to read from memory.
+/// Returns the result of the finished disk read `cold`. If that read names a later offset to continue at, reads from
+/// there instead. Without `cold`, tries to read from memory.
 fn read_or_resume(log: &Log, wanted: ReadRequest, cold: Option<ColdRead>) -> Result<CachedRead, LogError> {
     let Some(cold) = cold else {
         return log.read_cached(wanted);

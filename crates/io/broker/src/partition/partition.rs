@@ -40,7 +40,7 @@ pub struct ReplicaDisk {
     pub log: Log,
     /// Index of the data directory in `log.dirs`.
     pub directory: usize,
-    /// Health of that directory.
+    /// Whether the data directory is healthy, full or offline.
     pub health: Arc<DirectoryHealth>,
 }
 
@@ -56,7 +56,7 @@ pub struct Partition {
     pub(super) id: TopicIdPartition,
     pub(super) topic: TopicName,
     pub(super) shared: Arc<BrokerShared>,
-    /// Index of the data directory. It changes when the future replica takes over (KIP-113).
+    /// Index of the data directory. It changes when the log moves to another directory (KIP-113).
     pub(super) directory: AtomicUsize,
     pub(super) health: ArcSwap<DirectoryHealth>,
     /// A copy of the settings in `state`, readable without the lock.
@@ -94,7 +94,7 @@ pub(super) struct State {
     pub(super) readers: Vec<Weak<Notify>>,
     /// On the leader: consumers that were redirected to a follower (KIP-392).
     pub(super) redirects: Redirects,
-    /// On the leader: transactions whose first batch waits for the coordinator.
+    /// On the leader: transactions whose first batch waits for the transaction coordinator's verification (KIP-890).
     pub(super) guards: TransactionGuards,
     pub(super) slots: Vec<FollowSlot>,
     /// On a follower: acknowledgements that wait to be sent.
@@ -143,7 +143,7 @@ pub struct PartitionStatus {
     pub is_leader: bool,
     /// Epoch of the leader, here or on another broker.
     pub leader_epoch: LeaderEpoch,
-    /// First offset kept.
+    /// Log start offset.
     pub log_start_offset: Offset,
     /// Offset after the last committed record, as far as this replica knows.
     pub high_watermark: Offset,
@@ -192,7 +192,8 @@ impl Partition {
         } = disk;
         log.share_tail_budget(&shared.tails);
         // Any producer id that is already allocated may have written to this log before the restart, or to a deleted
-        // topic of the same name. Its state may be missing here, so its first batch needn't have sequence 0.
+        // topic of the same name. That producer's state may be missing here, so its first batch needn't have sequence
+        // 0.
         log.may_have_forgotten_producers_below(shared.image.load().next_producer_id());
         let high_watermark = high_watermark.max(log.log_start_offset()).min(log.log_end_offset());
         let settings = Arc::new(settings);
@@ -270,7 +271,7 @@ impl Partition {
         self.gauges.load()
     }
 
-    /// The counters of the topic.
+    /// The traffic metrics of this partition's topic.
     pub(crate) fn traffic(&self) -> &Arc<TopicTraffic> {
         &self.traffic
     }
@@ -312,7 +313,7 @@ impl Partition {
         }
     }
 
-    /// The ISR proposal of this leadership that has no outcome yet.
+    /// The ISR change that this leader has proposed, if the controller hasn't committed or refused it yet.
     #[must_use]
     pub fn pending_proposal(&self) -> Option<IsrProposal> {
         let state = self.lock();
@@ -329,12 +330,12 @@ impl Partition {
         }
     }
 
-    /// Wakes the waiting requests and streams. Call it after unlocking.
+    /// Wakes the waiting requests and replication streams. Call it after releasing the partition's lock.
     pub(super) fn run(&self, wakes: Wakes) {
         if wakes.run() && self.shared.proposals.try_send(self.id).is_err() {
             self.shared.proposals_overflowed.store(true, Ordering::Release);
-            // The ISR reporter may have emptied the queue before the flag was set. Sending again wakes the reporter, so
-            // that it sees the flag.
+            // Sends again to wake the task that sends ISR proposals, so that it sees `proposals_overflowed`. That task
+            // may have emptied the queue before the flag was set.
             let _ = self.shared.proposals.try_send(self.id);
         }
     }

@@ -8,7 +8,7 @@ use storage::{CompactionConfig, LogConfig};
 /// One partition's settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionSettings {
-    /// Limits of the log.
+    /// The settings of the log's storage, such as the segment size.
     pub log: LogConfig,
     /// `min.insync.replicas`.
     pub min_insync_replicas: usize,

@@ -4,7 +4,7 @@ use std::fmt::Debug;
 
 use types::FollowId;
 
-/// Carries the pushes of many partitions to one follower.
+/// A replication stream that carries the records of many partitions from the leader to one follower.
 pub(crate) trait PushStream: Debug + Send + Sync {
     /// Tells the stream that this partition has records to send to the follower.
     fn mark_ready(&self, follow: FollowId);
@@ -12,7 +12,7 @@ pub(crate) trait PushStream: Debug + Send + Sync {
     /// Tells the stream that this partition has only a new high watermark or log start offset to send (REPL-3).
     fn mark_moved(&self, follow: FollowId);
 
-    /// Returns `bytes` to the stream's budget of unacknowledged bytes, after an acknowledgement or when replication
+    /// Subtracts `bytes` from the stream's count of unacknowledged bytes, after an acknowledgement or when replication
     /// ends (REPL-1).
     fn freed(&self, bytes: usize);
 }

@@ -77,7 +77,7 @@ impl ReadWaiter {
     }
 }
 
-/// A read that was prepared under the lock.
+/// A read of the log that was prepared under the partition's lock.
 struct PlannedRead {
     prepared: PreparedRead,
     wanted: storage::ReadRequest,
@@ -105,8 +105,8 @@ impl Partition {
             if aborted_version.is_some() && !outcome.is_empty() {
                 let state = self.lock();
                 if state.log.aborted_version(request.from) != aborted_version {
-                    // Reads again: during the read, the log may have dropped the record of an aborted transaction that
-                    // covers these batches.
+                    // Reads again, because the log's list of aborted transactions changed during the read. It may no
+                    // longer show that these batches were aborted.
                     continue;
                 }
                 result.aborted = state.log.aborted_transactions(request.from, outcome.next_offset);
@@ -252,8 +252,8 @@ impl Partition {
         }
     }
 
-    /// Reads committed batches in any role: a coordinator loads its partition this way. Returns the batches, the next
-    /// offset and the high watermark. Blocks on the disk, without the lock.
+    /// Reads committed batches, on a leader or a follower. A coordinator loads its partition this way. Returns the
+    /// batches, the next offset and the high watermark. Blocks on the disk, without the lock.
     ///
     /// # Errors
     /// As [`Partition::read`].
@@ -322,7 +322,7 @@ impl ReadResult {
 }
 
 impl State {
-    /// The offsets that the read rules need.
+    /// The replica's offsets that determine which records a client may read.
     pub(super) fn view(&self) -> ReadView {
         let log = LogEpochs(&self.log);
         let view = match &self.role {

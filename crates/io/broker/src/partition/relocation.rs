@@ -21,7 +21,7 @@ const REST_BYTES: u64 = 4 << 20;
 pub(crate) struct NewDirectory {
     /// Index of the data directory in `log.dirs`.
     pub(crate) directory: usize,
-    /// Health of that directory.
+    /// Whether the future replica's data directory is healthy, full or offline.
     pub(crate) health: Arc<DirectoryHealth>,
 }
 
@@ -39,14 +39,14 @@ pub(crate) trait Adoption {
     /// # Errors
     /// A disk error: the copy keeps its name.
     fn rename(&self, copy: &LogCopy) -> Result<PathBuf, LogManagerError>;
-    /// Makes the new name durable.
+    /// Makes the rename of the copied partition directory durable.
     ///
     /// # Errors
     /// A disk error: the name after a power cut is unknown.
     fn sync(&self) -> Result<(), LogManagerError>;
 }
 
-/// Why the future replica didn't take over.
+/// Why the future replica didn't replace the current log.
 #[derive(Debug, Error)]
 pub(crate) enum RelocationError {
     /// The move was cancelled, or the replica was retired.
@@ -58,7 +58,7 @@ pub(crate) enum RelocationError {
     /// Copying failed. The log stays in its directory.
     #[error(transparent)]
     Copy(#[from] LogError),
-    /// The new directory failed. The log stays in its directory.
+    /// The target data directory failed. The log stays in its old data directory.
     #[error(transparent)]
     Place(LogManagerError),
     /// It is unknown which directory holds the current log, so the replica is retired.
@@ -67,7 +67,7 @@ pub(crate) enum RelocationError {
 }
 
 impl Partition {
-    /// The segments to copy.
+    /// The log's current segments, which a move to another data directory must copy.
     pub(crate) fn content(&self) -> LogContent {
         self.lock().log.content()
     }
@@ -83,7 +83,7 @@ impl Partition {
     /// Copies the rest of the log, and switches the partition to the copy. Blocks on both disks, and writes to the
     /// partition wait meanwhile.
     ///
-    /// The returned value ends the flushes in the old directory. Run it where it may block.
+    /// The caller must run the returned value to end the syncs in the old directory. That call may block.
     ///
     /// # Errors
     /// The move failed, and the log stays in its old directory. After `Unknown`, the replica is retired instead.

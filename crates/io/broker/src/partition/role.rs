@@ -19,12 +19,12 @@ const GIVE_UP_WAIT: Duration = Duration::from_millis(50);
 /// A replica's role after new metadata of its partition was applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RoleChange {
-    /// It is the leader.
+    /// This replica is the leader.
     Leads {
         /// Whether this replica has just become the leader of this epoch.
         newly: bool,
     },
-    /// It is a follower.
+    /// This replica is a follower.
     Follows {
         /// The leader's broker.
         leader: BrokerId,
@@ -81,8 +81,8 @@ impl Partition {
         }
     }
 
-    /// Counts the leader's pending proposal if the newly committed `isr` includes it. As in Kafka, changes that the
-    /// controller makes on its own aren't counted.
+    /// Increments the ISR shrink or expansion metric if the newly committed `isr` has the change that this leader
+    /// proposed. As in Kafka, changes that the controller makes on its own aren't counted.
     fn count_isr_change(&self, role: &Role, isr: &[BrokerId]) {
         let Role::Leader(leader) = role else { return };
         let counter = match leader.isr().accepted_change(isr) {
@@ -139,7 +139,7 @@ impl Partition {
         (wakes, RoleChange::Leads { newly: true })
     }
 
-    /// Proposes to remove followers from the ISR whose log directory is full and that have fallen behind (ISR-5).
+    /// Proposes to remove a follower from the ISR if its log directory is full and it has fallen behind (ISR-5).
     pub(super) fn leave_full_behind(&self) {
         if !self.shared.any_full.load(Ordering::Relaxed) {
             return;
@@ -156,16 +156,16 @@ impl Partition {
         self.run(wakes);
     }
 
-    /// Ends the replica's role for good, because the topic was deleted, the replica was reassigned, or the broker
-    /// stops.
+    /// Stops this replica from leading or following for good, because the topic was deleted, the replica was
+    /// reassigned, or the broker stops.
     pub fn retire(&self) {
         let wakes = self.lock().retire();
         self.log_starts.notify_waiters();
         self.run(wakes);
     }
 
-    /// Ends the replica's role, because its log directory failed. If a hanging write holds the lock, waiting requests
-    /// aren't answered and end at their own deadlines.
+    /// Stops this replica from leading or following, because its log directory failed. If a hanging write holds the
+    /// lock, waiting requests aren't answered and end at their own deadlines.
     pub fn give_up(&self) {
         self.given_up.store(true, Ordering::Release);
         self.log_starts.notify_waiters();

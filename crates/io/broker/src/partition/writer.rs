@@ -45,11 +45,11 @@ pub(super) enum NotWritten {
 pub(super) enum Written<T> {
     /// The batches are in the log.
     Done(T),
-    /// The replica lost its role during the write, so the append was abandoned.
+    /// The replica's role (leader or follower) ended during the write, so the append was abandoned.
     Deposed,
 }
 
-/// Runs work that may block, after handing this thread's tasks to another one.
+/// Runs work that may block, after moving this thread's other async tasks to another thread.
 fn handed_over<T>(work: impl FnOnce() -> T) -> T {
     let threads = Handle::try_current().is_ok_and(|handle| handle.runtime_flavor() == RuntimeFlavor::MultiThread);
     if threads {

@@ -92,7 +92,7 @@ pub(crate) fn start(replicas: &Arc<ReplicaManager>, config: &ServerConfig) {
 
 /// The result of one step of a compaction pass.
 enum Passed {
-    /// The pass is over.
+    /// The compaction pass is over.
     Over,
     /// The pass continues. The step read and wrote this many bytes.
     Worked(u64),
@@ -185,7 +185,7 @@ impl ReplicaManager {
                     }
                 }
                 Ok(Passed::Over) => {}
-                // The log was truncated or replaced meanwhile, which explains the error.
+                // Ignores the error, because the log was truncated or replaced during the compaction pass.
                 Err(_) if !partition.is_cleaned_by(&cleaning) => {}
                 Err(error) => partition.on_cleaning_failed(&error),
             }
@@ -197,7 +197,7 @@ impl ReplicaManager {
 }
 
 impl Partition {
-    /// Runs one step of a pass. Blocks on the disk.
+    /// Runs one step of a compaction pass. Blocks on the disk.
     fn clean_on(&self, cleaning: &mut Cleaning) -> Result<Passed, LogError> {
         let metrics = self.metrics();
         match cleaning.step(STEP_BYTES)? {
@@ -209,7 +209,8 @@ impl Partition {
                     Ok(true) => {
                         metrics.cleaner_read_bytes.inc_by(before);
                         metrics.cleaner_written_bytes.inc_by(after);
-                        tracing::debug!(partition = %self.id(), before, after, "compacted");
+                        tracing::debug!(partition = %self.id(), bytes_before = before, bytes_after = after,
+                            "compacted segments");
                         Ok(Passed::Worked(0))
                     }
                     Ok(false) => {

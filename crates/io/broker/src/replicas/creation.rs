@@ -32,7 +32,7 @@ struct WantedLog {
 }
 
 impl ReplicaManager {
-    /// Applies the image to these partitions. The caller holds `applying`.
+    /// Applies the metadata image to these partitions. The caller holds the lock `applying`.
     pub(super) async fn apply_partitions(
         self: &Arc<Self>,
         image: &Arc<MetadataImage>,
@@ -180,9 +180,9 @@ impl ReplicaManager {
             return wanted;
         }
         let mut found = self.found.lock();
-        // A log found at startup with this name but another topic id belongs to a deleted topic. It is closed here, and
-        // the new log replaces its directory. Otherwise the later removal of stray logs would delete the new directory
-        // (RM-1).
+        // A log found at startup with this name but another topic id belongs to a deleted topic. That old log is closed
+        // here, and the new log replaces its directory. Otherwise the later removal of stray logs would delete the new
+        // directory (RM-1).
         found.retain(|other, log| {
             names
                 .get(&(&log.topic, other.partition))
@@ -222,7 +222,7 @@ impl ReplicaManager {
             }
             (None, Some((directory, Ok(log)))) => (log, directory, Offset::ZERO),
             (None, Some((_, Err(error)))) => {
-                tracing::warn!(%id, %topic, %error, "the replica's log could not be created");
+                tracing::warn!(partition = %id, %topic, %error, "the replica's log could not be created");
                 if error.is_full() {
                     self.missing.lock().insert(id);
                 } else {

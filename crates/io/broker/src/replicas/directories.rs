@@ -190,7 +190,7 @@ impl ReplicaManager {
         self.offline_changed.send_modify(|changes| *changes += 1);
     }
 
-    /// Triggers a heartbeat, because a directory became full or has free space again. Never blocks.
+    /// Triggers a heartbeat to the controller, because a directory became full or has free space again. Never blocks.
     pub(crate) fn note_room_changed(&self) {
         self.offline_changed.send_modify(|changes| *changes += 1);
     }
@@ -216,8 +216,9 @@ impl ReplicaManager {
         untold.take(REPORTS_MAX).map(|id| (*id).into()).collect()
     }
 
-    /// Returns two lists for the controller, with up to 1,000 replicas each. The first has the replicas in full
-    /// directories that the metadata doesn't mark as full yet. The second has those that it wrongly marks as full.
+    /// Returns two lists for the controller, with up to 1,000 replicas each. The first has the replicas whose directory
+    /// is full, although the metadata doesn't say so yet. The second has the replicas that the metadata marks as being
+    /// in a full directory, although it has free space.
     #[must_use]
     pub fn full_to_report(&self) -> (Vec<PartitionId>, Vec<PartitionId>) {
         let image = self.shared.image.load();
@@ -253,7 +254,7 @@ impl ReplicaManager {
         )
     }
 
-    /// The error for requests to a partition without a replica here.
+    /// The error code for a request to a partition that has no replica on this broker.
     #[must_use]
     pub fn refusal(&self, id: TopicIdPartition) -> ErrorCode {
         if self.offline.lock().contains(&id) {

@@ -14,7 +14,7 @@ const NAMED: usize = 20;
 pub(super) struct MissingLogs {
     /// Partitions that have other replicas, from which the missing log will be copied.
     pub(super) copied: Vec<String>,
-    /// Partitions without another replica.
+    /// Partitions whose only replica is the one with the missing log.
     pub(super) lost: Vec<String>,
 }
 
@@ -29,17 +29,17 @@ impl ReplicaManager {
         let empty_directories = self.logs.empty_directories().join(", ");
         if !copied.is_empty() {
             tracing::warn!(
-                replicas = copied.len(),
-                partitions = first(&copied),
+                partition_count = copied.len(),
+                first_partitions = first(&copied),
                 empty_directories,
                 hint = "check that all disks are mounted",
-                "the missing logs of this broker's replicas are copied from other brokers"
+                "replica logs are missing on this broker, copying them from other brokers"
             );
         }
         if !lost.is_empty() {
             tracing::warn!(
-                replicas = lost.len(),
-                partitions = first(&lost),
+                partition_count = lost.len(),
+                first_partitions = first(&lost),
                 empty_directories,
                 hint = "check that all disks are mounted",
                 "creating empty logs for missing partitions that have no other replica"

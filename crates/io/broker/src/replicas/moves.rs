@@ -21,7 +21,7 @@ use super::removal::name_of;
 use crate::logs::LogManagerError;
 use crate::partition::{Adoption, NewDirectory, Partition, RelocationError};
 
-/// Bytes that one job on the directory's pool copies.
+/// Bytes that one job on the data directory's thread pool copies to a future replica.
 const CHUNK_BYTES: u64 = 4 << 20;
 /// The future replica may replace the current log once at most this many bytes are left to copy.
 const NEAR_BYTES: u64 = 1 << 20;
@@ -199,7 +199,7 @@ impl ReplicaManager {
         is_here && is_welcome && !moving.is_cancelled(self)
     }
 
-    /// Waits for work on two directories; `None` if one of them goes offline first.
+    /// Waits for disk work that uses two data directories; `None` if either directory goes offline first.
     async fn unless_either_offline<T>(
         &self,
         from: usize,
@@ -253,7 +253,8 @@ impl ReplicaManager {
                 self.throttle(moving, copied).await;
                 continue;
             }
-            // Hold `applying`, so that no replica is created, removed or given another role during the switch.
+            // This lock keeps replicas from being created, removed or changing role during the switch to the future
+            // replica.
             let _one = self.applying.lock().await;
             if !self.still_moves(moving) {
                 continue;
@@ -332,7 +333,8 @@ impl ReplicaManager {
     async fn leave(self: &Arc<Self>, moving: &Move, from: usize, name: TopicPartition, flushes: FlushesEnd) {
         let (to, partition) = (moving.to, &moving.partition);
         let paths = (self.logs.path(from).display(), self.logs.path(to).display());
-        tracing::info!(partition = %name, from = %paths.0, to = %paths.1, "moved a replica to another log directory");
+        tracing::info!(partition = %name, old_directory = %paths.0, new_directory = %paths.1,
+            "moved a replica to another log directory");
         if !self.logs.health(to).is_offline() {
             let (replicas, topic_id) = (Arc::clone(self), partition.id().topic_id);
             let retire = move || {

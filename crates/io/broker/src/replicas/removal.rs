@@ -17,9 +17,9 @@ use crate::partition::Partition;
 struct Retiring {
     id: TopicIdPartition,
     name: TopicPartition,
-    /// `file.delete.delay.ms`.
+    /// The time from the rename of the partition's directory to its deletion (`file.delete.delay.ms`).
     delay: Duration,
-    /// The replica, whose running flushes must end before the rename.
+    /// The removed replica. Its running syncs must end before its directory is renamed.
     ending: Option<Arc<Partition>>,
 }
 

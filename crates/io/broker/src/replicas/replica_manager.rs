@@ -37,14 +37,15 @@ pub struct ReplicaManager {
     pub(super) fetchers: ReplicaFetchers,
     pub(super) defaults: BrokerDefaults,
     pub(super) pool: BlockingPool,
-    /// A pool for each data directory, so that a hanging disk blocks only its own threads.
+    /// A thread pool for each data directory, so that a hanging disk blocks only its own threads.
     pub(super) pools: Vec<BlockingPool>,
-    /// A second pool for each directory, for reads of records. Slow reads don't delay syncs, checkpoints or new
-    /// replicas.
+    /// A second thread pool for each directory, for reads of records. So slow reads don't delay syncs, checkpoints or
+    /// new replicas.
     pub(super) read_pools: Vec<BlockingPool>,
     pub(super) hosted: RwLock<HashMap<TopicIdPartition, Arc<Partition>>>,
     pub(super) found: Mutex<HashMap<TopicIdPartition, FoundLog>>,
-    /// Whether stray logs were removed. That happens once, with the first image.
+    /// Whether the logs that belong to no replica of this broker were removed. That happens once, with the first
+    /// metadata image.
     pub(super) sorted_out: Mutex<bool>,
     /// One lock per directory, held while its checkpoints are collected and written, so that older offsets can't
     /// overwrite newer ones. The value is the cleaner checkpoint that was written last.
@@ -117,19 +118,19 @@ impl ReplicaManager {
         &self.logs
     }
 
-    /// The pool for blocking work that belongs to no data directory.
+    /// The thread pool for blocking work that belongs to no data directory.
     #[must_use]
     pub fn pool(&self) -> &BlockingPool {
         &self.pool
     }
 
-    /// The pool for reads of records in a data directory.
+    /// The thread pool for reads of records in a data directory.
     #[must_use]
     pub fn reads_of(&self, directory: usize) -> &BlockingPool {
         self.read_pools.get(directory).unwrap_or(&self.pool)
     }
 
-    /// The pool for all other work that blocks on a data directory.
+    /// The thread pool for a data directory's blocking work, except for reads of records.
     #[must_use]
     pub fn pool_of(&self, directory: usize) -> &BlockingPool {
         self.pools.get(directory).unwrap_or(&self.pool)

@@ -4,10 +4,10 @@
 
 use types::BrokerId;
 
-/// Maximum partitions that a line names.
+/// Maximum number of partitions that one log line names.
 const NAMED: usize = 5;
 
-/// Collects the changes, then logs them.
+/// Collects the leadership and ISR changes of one metadata update, so that they are logged together.
 #[derive(Debug, Default)]
 pub(super) struct RoleNews {
     led: Named,
@@ -47,15 +47,15 @@ impl RoleNews {
     pub(super) fn log(&self) {
         if self.led.count > 0 {
             tracing::info!(
-                partitions = self.led.count,
-                first = self.led.first.join(" "),
+                partition_count = self.led.count,
+                first_partitions = self.led.first.join(" "),
                 "became leader of partitions"
             );
         }
         if self.isr.count > 0 {
             tracing::info!(
-                partitions = self.isr.count,
-                first = self.isr.first.join("; "),
+                partition_count = self.isr.count,
+                first_changes = self.isr.first.join("; "),
                 "in-sync replicas changed"
             );
         }

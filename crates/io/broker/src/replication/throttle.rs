@@ -33,7 +33,7 @@ const SLICE: Duration = Duration::from_millis(100);
 /// The rate of a throttle that isn't set.
 const UNLIMITED: u64 = u64::MAX;
 
-/// One of a broker's throttles.
+/// A bandwidth limit for replication as a leader, replication as a follower, or moves between data directories.
 #[derive(Debug)]
 pub(crate) struct Throttle {
     /// The configuration key of the rate, in bytes per second.
@@ -81,7 +81,7 @@ impl Throttle {
         TimestampMs(i64::try_from(self.since.elapsed().as_millis()).unwrap_or(i64::MAX))
     }
 
-    /// How long to wait before checking again; `None` if bytes may pass now.
+    /// How long to wait before checking the throttle again; `None` if data may be transferred now.
     pub(crate) fn wait(&self) -> Option<Duration> {
         let debt_ms = self.bucket.lock().debt_ms(BURST, self.now(), self.limit()?);
         let debt = Duration::from_millis(u64::try_from(debt_ms).unwrap_or(0));
@@ -98,12 +98,12 @@ impl Throttle {
     }
 }
 
-/// A broker's throttles.
+/// A broker's bandwidth limits for replication and for moves between data directories.
 #[derive(Debug)]
 pub(crate) struct Throttles {
     sending: Throttle,
     taking: Throttle,
-    /// For future replicas, which move between this broker's data directories.
+    /// The throttle for future replicas, which move between this broker's data directories.
     pub(crate) moving: Throttle,
 }
 

@@ -1,4 +1,4 @@
-//! Sends a call to the leader of a partition, on this broker or on another.
+//! Sends a call about a transaction to the leader of a partition, on this broker or on another.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

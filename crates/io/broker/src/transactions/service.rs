@@ -25,7 +25,7 @@ use crate::coordinator::OFFSETS_TOPIC;
 const CALLS_MAX: usize = 16_384;
 /// The first call of a stream must arrive within this time.
 const FIRST_CALL_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a marker waits for the in-sync replicas.
+/// How long the leader waits for the in-sync replicas to acknowledge a transaction marker.
 const MARKER_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[async_trait]
@@ -36,7 +36,7 @@ impl TransactionService for TransactionCalls {
             return;
         };
         if let Err(refusal) = self.identity.check(first.header.as_ref()) {
-            tracing::warn!(%refusal, "refused a stream for transactions");
+            tracing::warn!(reason = %refusal, "refused another broker's stream for calls about transactions");
             return;
         }
         let mut running = FuturesUnordered::from_iter([self.reply_to(first)]);
@@ -112,7 +112,7 @@ impl TransactionCalls {
         Ok(reply)
     }
 
-    /// Adds or verifies partitions at this broker's coordinator.
+    /// Asks this broker's transaction coordinator to add partitions to a transaction, or only to verify them.
     pub(crate) async fn add_here(
         &self,
         transactional_id: &str,
@@ -130,7 +130,7 @@ impl TransactionCalls {
         }
     }
 
-    /// Writes a marker that an operator has requested.
+    /// Writes a transaction marker that an operator has requested.
     pub(crate) async fn write_marker(&self, to: &TopicPartition, marker: TransactionMarker) -> Result<(), ErrorCode> {
         self.write_marker_by_id(self.topic_id(to.topic.as_str()), to.partition, marker, None)
             .await

@@ -121,7 +121,7 @@ impl Resumption {
         }
     }
 
-    /// Whether to send another chunk from `position`.
+    /// Whether to send another chunk of the snapshot, from the byte `position`.
     pub(super) fn goes_on(&mut self, position: u64, piece_bytes: u64) -> bool {
         self.idle = if position > self.reached { 0 } else { self.idle + 1 };
         self.reached = self.reached.max(position);

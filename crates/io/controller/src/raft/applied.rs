@@ -96,7 +96,7 @@ impl RecentBatches {
         }
     }
 
-    /// Adds a batch, and drops the oldest batches beyond the budget.
+    /// Adds a batch, and drops the oldest batches while the memory limit is exceeded.
     pub(super) fn push(&self, batch: Arc<AppliedBatch>) {
         let mut state = self.state.lock();
         if batch.base_offset.0 != state.end {

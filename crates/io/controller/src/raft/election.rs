@@ -1,9 +1,9 @@
 //! Fast election: replaces a dead leader without waiting for its lease.
 //!
 //! A follower connects to the leader's port when a heartbeat is missing or the leader's connections have closed. If the
-//! port refuses, the leader's process is dead. If the port accepts, the follower asks the process whether it still
-//! leads, because a restarted leader doesn't. If the leader is dead or restarted, the voter with the lowest id and a
-//! long enough log stands for election at once. It uses openraft's leadership transfer, which ignores leases.
+//! connection is refused, the leader's process is dead. If the port accepts, the follower asks the process whether it
+//! still leads, because a restarted leader doesn't. If the leader is dead or restarted, the voter with the lowest id
+//! and a long enough log stands for election at once. It uses openraft's leadership transfer, which ignores leases.
 //!
 //! Otherwise the follower keeps connecting for a moment, because a killed process closes its connections before its
 //! listener. After that the ordinary election timeout applies. The fast election only starts an election, so Raft's
@@ -65,7 +65,7 @@ pub(super) async fn watch_leader(node: Arc<Node>) {
         };
         if leader == node.raft_id() {
             clock.tick(false);
-            // An error means that Raft's core has stopped, which `leadership` reports.
+            // An error is ignored. It means that Raft has stopped, which the module `leadership` reports.
             let _ = node.raft.trigger().heartbeat().await;
             pause = node.config.heartbeat;
             continue;
@@ -111,7 +111,8 @@ impl Node {
         let Some(why) = self.why_dead(leader, member, vote).await else {
             return;
         };
-        tracing::info!(leader = %member, why, "the active controller is dead: electing another one at once");
+        tracing::info!(old_leader = %member, reason = why,
+            "the active controller is dead: electing another one at once");
         self.elect_survivor(leader, vote).await;
     }
 
@@ -227,7 +228,7 @@ impl Node {
         if own < last_log_id {
             return false;
         }
-        tracing::info!(from = %from, "standing for election: the active controller is dead");
+        tracing::info!(requested_by = %from, "standing for election: the active controller is dead");
         self.stand(vote, own).await;
         true
     }

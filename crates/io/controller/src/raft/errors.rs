@@ -119,7 +119,7 @@ pub enum MembershipError {
     /// The learner lacks entries of the leader. It remains a learner, and the caller should retry.
     #[error("node {0} has not caught up yet")]
     NotCaughtUp(BrokerId),
-    /// The quorum has no such member.
+    /// The quorum has no member with this node id and directory id.
     #[error(
         "node {0} with that directory id isn't a member of the metadata quorum. A controller joins within seconds of \
          its start, a node without the controller role never does. `klamm quorum describe` lists the directory ids"
@@ -128,7 +128,7 @@ pub enum MembershipError {
     /// The node is already a voter.
     #[error("node {0} is already a voter")]
     AlreadyVoter(BrokerId),
-    /// A node must be reachable before it becomes a voter.
+    /// The node is unreachable, so it can't become a voter.
     #[error(
         "node {node} can't become a voter: {why}; start it with process.roles=controller and these controllers, then try again"
     )]
@@ -164,7 +164,7 @@ pub enum MembershipError {
         /// Voters that don't answer.
         silent: String,
     },
-    /// The quorum needs at least one voter.
+    /// The last voter can't be removed.
     #[error("node {0} is the last voter: add another voter first")]
     LastVoter(BrokerId),
     /// Raft refused the change, or didn't commit it in time.

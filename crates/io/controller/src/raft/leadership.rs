@@ -179,7 +179,7 @@ impl Node {
             let missing = silent.iter().filter_map(|voter| membership.get_node(voter));
             let missing: Vec<String> = missing.map(ToString::to_string).collect();
             tracing::warn!(
-                silent = missing.join(", "),
+                unresponsive_voters = missing.join(", "),
                 hint = MAJORITY_REMEDY,
                 "the metadata quorum has lost its majority"
             );

@@ -41,7 +41,7 @@ type Request<T> = Result<T, RPCError<TypeConfig>>;
 
 /// Size of a snapshot chunk.
 const CHUNK_BYTES: usize = 1 << 20;
-/// Timeout for sending one snapshot chunk. The next constant is the number of attempts.
+/// Timeout of each attempt to send one snapshot chunk.
 const CHUNK_DEADLINE: Duration = Duration::from_secs(10);
 const CHUNK_ATTEMPTS: u32 = 5;
 
@@ -59,7 +59,7 @@ pub(super) struct Wire {
     pub(super) append_deadline: Duration,
     pub(super) install_deadline: Duration,
     pub(super) fatal: watch::Sender<Option<FatalError>>,
-    /// The current voters. Set when Raft runs.
+    /// The source of the current voter set. It is set once Raft has started.
     pub(super) votes: Votes,
     pub(super) matched: Matched,
     pub(super) learner_terms: LearnerTerms,
@@ -147,12 +147,13 @@ impl Wire {
         }
     }
 
-    /// Checks that this member's log still has what another voter says it once voted or acknowledged (RAFT-8).
+    /// Checks that this node's log still has its own earlier vote or acknowledged entries, as reported by `voter`
+    /// (RAFT-8).
     pub(super) fn hear_promise(&self, promise: Option<proto::Promise>, voter: &Member) {
         if self.log.promises().hear(promise, |promise| self.log.keeps(promise)) {
             tracing::warn!(
-                voter = %self.member,
-                witness = %voter,
+                this_node = %self.member,
+                reported_by = %voter,
                 "this node's metadata log lacks acknowledged entries (restored from a copy?)"
             );
         }
@@ -404,7 +405,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
                 self.wire.log.promises().receive(self.target, promise);
             }
             AppendOutcome::Reverted => tracing::warn!(
-                member = %self.address(),
+                member_address = %self.address(),
                 effect = "the entries are sent again",
                 "a member's metadata log lacks acknowledged entries (restored from a copy?)"
             ),

@@ -73,7 +73,7 @@ impl Node {
             .map(|member| (leader, member.clone()))
     }
 
-    /// Silence after which the link to a member counts as dead.
+    /// The time without a message from a member after which that member counts as unreachable.
     pub(super) fn link_timeout(&self) -> Duration {
         self.config.election_max * 2
     }

@@ -290,13 +290,13 @@ impl MetadataQuorum {
         self.inner.node.committed_elsewhere.load(Ordering::Relaxed)
     }
 
-    /// The quorum as this node sees it.
+    /// The status of the metadata quorum, as known by this node.
     #[must_use]
     pub fn status(&self) -> QuorumStatus {
         self.inner.node.status()
     }
 
-    /// Time since the last contact with a node over Raft, with any of its directories. `None` if there was none since
+    /// Time since the last Raft message from a node, under any of its directory ids. `None` if there was none since
     /// this process started.
     #[must_use]
     pub fn last_contact(&self, node_id: BrokerId) -> Option<Duration> {
@@ -308,7 +308,7 @@ impl MetadataQuorum {
             .min()
     }
 
-    /// The cluster id. `None` while this node is blank.
+    /// The cluster id. `None` until this node has joined or created a cluster.
     #[must_use]
     pub fn cluster_id(&self) -> watch::Receiver<Option<ClusterId>> {
         self.inner.node.wire.identity.watch_cluster_id()
@@ -398,7 +398,7 @@ async fn propose(node: &Node, term: u64, proposal: Proposal) -> Result<MetadataO
     let response = tokio::select! {
         biased;
         response = response => response,
-        // Without a majority, openraft would never complete the request.
+        // Stop waiting when leadership is lost. Without a majority, openraft would never complete the write.
         _ = leadership.wait_for(|leadership| !leads(leadership)) => return Err(WriteError::Unknown),
     };
     match response {

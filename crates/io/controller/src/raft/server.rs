@@ -121,7 +121,7 @@ impl Node {
         if let Some(offered) = &cluster_id
             && let Some(mismatch) = self.wire.identity.mismatch(offered, !self.is_blank())
         {
-            tracing::warn!(from = %from, mismatch, "refused a request from another cluster");
+            tracing::warn!(sender = %from, reason = mismatch, "refused a request from another cluster");
             return Err(RequestRefusal(Reason::WrongCluster, mismatch));
         }
         if let Some(left_behind) = left_behind {
@@ -207,7 +207,8 @@ impl Node {
         Vote::new(owed.term, self.raft_id())
     }
 
-    /// The vote with which to refuse `vote`, if this member was in a later term before its disk was restored (RAFT-8).
+    /// Returns a higher vote if this member had reached a later term than `vote` before its disk was restored. The
+    /// caller refuses the request with that higher vote (RAFT-8).
     fn deposed_by(&self, vote: &Vote) -> Option<Vote> {
         let owed = self.wire.owed().filter(|owed| owed.term > vote.leader_id.term)?;
         Some(self.vote_of(owed))
@@ -308,7 +309,7 @@ impl Node {
         let snapshot = match checked {
             Ok(snapshot) => snapshot,
             Err(error) => {
-                tracing::info!(%error, "dropped a damaged snapshot, requesting it again");
+                tracing::info!(%error, "received a damaged metadata snapshot, requesting it again");
                 return Ok(chunk_answer(0, &mine, false));
             }
         };

@@ -25,7 +25,7 @@ use super::{Leadership, LogIo, QuorumConfig, QuorumError, RaftTransport, electio
 /// Maximum number of entries in a request. `MAX_READ_BYTES` of the log store limits their size.
 const MAX_PAYLOAD_ENTRIES: u64 = 300;
 
-/// Opens the metadata log directory, and starts Raft and its companion tasks.
+/// Opens the metadata log directory, and starts Raft and this member's background tasks.
 pub(super) async fn start(
     config: QuorumConfig,
     file_system: Arc<dyn FileSystem>,
@@ -37,7 +37,8 @@ pub(super) async fn start(
         // Raft must stop before the metadata log directory is emptied.
         let _ = node.raft.shutdown().await;
         let identity = node.wire.identity.begin_anew(file_system.as_ref())?;
-        tracing::warn!(former = %node.wire.member, directory_id = %identity.directory_id, "joining the metadata quorum again");
+        tracing::warn!(old_identity = %node.wire.member, new_directory_id = %identity.directory_id,
+            "joining the metadata quorum again with an emptied metadata log");
         node = open(&config, &file_system, &transport, identity).await?;
     }
     node.raft.runtime_config().elect(true);
@@ -229,7 +230,7 @@ impl Node {
         let _ = tokio::time::timeout(self.config.election_max, moved).await;
     }
 
-    /// Stops Raft and its companion tasks. A clean stop also syncs the log and caches the image.
+    /// Stops Raft and this member's background tasks. A clean stop also syncs the log and caches the image.
     pub(super) async fn stop(&self, clean: bool) {
         if self.stopping.send_replace(true) {
             return;

@@ -33,10 +33,10 @@ const REOPEN_PAUSE_MAX: Duration = Duration::from_millis(500);
 const REFUSED_PAUSE: Duration = Duration::from_millis(20);
 /// Interval at which a replica in a full directory checks for free space.
 const FULL_PAUSE: Duration = Duration::from_millis(500);
-/// Maximum messages that are handled before the acknowledgements are sent.
+/// Maximum number of the leader's messages that the follower handles before it sends its acknowledgements.
 const ACK_EVERY: usize = 16;
 
-/// A command for the lane's task.
+/// A command for the task that runs one replication stream.
 #[derive(Debug)]
 pub(super) enum LaneCommand {
     /// Follow a partition's leader.
@@ -131,8 +131,7 @@ impl LaneTask {
     /// Applies a command to the set of followed partitions, without sending anything to the leader.
     fn take(&mut self, command: LaneCommand) {
         match command {
-            // Ignores an outdated command: a handover from the leader's other stream may arrive after a newer one
-            // (REPL-4).
+            // Ignores a late command to move the partition here from the other stream to this leader (REPL-4).
             LaneCommand::Follow(turn) if self.is_outdated(&turn) => {}
             LaneCommand::Follow(turn) => {
                 let followed = Followed {
@@ -279,7 +278,7 @@ impl LaneTask {
         Some(follow_id)
     }
 
-    /// Asks the leader to replicate the partition, under a new follow id. Returns false if the stream is broken.
+    /// Requests the partition's records from the leader in a new session. Returns false if the stream is broken.
     async fn follow(&mut self, id: TopicIdPartition, tx: &ToLeaderTx) -> bool {
         let before = self.forget(id);
         let Some(followed) = self.followed.get_mut(&id) else {
@@ -384,8 +383,8 @@ impl LaneTask {
                 self.follow(id, tx).await
             }
             Err(error) => {
-                tracing::warn!(%id, %error, "could not truncate the log to the offset where it diverges from the leader's");
-                // Each attempt would scan the damaged segment again. The replica waits for a new leader or stream.
+                tracing::warn!(partition = %id, %error, "could not truncate the log to match the leader's log");
+                // A damaged log isn't retried until the leader or stream changes: each retry would scan the segment.
                 if !error.is_damaged_log() {
                     self.retry(id);
                 }
@@ -436,7 +435,7 @@ impl LaneTask {
             }
             Err(error) => {
                 // A failed partition doesn't stop the others on this stream (REPL-2).
-                tracing::warn!(id = %partition.id(), %error, "could not append the records that the leader pushed");
+                tracing::warn!(partition = %partition.id(), %error, "could not append the records from the leader");
                 self.retry(partition.id());
                 true
             }

@@ -32,7 +32,7 @@ pub(crate) struct FetcherShared {
     pub(crate) inter_broker_listener: String,
     follow_ids: AtomicU64,
     turns: AtomicU64,
-    /// The runtime for the lanes' tasks.
+    /// The async runtime for the tasks of the replication streams.
     runtime: tokio::runtime::Handle,
     /// The command queue of each stream's task, by leader, lane and data directory. So a task that hangs in a write
     /// delays only the replicas of its own directory.
@@ -42,8 +42,8 @@ pub(crate) struct FetcherShared {
 }
 
 impl FetcherShared {
-    /// Writes a directory's checkpoints. If that fails, the directory goes offline or refuses records until it
-    /// succeeds.
+    /// Writes a directory's checkpoints. If that fails, the directory goes offline, or refuses records until the
+    /// checkpoints are written.
     pub(crate) async fn write_checkpoints(&self, directory: usize) {
         let Some(replicas) = self.replicas.get().and_then(std::sync::Weak::upgrade) else {
             return;
@@ -112,7 +112,8 @@ impl ReplicaFetchers {
             network,
             identity,
             inter_broker_listener,
-            // Follow ids must differ from those before the restart, because an old stream may still be open.
+            // The ids of replication sessions must differ from those before the restart, because an old stream may
+            // still be open.
             follow_ids: AtomicU64::new(first_follow_id),
             turns: AtomicU64::new(1),
             runtime: tokio::runtime::Handle::current(),
@@ -127,7 +128,7 @@ impl ReplicaFetchers {
         }
     }
 
-    /// Sets the replica manager. Call it once, before the first follow.
+    /// Sets the replica manager. Call it once, before any partition is replicated.
     pub(crate) fn belong_to(&self, replicas: &Arc<ReplicaManager>) {
         let _ = self.fetcher.replicas.set(Arc::downgrade(replicas));
     }
@@ -184,7 +185,7 @@ impl ReplicaFetchers {
             tracing::info!(
                 %leader,
                 hint = "check for a hanging disk",
-                "dropped a command because a replication stream is stuck"
+                "dropped a command to start or stop replicating a partition: the stream to the leader is stuck"
             );
         }
     }

@@ -24,21 +24,22 @@ pub(super) struct ColdFollow {
     pub(super) read: FileRead,
 }
 
-/// The current read of each data directory.
+/// For each data directory, the disk read that is under way for this stream's follower.
 #[derive(Debug, Default)]
 pub(super) struct ColdReads(Mutex<HashMap<usize, Reading>>);
 
 #[derive(Debug)]
 struct Reading {
     follow: FollowId,
-    /// Set when the read is done.
+    /// The throttle's decision and the result of the disk read. `None` until the read is done.
     read: Option<(Sending, ColdRead)>,
     /// The partitions that wait for their turn to read from this directory.
     waiting: ReadyQueue,
 }
 
 impl ColdReads {
-    /// Whether the partition (`follow`) may read from the directory now. If another read is under way, it is queued.
+    /// Whether the partition (`follow`) may read from the directory now. If another read is under way, the partition is
+    /// queued.
     pub(super) fn begin(&self, directory: usize, follow: FollowId) -> bool {
         let mut reads = self.0.lock();
         if let Some(reading) = reads.get_mut(&directory) {

@@ -56,7 +56,7 @@ pub(crate) struct FollowerStream {
     ready: Mutex<ReadyQueue>,
     /// The partitions with a new high watermark or log start offset to send.
     moved: Mutex<ReadyQueue>,
-    /// Whether the writer will check `moved` within [`MARK_DELAY`].
+    /// Whether the stream will check for new high watermarks and log start offsets to send within [`MARK_DELAY`].
     awaits_marks: AtomicBool,
     replies: Mutex<VecDeque<ToFollower>>,
     follows: Mutex<Follows>,
@@ -198,7 +198,7 @@ impl FollowerStream {
                 continue;
             };
             let (sending, cold) = match read {
-                // The throttle has already allowed this push, before the disk read.
+                // The throttle isn't checked again, because it allowed these records before the disk read.
                 Some((sending, cold)) => (sending, Some(cold)),
                 None if self.held.lock().follows.contains(follow) => continue,
                 None => {
@@ -244,11 +244,11 @@ impl FollowerStream {
             self.in_flight.fetch_add(length, Ordering::AcqRel);
             if length > self.largest_batch {
                 tracing::warn!(
-                    id = %partition.id(),
-                    replica = %self.replica,
-                    bytes = length,
+                    partition = %partition.id(),
+                    follower_id = %self.replica,
+                    size_bytes = length,
                     hint = "upgrade the follower to resume replication",
-                    "a batch is too large for the follower's release"
+                    "a batch is too large for the Klamm version that the follower runs"
                 );
                 self.follows.lock().remove(follow);
                 partition.on_unfollow(&**self, follow);
@@ -309,7 +309,7 @@ impl ReplicationService for ReplicationServer {
         let header = match self.identity.check(hello.header.as_ref()) {
             Ok(header) => header,
             Err(refusal) => {
-                tracing::warn!(%refusal, "a replication stream was refused");
+                tracing::warn!(reason = %refusal, "refused a follower's replication stream");
                 return;
             }
         };
@@ -326,7 +326,8 @@ impl ReplicationService for ReplicationServer {
         let read = async {
             while let Some(message) = rx.recv().await {
                 if stream.replies.lock().len() > REPLIES_MAX {
-                    tracing::warn!(replica = %peer.replica, "closing a replication stream whose follower doesn't read the replies");
+                    tracing::warn!(follower_id = %peer.replica,
+                        "closing a replication stream whose follower doesn't read the replies");
                     break;
                 }
                 match message.message {

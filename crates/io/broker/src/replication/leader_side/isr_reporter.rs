@@ -21,7 +21,7 @@ use crate::replicas::ReplicaManager;
 
 /// Maximum partitions in one request to the controller.
 const REQUEST_PARTITIONS: usize = 1_000;
-/// Timeout of a request.
+/// Timeout of a request that sends ISR changes to the controller.
 const DEADLINE: Duration = Duration::from_secs(3);
 /// Interval at which proposals without an outcome are sent again.
 const RETRY: Duration = Duration::from_millis(500);

@@ -51,7 +51,7 @@ struct Stored {
 }
 
 impl Identity {
-    /// Reads the stored identity. A blank directory gets a new one.
+    /// Reads the stored directory id and cluster id. An empty directory gets a new identity.
     pub(crate) fn open(config: &QuorumConfig, files: &Arc<dyn FileSystem>) -> Result<Self, QuorumError> {
         storage::create_dir_durably(files.as_ref(), &config.directory).map_err(about(&config.directory))?;
         let lock_path = config.directory.join("lock");
@@ -193,7 +193,7 @@ impl Identity {
         })
     }
 
-    /// The cluster id. `None` for a blank node.
+    /// The cluster id. `None` if this node hasn't joined or created a cluster yet.
     pub(crate) fn cluster_id(&self) -> Option<ClusterId> {
         self.cluster_id.borrow().clone()
     }

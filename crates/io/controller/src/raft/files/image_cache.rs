@@ -24,7 +24,7 @@ const CLEAN: &[u8] = b"clean";
 /// Approximate size of a stored chunk of records.
 const CHUNK_BYTES: usize = 256 << 10;
 
-/// The directory of the cache.
+/// The directory in which the metadata image is cached between a clean shutdown and the next startup.
 #[derive(Debug, Clone)]
 pub(crate) struct ImageCache(pub(crate) PathBuf);
 
@@ -41,15 +41,15 @@ impl ImageCache {
             Ok(Err(error)) => {
                 tracing::info!(
                     %error,
-                    effect = "the image is rebuilt from snapshot and log",
-                    "dropped the image cache"
+                    effect = "the metadata is rebuilt from snapshot and log",
+                    "discarded the on-disk metadata cache"
                 );
                 None
             }
             Err(_) => {
                 tracing::info!(
-                    effect = "the image is rebuilt from snapshot and log",
-                    "dropped the image cache after a panic in sled"
+                    effect = "the metadata is rebuilt from snapshot and log",
+                    "discarded the on-disk metadata cache after its database (sled) panicked"
                 );
                 None
             }
@@ -61,7 +61,7 @@ impl ImageCache {
         self.delete();
         let written = std::panic::catch_unwind(AssertUnwindSafe(|| write(&self.0, meta, image)));
         if let Err(error) = written.unwrap_or_else(|_| Err(io::Error::other("sled panicked"))) {
-            tracing::info!(%error, effect = "the next startup replays the log", "failed to write the image cache");
+            tracing::info!(%error, effect = "the next startup replays the log", "failed to write the metadata cache");
             self.delete();
         }
     }
@@ -70,7 +70,7 @@ impl ImageCache {
         if let Err(error) = std::fs::remove_dir_all(&self.0)
             && error.kind() != io::ErrorKind::NotFound
         {
-            tracing::warn!(%error, directory = %self.0.display(), "failed to delete the image cache");
+            tracing::warn!(%error, directory = %self.0.display(), "failed to delete the metadata cache");
         }
     }
 }
@@ -108,7 +108,7 @@ fn read(path: &Path) -> io::Result<Option<(SnapshotMeta, MetadataImage)>> {
     let Some(mark) = database.remove(CLEAN)? else {
         return Ok(None);
     };
-    // The mark is removed durably first, so that a crash from here on leaves an invalid cache.
+    // Sync the removal of the mark that declares the cache valid, so that the cache isn't reused after a crash.
     database.flush()?;
     let mut crc = 0;
     let mut bytes = Vec::new();

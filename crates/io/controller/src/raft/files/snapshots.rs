@@ -31,7 +31,7 @@ const HEADER_BYTES: usize = 16;
 const CRC_BYTES: usize = 4;
 /// Number of snapshots that are kept.
 const KEPT: usize = 2;
-/// Size of a write while a snapshot is built or copied.
+/// Bytes per disk write while a snapshot is built or copied.
 const PIECE_BYTES: usize = 1 << 20;
 
 /// A finished snapshot on disk.
@@ -75,7 +75,7 @@ impl Snapshots {
                         tracing::error!(
                             file = %path.display(),
                             %error,
-                            effect = "the file is renamed",
+                            effect = "the file is renamed to *.damaged",
                             "a metadata snapshot is damaged"
                         );
                         file_system.rename(&path, &directory.join(format!("{name}.damaged")))?;

@@ -36,11 +36,11 @@ pub(super) type Done = oneshot::Sender<io::Result<()>>;
 
 /// An operation on the log's files, in the order of Raft's requests.
 pub(super) enum Operation {
-    /// Creates a segment.
+    /// Creates a segment file of the metadata log.
     Create {
         segment: u64,
     },
-    /// Writes frames. `end` is the index after the log's last entry once they are written.
+    /// Writes encoded log entries (frames). `end` is the index after the log's last entry once they are written.
     Append {
         segment: u64,
         position: u64,
@@ -107,7 +107,7 @@ pub(super) struct Room {
     reserve: Reserve,
     /// Whether the log has begun to use its reserved disk space.
     short: bool,
-    /// Whether the log line about the full disk was written.
+    /// Whether the error about the full disk was already logged.
     is_logged: bool,
     /// The operation that found the disk full, and all later ones.
     waiting: VecDeque<Operation>,
@@ -295,7 +295,7 @@ impl Disk {
                 directory = %self.directory.display(),
                 %error,
                 effect = "this node must stop",
-                "the metadata log failed"
+                "an I/O operation on the metadata log failed"
             );
             self.broken = Some(reason.clone());
             self.fatal.send_if_modified(|fatal| {

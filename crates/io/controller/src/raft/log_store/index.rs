@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use crate::raft::type_config::{Entry, LogId, Vote, log_id};
 
-/// The position of one entry.
+/// The position of one Raft log entry in its segment file.
 #[derive(Debug)]
 pub(super) struct Slot {
     pub(super) term: u64,
@@ -61,7 +61,7 @@ impl LogIndex {
         self.slots.push_back(slot);
     }
 
-    /// Drops the oldest cached entries beyond the budget. An entry stays until it is durable.
+    /// Evicts the oldest entries while the cache exceeds `budget_bytes`. An entry stays cached until it is synced.
     pub(super) fn evict(&mut self, budget_bytes: u64, durable: u64) {
         while self.cached_bytes > budget_bytes && self.cached_from < durable.min(self.end()) {
             let at = self

@@ -18,7 +18,7 @@ use super::index::{LogIndex, Slot};
 use crate::raft::files::slot_file::{about, write_again};
 use crate::raft::type_config::LogId;
 
-/// The loaded log.
+/// The metadata log as it was read from its segment files at startup.
 pub(super) struct Loaded {
     pub(super) index: LogIndex,
     pub(super) files: Vec<(u64, Arc<dyn File>)>,
@@ -131,7 +131,8 @@ impl Loader<'_> {
                     if synced || !is_last {
                         return Err(self.damage(number, at, what));
                     }
-                    tracing::warn!(file = %path.display(), offset = at, index = lost, what, "truncating unsynced entries");
+                    tracing::warn!(file = %path.display(), byte_position = at, first_truncated_index = lost,
+                        damage = what, "truncating unsynced entries at the end of the metadata log");
                     file.set_len(at as u64)?;
                     file.sync_data()?;
                     break;

@@ -32,7 +32,7 @@ use crate::raft::{FatalError, QuorumConfig, proto};
 /// the number of entries in a request.
 const MAX_READ_BYTES: u64 = 1 << 20;
 
-/// The log. Clones share it.
+/// This node's Raft log and vote. All clones refer to the same log.
 #[derive(Debug, Clone)]
 pub(in crate::raft) struct LogStore(Arc<Shared>);
 
@@ -137,7 +137,8 @@ impl LogStore {
         self.submit_and_wait(|done| Operation::Flush { done }).await
     }
 
-    /// The votes and acknowledgements of other members, and those of this member that a disk restore has lost (RAFT-8).
+    /// The newest known vote or acknowledgement of each other member. Also tracks what this member's log has lost in a
+    /// disk restore (RAFT-8).
     pub(in crate::raft) fn promises(&self) -> &Promises {
         &self.0.promises
     }
@@ -400,8 +401,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, io::Error> {
         let index = self.0.index.lock();
-        // The stored id may belong to a snapshot whose installation a crash interrupted. Then it is beyond the end of
-        // the log.
+        // Ignore a stored committed log id beyond the end of the log. It belongs to a snapshot whose installation was
+        // interrupted by a crash.
         Ok(index
             .committed
             .filter(|committed| Some(*committed) <= index.last_log_id()))

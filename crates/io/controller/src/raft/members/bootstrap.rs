@@ -41,8 +41,8 @@ const LOG_INTERVAL: Duration = Duration::from_secs(5);
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// After this time without a leader or the other voters, the log lines about the wait are warnings.
 const ELECTION_OVERDUE: Duration = Duration::from_secs(10);
-/// If the leader refuses this node as a duplicate for this many times `Node::link_timeout`, another live process has
-/// its node id. A dead process stops counting as a duplicate after one such timeout.
+/// How long the leader may refuse this node's id as a duplicate before the node stops, in multiples of
+/// `Node::link_timeout`. The leader stops counting a dead process as a duplicate after one such timeout.
 const DUPLICATE_LINK_TIMEOUTS: u32 = 4;
 
 /// What the process at a voter's address answered when it was asked for its identity.
@@ -69,7 +69,7 @@ type Answers = BTreeMap<VoterAddress, Answer>;
 /// Why a node isn't yet a member of a quorum with a leader.
 struct Wait {
     reason: String,
-    /// The leader knows a live process with this node's id.
+    /// Whether the leader refused this node because another running process has the same node id.
     duplicate: bool,
     /// Whether the node is a member without contact to a leader. A short wait is then normal, because elections take
     /// time.
@@ -252,7 +252,7 @@ impl Node {
             Ok(Reply::Identify(response)) => self.understand(address, response).unwrap_or_else(Answer::Silent),
             Ok(_) => Answer::Silent("sent an unexpected response".to_owned()),
             Err(TransportError::Refused(message)) => {
-                tracing::warn!(address = %address, message, "a listed controller refused this node's request");
+                tracing::warn!(address = %address, message, "a controller refused to identify itself");
                 Answer::Silent(message)
             }
             Err(error) => Answer::Silent(error.to_string()),
@@ -287,8 +287,8 @@ impl Node {
     }
 
     /// Stops this node if it is configured for the wrong cluster. That is assumed if at least half of the listed voters
-    /// belong to another cluster, and they aren't outnumbered by this cluster's. A single foreign voter must not stop
-    /// the nodes of a healthy quorum.
+    /// belong to another cluster, and no more listed voters belong to this node's cluster than to others. A single
+    /// foreign voter must not stop the nodes of a healthy quorum.
     fn refuse_strangers(&self, listed: &BTreeSet<VoterAddress>, answers: &Answers) -> Result<(), String> {
         let mut ours = usize::from(listed.is_empty());
         let mut strangers = Vec::new();
@@ -458,7 +458,7 @@ impl Node {
         }
         tracing::info!(
             cluster_id = %cluster_id,
-            voters = founders.len(),
+            voter_count = founders.len(),
             effect = "this node creates a new cluster",
             "no listed controller belongs to a cluster"
         );

@@ -97,9 +97,9 @@ impl Node {
                 tracing::warn!(
                     learner = %member,
                     learner_term = term,
-                    term = own,
+                    leader_term = own,
                     hint = "empty the learner's metadata log directory",
-                    "a learner of the metadata quorum has an impossible term"
+                    "a learner of the metadata quorum reports a term too far above the leader's"
                 );
             }
         }

@@ -52,7 +52,7 @@ impl Node {
             Err(MembershipError::NotLeader) => (Outcome::NotLeader, MembershipError::NotLeader.to_string()),
             Err(error @ MembershipError::StillAlive { .. }) => (Outcome::Duplicate, error.to_string()),
             Err(error) => {
-                tracing::warn!(member = %member, %error, "refused to admit a node to the metadata quorum");
+                tracing::warn!(node = %member, %error, "refused to admit a node to the metadata quorum");
                 (Outcome::Refused, error.to_string())
             }
         };
@@ -105,7 +105,7 @@ impl Node {
                 self.check_answers(member).await?;
                 let added = ChangeMembers::AddNodes(BTreeMap::from([(id, member.clone())]));
                 self.change_on(&metrics, added).await?;
-                tracing::info!(member = %member, "added to the metadata quorum as a learner");
+                tracing::info!(node = %member, "added to the metadata quorum as a learner");
                 return Ok(!wants_vote);
             }
             Some(known) if known.directory_id != member.directory_id => {
@@ -125,7 +125,8 @@ impl Node {
                 self.check_answers(member).await?;
                 let moved = ChangeMembers::SetNodes(BTreeMap::from([(id, member.clone())]));
                 self.change_on(&metrics, moved).await?;
-                tracing::info!(member = %member, former = %known, "a member of the metadata quorum has a new address");
+                tracing::info!(new_address = %member, old_address = %known,
+                    "a member of the metadata quorum has a new address");
                 // If the node also wants to be a voter, it must ask again. That request is checked against the new
                 // membership.
                 return Ok(!wants_vote || is_voter);
@@ -160,7 +161,7 @@ impl Node {
         }
         self.check_majority(&after, None).await?;
         self.change_on(&metrics, ChangeMembers::Batch(changes)).await?;
-        tracing::info!(member = %member, "admitted to the metadata quorum as a voter");
+        tracing::info!(node = %member, "admitted to the metadata quorum as a voter");
         Ok(true)
     }
 
@@ -183,14 +184,14 @@ impl Node {
                 return;
             }
             match node.change(ChangeMembers::AddVoterIds(BTreeSet::new())).await {
-                Ok(()) => tracing::info!("completed an earlier leader's change of the voters"),
+                Ok(()) => tracing::info!("completed a change of the voter set that an earlier leader began"),
                 Err(error) => tracing::debug!(%error, "failed to complete an earlier leader's change of the voters"),
             }
         });
     }
 
-    /// Commits a membership change that was decided on the metrics `seen`. Fails if the membership has changed since
-    /// then (ADMIT-1).
+    /// Commits a membership change. Fails if the current membership differs from the one in `seen`, on which the change
+    /// was based (ADMIT-1).
     pub(crate) async fn change_on(
         &self,
         seen: &Metrics,

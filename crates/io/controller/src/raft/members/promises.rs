@@ -57,7 +57,7 @@ pub(crate) struct Promises {
 }
 
 impl Promises {
-    /// Restores the promises from disk.
+    /// Restores each member's newest vote or acknowledgement from the values stored on disk.
     pub(crate) fn remembered(stored: Vec<proto::MemberPromise>) -> Self {
         let received = stored.into_iter().filter_map(|stored| {
             let promise = Promise::from_proto(stored.promise?);
@@ -101,8 +101,8 @@ impl Promises {
         self.received.lock().get(&member).map(|promise| promise.to_proto())
     }
 
-    /// Handles another member's reminder of what this member has voted or acknowledged. `keeps` checks the log against
-    /// it. Returns true if the log lacks the promised data and this wasn't known before.
+    /// Handles this member's own earlier vote or acknowledgement, as another member reports it. `keeps` checks whether
+    /// this member's log still has that data. Returns true if the data is newly found to be missing.
     pub(crate) fn hear(&self, promise: Option<proto::Promise>, keeps: impl FnOnce(&Promise) -> bool) -> bool {
         let Some(promise) = promise.map(Promise::from_proto).filter(|promise| !keeps(promise)) else {
             return false;
@@ -136,11 +136,11 @@ pub(crate) fn may_vote(owed: Promise, term: u64, last: Option<LogId>) -> bool {
 /// The state of this member's log, for comparison with an earlier vote or acknowledgement.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Extent {
-    /// The term of the last vote.
+    /// The term of this member's last stored vote.
     pub(crate) term: u64,
     /// Index of the last entry that only a snapshot contains.
     pub(crate) purged: Option<u64>,
-    /// Term of the entry at the promised index, if the log contains it.
+    /// Term of the entry at the index that this member once acknowledged, if the log has an entry there.
     pub(crate) term_there: Option<u64>,
 }
 

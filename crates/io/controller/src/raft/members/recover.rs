@@ -88,25 +88,25 @@ impl Survivor {
         })
     }
 
-    /// The survivor's cluster.
+    /// The cluster id of the surviving voter.
     #[must_use]
     pub fn cluster_id(&self) -> &ClusterId {
         &self.cluster_id
     }
 
-    /// The survivor's node id.
+    /// The node id of the surviving voter.
     #[must_use]
     pub fn node_id(&self) -> BrokerId {
         self.member.node_id
     }
 
-    /// The survivor's directory id.
+    /// The directory id of the surviving voter.
     #[must_use]
     pub fn directory_id(&self) -> DirectoryId {
         self.member.directory_id
     }
 
-    /// The other voters in the survivor's log.
+    /// The other voters, according to the surviving voter's log.
     #[must_use]
     pub fn other_voters(&self) -> Vec<VoterAddress> {
         let voters: BTreeSet<u64> = self.membership.voter_ids().collect();

@@ -67,7 +67,8 @@ impl Node {
             })
             .collect();
         let mut leader = None;
-        // Each answer says what this voter has voted or acknowledged before, so that lost data is noticed.
+        // Each answer repeats this voter's last vote or acknowledgement, so the voter notices if its log lost that
+        // data.
         while let Ok(Some(answer)) = timeout_at(until, asked.next()).await {
             if let Ok(Reply::Identify(answer)) = answer {
                 leader = leader.or(answer.leader);

@@ -63,7 +63,7 @@ impl Node {
         } else {
             answered
         };
-        // If the node has an unresponsive voter with another directory id, the same change removes that voter.
+        // If an unresponsive voter has the same node id but another directory id, the same change removes that voter.
         let replaced = |voter: &u64| {
             membership
                 .get_node(voter)
@@ -115,7 +115,7 @@ impl Node {
             return Err(MembershipError::LastVoter(node));
         }
         self.check_majority(&after, None).await?;
-        tracing::info!(%node, %directory, "removing a voter from the metadata quorum");
+        tracing::info!(node_id = %node, directory_id = %directory, "removing a voter from the metadata quorum");
         self.change_on(&metrics, ChangeMembers::RemoveVoters(BTreeSet::from([id])))
             .await
     }
