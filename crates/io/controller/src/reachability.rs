@@ -1,7 +1,7 @@
 //! Connects to the addresses that brokers advertise, and reports those that refuse.
 //!
-//! REACH-1: the controller tries the inter-broker address before it unfences the broker. Only a refusal marks the
-//! broker as unreachable (META-10). A timeout or an unknown host name proves nothing.
+//! REACH-1: the controller tries the inter-broker address before it unfences the broker. Only a refused connection
+//! marks the broker as unreachable (META-10). A timeout or an unknown host name proves nothing.
 //!
 //! REACH-2: the mark is removed when the address accepts a connection. It is metadata, so it survives a controller
 //! fail-over.
@@ -24,7 +24,7 @@ use crate::service::Controller;
 /// Timeout for connecting to a broker's address. If the network drops the packets, the broker is unfenced this much
 /// later.
 const TRY_TIMEOUT: Duration = Duration::from_millis(200);
-/// Pause between two attempts at an address that refuses. It doubles up to `RETRY_MAX`.
+/// Pause between two attempts to connect to a broker's address that refuses connections. It doubles up to `RETRY_MAX`.
 const RETRY: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_secs(30);
 
@@ -39,7 +39,7 @@ impl RefusedAddresses {
         refused.map_or_else(Vec::new, |(_, refused)| refused.iter().cloned().collect())
     }
 
-    /// Records that the address refuses connections. Returns true if that is new.
+    /// Records that the address refuses connections. Returns true if that wasn't recorded before.
     fn add(&self, broker: BrokerId, epoch: BrokerEpoch, address: &str) -> bool {
         let mut brokers = self.0.lock();
         let refused = brokers.entry(broker).or_default();
@@ -95,7 +95,8 @@ impl Controller {
                 let text = address.endpoint.to_string();
                 match self.try_address(&address).await {
                     DialOutcome::Refused => {
-                        // A single refusal may come from a process that is just stopping.
+                        // An address is reported only after its second refusal, because a broker that is just stopping
+                        // may refuse once.
                         if refused_before.contains(&text) {
                             self.report(broker, &address, address.inter_broker && broker.unreachable);
                         }
@@ -167,7 +168,7 @@ impl Controller {
             unreachable,
         };
         if let Err(failure) = self.submit(Request::BrokerReachability(request)).await {
-            tracing::info!(broker = %broker.id, ?failure, "failed to record whether the broker is reachable");
+            tracing::info!(broker = %broker.id, error = ?failure, "failed to write the broker's reachability to the metadata log");
         }
     }
 }

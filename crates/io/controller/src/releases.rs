@@ -64,8 +64,8 @@ impl Controller {
         self.image_check.differs()
     }
 
-    /// Refuses a node that is too old for the cluster's level (LEVEL-3). A node that seems too new is accepted, because
-    /// this controller's image may be behind.
+    /// Refuses a node whose release is too old for the cluster's format level (LEVEL-3). A release that seems too new
+    /// is accepted, because this controller's metadata may be behind.
     pub(crate) fn check_level<'a>(&self, header: &'a PeerHeader) -> Result<&'a PeerHeader, PeerRefusal> {
         let release = Release::from_message(header.release.as_ref());
         match release.check(self.image().level().max(release.oldest)) {
@@ -74,7 +74,7 @@ impl Controller {
         }
     }
 
-    /// The releases of all members of the quorum.
+    /// The Klamm release that each member of the quorum runs.
     pub(crate) async fn member_releases(&self) -> Vec<NodeRelease> {
         controller_releases(
             self.network.as_ref(),

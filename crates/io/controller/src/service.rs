@@ -27,7 +27,8 @@ use crate::voters::listener_message;
 use crate::write_totals::WriteTotals;
 use crate::writer::{WriteFailure, Writer, WriterHandle};
 
-/// How long a client's response waits until every unfenced broker has applied the change (promise META).
+/// The longest time that the response to a metadata change waits for all unfenced brokers to apply the change (promise
+/// META).
 const APPLIED_EVERYWHERE: Duration = Duration::from_secs(1);
 
 /// A controller, active or standby.
@@ -127,8 +128,8 @@ impl Controller {
     }
 
     /// Waits up to [`APPLIED_EVERYWHERE`] until every unfenced broker has applied `offset`. This delays only the
-    /// response, not other writes. Returns the unused part of that time. The requesting broker may be fenced and so not
-    /// waited for. It then spends the rest waiting for its own metadata.
+    /// response, not other writes. Returns the unused part of the timeout. A fenced broker isn't waited for here. If it
+    /// sent the request, it uses the returned time to wait until it has applied `offset` itself.
     async fn applied_everywhere(&self, offset: MetadataOffset) -> Duration {
         let deadline = Instant::now() + APPLIED_EVERYWHERE;
         let mut progress = self.sessions.progress();
@@ -147,12 +148,12 @@ impl Controller {
             tokio::select! {
                 changed = progress.changed() => if changed.is_err() { return Duration::ZERO },
                 () = sleep_until(deadline) => {
-                    // After a failover, the brokers report their offsets to the new controller. This timeout then says
-                    // nothing about them, so it isn't logged.
+                    // After a failover, the brokers report their offsets to the new controller. This controller can't
+                    // know whether they lag, so it doesn't log the timeout.
                     if self.active_term().is_none() {
                         return Duration::ZERO;
                     }
-                    tracing::warn!(?laggards, %offset, "answered a request before all brokers had applied the change");
+                    tracing::warn!(lagging_brokers = ?laggards, metadata_offset = %offset, "answered a request before all brokers had applied the change");
                     return Duration::ZERO;
                 }
             }

@@ -31,23 +31,25 @@ use crate::service::Controller;
 const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 /// Pause before the controller submits a failed fencing request again.
 const FENCE_RETRY: Duration = Duration::from_millis(50);
-/// Pause between two attempts to connect to a broker whose stream is closed. A killed process closes its listener
-/// within milliseconds. The pause doubles up to `REDIAL_MAX`, so that a live process isn't flooded with connections.
+/// Pause between two checks whether a broker is dead, by connecting to its port after its heartbeat stream has closed.
+/// It is short, because a killed process closes its port within milliseconds. The pause doubles up to `REDIAL_MAX`, so
+/// that a live process isn't flooded with connections.
 const REDIAL: Duration = Duration::from_millis(2);
 const REDIAL_MAX: Duration = Duration::from_millis(50);
 /// Timeout for connecting to a broker's port. A timeout, unlike a refusal, doesn't prove that the broker is dead.
 const DIAL_TIMEOUT: Duration = Duration::from_millis(200);
 
 impl Controller {
-    /// Runs [`Self::watch`] in a task of its own.
+    /// Spawns [`Self::watch`], which fences a disconnected broker unless it reconnects.
     pub(crate) fn spawn_watch(self: &Arc<Self>, broker: BrokerId, epoch: BrokerEpoch, term: u64) {
         let controller = Arc::clone(self);
         tokio::spawn(async move { controller.watch(broker, epoch, term).await });
     }
 
-    /// Watches a broker without a stream until it opens one. The broker is fenced as soon as its port refuses, or when
-    /// its session times out. The timeout starts with the last contact, or now if this term had none. The port is tried
-    /// repeatedly, because a killed process closes its connections before its listener.
+    /// Fences a broker that has no heartbeat stream, unless it opens one in time. The broker is fenced as soon as its
+    /// port refuses connections, or when its session times out. The timeout runs from the last contact, or from now if
+    /// there was no contact in this term. The port is tried repeatedly, because a killed process closes its connections
+    /// before its listener.
     async fn watch(&self, broker: BrokerId, epoch: BrokerEpoch, term: u64) {
         let image = self.image();
         if image
@@ -59,7 +61,7 @@ impl Controller {
         }
         let session = self.sessions.of(broker, epoch);
         let since = session.map_or_else(|| self.sessions.last_sign(broker), |session| session.last_seen);
-        // Brokers need a moment after an election to find the new controller.
+        // After a controller election, brokers get at least two heartbeat intervals to find the new controller.
         let found_by = self
             .sessions
             .term_began()
@@ -106,7 +108,7 @@ impl Controller {
 
     async fn port_refuses(&self, broker: BrokerId) -> bool {
         let image = self.image();
-        // The port of a broker that is marked as unreachable refuses even while the broker is alive.
+        // Skip a broker that is marked as unreachable: its port refuses connections even while the broker is alive.
         let Some(registration) = image.broker(broker).filter(|broker| !broker.unreachable) else {
             return false;
         };
@@ -126,7 +128,7 @@ impl Controller {
             };
             match self.submit(Request::FenceBroker(request)).await {
                 Ok(_) => return,
-                Err(failure) => tracing::info!(%broker, ?failure, "failed to fence the broker, retrying"),
+                Err(failure) => tracing::info!(%broker, error = ?failure, "failed to fence the broker, retrying"),
             }
             sleep(FENCE_RETRY).await;
         }
@@ -141,9 +143,9 @@ impl Controller {
         else {
             return;
         };
-        // Every controller checks the cluster id, active or not, because a broker of another cluster counts the
-        // controllers that refuse it. The broker's release is compared with the cluster's format level. It isn't
-        // compared with this controller's release, which may itself be the wrong one.
+        // Standby controllers check the cluster id too, because a broker with a wrong cluster id counts how many
+        // controllers refuse it. The broker's release is compared with the cluster's format level. It isn't compared
+        // with this controller's release, which may itself be the wrong one.
         let checked = self.identity.check_cluster(hello.header.as_ref());
         let header = match checked.and_then(|header| self.check_level(header)) {
             Ok(header) => header.clone(),
@@ -216,8 +218,8 @@ impl Controller {
     }
 
     /// Whether the process registered under this broker id may be alive, although it has no session in this term yet.
-    /// It may be if it advertised another address that doesn't refuse connections. Without this check, a second process
-    /// with the same id could take over right after an election.
+    /// That is assumed if its registered address differs from the new process's, and doesn't refuse connections.
+    /// Without this check, a second process with the same id could take over right after an election.
     async fn may_live_elsewhere(
         &self,
         image: &MetadataImage,
@@ -336,7 +338,7 @@ impl Controller {
             .iter()
             .any(|directory| heartbeat.offline_directory_ids.contains(&uuid_bytes(directory.0)));
         if lost_directory || !heartbeat.offline_replicas.is_empty() {
-            tracing::warn!(%broker, replicas = heartbeat.offline_replicas.len(), "the broker has offline log directories");
+            tracing::warn!(%broker, offline_replica_count = heartbeat.offline_replicas.len(), "the broker has offline log directories");
             let request = DirectoriesOfflineRequest {
                 broker_id: broker.0,
                 broker_epoch: epoch.0,
@@ -350,7 +352,10 @@ impl Controller {
         let is_news = !heartbeat.full_replicas.iter().all(is_known) || heartbeat.not_full_replicas.iter().any(is_known);
         if is_news && image.level() >= Level::BROKER_MARKS {
             let (full, not_full) = (heartbeat.full_replicas.len(), heartbeat.not_full_replicas.len());
-            tracing::info!(%broker, full, not_full, "the broker's set of replicas on full disks changed");
+            tracing::info!(
+                %broker, replicas_on_full_disks = full, replicas_with_space_again = not_full,
+                "the broker reported a change in which of its replicas are on full disks"
+            );
             let request = ReplicasFullRequest {
                 broker_id: broker.0,
                 broker_epoch: epoch.0,
@@ -384,8 +389,8 @@ impl Controller {
             if heartbeat.applied_offset > epoch.0 {
                 self.try_inter_broker_address(registration).await;
             }
-            // Unfence only a broker with no offline replicas left to report. Unfencing elects leaders, so the metadata
-            // must show those replicas as offline first.
+            // A broker is unfenced only after the metadata lists all its offline replicas. Otherwise unfencing could
+            // elect one of them as leader.
             let request = UnfenceBrokerRequest {
                 broker_id: broker.0,
                 broker_epoch: epoch.0,

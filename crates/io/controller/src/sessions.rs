@@ -23,7 +23,7 @@ const EARLY_PATH_PAUSE: Duration = Duration::from_secs(60);
 #[derive(Debug, Clone)]
 pub(crate) struct Session {
     pub(crate) broker_epoch: BrokerEpoch,
-    /// Identifies one of the broker's streams.
+    /// The number of this session's heartbeat stream. A broker that reconnects gets a new number.
     pub(crate) stream: u64,
     pub(crate) last_seen: Instant,
     pub(crate) applied: MetadataOffset,
@@ -35,7 +35,8 @@ struct State {
     sessions: HashMap<BrokerId, Session>,
     next_stream: u64,
     term_began: Option<Instant>,
-    /// The broker on the previous active controller's node, and when that node was last heard over Raft.
+    /// The broker that shares a node with the previous active controller, and the time of the last Raft contact with
+    /// that node.
     deposed: Option<(BrokerId, Instant)>,
     fenced_early: HashMap<BrokerId, (BrokerEpoch, Instant)>,
 }
@@ -56,7 +57,7 @@ impl Sessions {
         }
     }
 
-    /// Opens a session. It replaces the broker's older one.
+    /// Opens a session, which replaces the broker's older one. Returns the number of the new heartbeat stream.
     pub(crate) fn begin(&self, broker: BrokerId, broker_epoch: BrokerEpoch, applied: MetadataOffset) -> u64 {
         let mut state = self.state.lock();
         state.next_stream += 1;
@@ -111,7 +112,7 @@ impl Sessions {
         true
     }
 
-    /// The broker's session, if it belongs to this incarnation.
+    /// The broker's session, if it has this broker epoch.
     pub(crate) fn of(&self, broker: BrokerId, epoch: BrokerEpoch) -> Option<Session> {
         self.state
             .lock()
@@ -121,7 +122,7 @@ impl Sessions {
             .cloned()
     }
 
-    /// Whether any incarnation of the broker has an open stream with a heartbeat within `timeout`.
+    /// Whether the broker, with any broker epoch, has an open stream and has sent a heartbeat within `timeout`.
     pub(crate) fn lives(&self, broker: BrokerId, timeout: Duration) -> bool {
         let state = self.state.lock();
         state
@@ -130,7 +131,7 @@ impl Sessions {
             .is_some_and(|session| session.open && session.last_seen.elapsed() < timeout)
     }
 
-    /// Removes the session of this incarnation.
+    /// Removes the broker's session, if it has this broker epoch.
     pub(crate) fn remove(&self, broker: BrokerId, epoch: BrokerEpoch) {
         let mut state = self.state.lock();
         if state
@@ -152,7 +153,7 @@ impl Sessions {
         state.deposed = deposed;
     }
 
-    /// When this term began.
+    /// When this node became the active controller.
     pub(crate) fn term_began(&self) -> Option<Instant> {
         self.state.lock().term_began
     }
@@ -165,8 +166,8 @@ impl Sessions {
         deposed.map_or_else(Instant::now, |(_, heard)| heard)
     }
 
-    /// Whether a live broker may not have connected yet: after an election the brokers find the new controller one by
-    /// one.
+    /// Whether the broker may be alive and still looking for the newly elected controller. True if the broker has no
+    /// session with this epoch, and the term began less than `timeout` ago.
     pub(crate) fn may_be_unheard(&self, broker: BrokerId, epoch: BrokerEpoch, timeout: Duration) -> bool {
         let state = self.state.lock();
         let heard = state
@@ -176,13 +177,14 @@ impl Sessions {
         !heard && state.term_began.is_some_and(|began| began.elapsed() < timeout)
     }
 
-    /// Ends the term with all its sessions.
+    /// Removes all broker sessions, when this node stops being the active controller.
     pub(crate) fn end_all(&self) {
         self.state.lock().sessions.clear();
         self.progress.send_modify(|count| *count += 1);
     }
 
-    /// Whether the broker may be fenced at once when its port refuses (SESS-2).
+    /// Whether the broker may be fenced at once when its port refuses connections, without waiting for the session
+    /// timeout (SESS-2).
     pub(crate) fn early_path_open(&self, broker: BrokerId, epoch: BrokerEpoch) -> bool {
         let state = self.state.lock();
         match state.fenced_early.get(&broker) {
@@ -191,7 +193,7 @@ impl Sessions {
         }
     }
 
-    /// Records that the broker was fenced because its port refused.
+    /// Records that the broker was fenced because its port refused a connection.
     pub(crate) fn note_fenced_early(&self, broker: BrokerId, epoch: BrokerEpoch) {
         self.state.lock().fenced_early.insert(broker, (epoch, Instant::now()));
     }

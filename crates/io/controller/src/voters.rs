@@ -14,7 +14,7 @@ use types::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, MetadataOffset, Uuid}
 use crate::raft::{MemberListener, MembershipError, ReplicaStatus, VoterAddress};
 use crate::service::Controller;
 
-/// Longest time for adding a voter, which first has to copy a snapshot.
+/// The upper limit of the timeout for adding a voter. It is long because the new voter first has to copy a snapshot.
 const DEADLINE_MAX: Duration = Duration::from_secs(300);
 /// Maximum length of a voter's host name, as in DNS. It is limited because the metadata log stores the name.
 const MAX_HOST_BYTES: usize = 255;
@@ -129,7 +129,7 @@ impl Controller {
                 ..ChangeVotersReply::default()
             },
             Err(error) => {
-                tracing::warn!(%node, remove = call.remove, %error, "refused to change the voters");
+                tracing::warn!(node_id = %node, is_removal = call.remove, %error, "refused to change the voters");
                 answer(code(&error), &error.to_string())
             }
         }
@@ -182,7 +182,7 @@ pub(crate) fn listener_message(listener: &MemberListener) -> ControllerListener 
     }
 }
 
-/// Converts the index of a last entry to an end offset, which is exclusive in Kafka.
+/// Converts the Raft index of a log's last entry to Kafka's log end offset, which is one higher.
 fn end(index: u64) -> i64 {
     i64::try_from(index.saturating_add(1)).unwrap_or(i64::MAX)
 }

@@ -1,4 +1,4 @@
-//! Decides the waiting requests in order and commits their records.
+//! The active controller's writer. It turns queued requests into metadata records, in order, and commits the records.
 //!
 //! All requests of a batch are decided on the current image plus the records of the requests before them. Their records
 //! become one Raft entry. Only a single large request is split into several (BATCH-1 of `metadata::control`).
@@ -28,7 +28,8 @@ use crate::mutation_quotas::MutationQuotas;
 use crate::raft::{MetadataQuorum, ReadError, WriteError, WriteOutcome, run_blocking};
 use crate::write_totals::WriteTotals;
 
-/// Maximum number of requests decided in one Raft entry. Their records stay far below the size limit of an entry.
+/// Maximum number of requests whose metadata records are combined into one Raft entry. Their records stay far below the
+/// size limit of an entry.
 const BATCH_REQUESTS: usize = 256;
 
 /// Why a request has no response.
@@ -42,7 +43,7 @@ pub(crate) enum WriteFailure {
 
 type Answer = Result<ControlResponse, WriteFailure>;
 
-/// A queued request.
+/// A controller request that waits in the writer's queue.
 #[derive(Debug)]
 pub(crate) struct WriteRequest {
     pub(crate) request: ControlRequest,
@@ -54,7 +55,7 @@ pub(crate) struct WriteRequest {
 pub(crate) struct WriterHandle(mpsc::Sender<WriteRequest>);
 
 impl WriterHandle {
-    /// Capacity of the queue.
+    /// Maximum number of controller requests that can wait for the writer.
     const DEPTH: usize = 4096;
 
     pub(crate) fn channel() -> (Self, mpsc::Receiver<WriteRequest>) {
@@ -62,7 +63,7 @@ impl WriterHandle {
         (Self(tx), rx)
     }
 
-    /// Waits until the request is decided and committed.
+    /// Queues the request, and waits until the controller has handled it and committed its metadata records.
     pub(crate) async fn submit(&self, request: ControlRequest) -> Answer {
         let (reply, answer) = oneshot::channel();
         self.0
@@ -73,7 +74,7 @@ impl WriterHandle {
     }
 }
 
-/// A batch of requests that were decided together.
+/// A batch of handled requests whose responses wait until their metadata records are committed.
 struct Waiting {
     replies: Vec<oneshot::Sender<Answer>>,
     decision: BatchDecision,
@@ -99,7 +100,10 @@ impl Waiting {
     /// the batch was discarded, the requests can be retried on the next active controller.
     async fn answer_by_outcome(self, quorum: MetadataQuorum, term: u64, decided_on: MetadataOffset) {
         let fate = quorum.write_outcome(term, decided_on, &self.decision.records).await;
-        tracing::info!(term, %decided_on, ?fate, "leadership was lost while metadata records were being committed");
+        tracing::info!(
+            raft_term = term, metadata_offset_before_write = %decided_on, commit_outcome = ?fate,
+            "this controller lost the quorum's leadership while it was committing metadata records"
+        );
         self.answer(match fate {
             Some(WriteOutcome::Written(_)) => Ok(()),
             Some(WriteOutcome::Discarded) => Err(WriteFailure::NotActive),
@@ -108,7 +112,7 @@ impl Waiting {
     }
 }
 
-/// The writer task.
+/// The task that turns controller requests into metadata records and commits them.
 pub(crate) struct Writer {
     quorum: MetadataQuorum,
     config: Arc<ControllerConfig>,
@@ -131,7 +135,7 @@ impl Writer {
         }
     }
 
-    /// Runs until all handles are dropped.
+    /// Handles the queued requests in batches, until all senders of `requests` are dropped.
     pub(crate) async fn run(self, mut requests: mpsc::Receiver<WriteRequest>) {
         let mut waiting = Vec::new();
         loop {
@@ -252,7 +256,8 @@ fn failure(error: &WriteError) -> WriteFailure {
         // Leadership has changed, or this node is stopping. The caller retries.
         WriteError::NotLeader => WriteFailure::NotActive,
         WriteError::Unknown => WriteFailure::Unknown,
-        // Another controller has written in between. The caller retries, and the request is decided on the new image.
+        // Another controller has changed the metadata since the records were computed. The caller retries, so that they
+        // are computed from the new metadata.
         WriteError::Refused { .. } => WriteFailure::NotActive,
         WriteError::TooLarge { .. } | WriteError::Invalid(_) => {
             tracing::warn!(%error, "failed to write a batch of metadata records");

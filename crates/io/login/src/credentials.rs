@@ -29,7 +29,7 @@ pub(crate) struct ScramCredentials {
     /// The SCRAM users of a new cluster. Empty on a broker's listener. Their keys are derived at the first login, so
     /// that startup stays fast.
     pub(crate) first_users: Vec<(FirstUser, OnceLock<ScramCredential>)>,
-    /// The user with which this node logs in to the same listener on other nodes.
+    /// The user name that this node itself uses when it connects to the listener of the same name on other nodes.
     pub(crate) own_user: Option<String>,
     /// `delegation.token.secret.key`, from which the passwords of delegation tokens are derived.
     pub(crate) token_key: Option<Secret>,

@@ -62,7 +62,7 @@ impl From<FrameError> for Failure {
     }
 }
 
-/// Shortens a client's text for the log.
+/// Truncates a string that a client has sent, so that it can be logged.
 pub(crate) fn shortened(text: &str) -> String {
     const CHARS_MAX: usize = 100;
     text.chars().take(CHARS_MAX).collect()

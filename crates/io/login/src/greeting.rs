@@ -34,10 +34,11 @@ pub(crate) const MECHANISM: ScramMechanism = ScramMechanism::Sha256;
 pub(crate) const DEADLINE: Duration = Duration::from_secs(6);
 const CLIENT_ID: &str = "klamm-node";
 const MESSAGE_BYTES_MAX: usize = 16 * 1024;
-/// A refused node logs the refusal only once in this time, because it retries many times a second.
+/// The minimum interval between two warnings about a failed login to another node. Logins are retried many times a
+/// second.
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The calling node's side of the greeting.
+/// The connecting node's side of the greeting, in which two nodes prove that they know the cluster secret.
 #[derive(Debug)]
 pub(crate) struct Greeter {
     pub(crate) connector: Connector,
@@ -95,7 +96,8 @@ impl Greeter {
     }
 }
 
-/// Reads a greeting. Returns the server's signature if the caller has proved the secret.
+/// Reads the connecting node's greeting. If that node proves that it knows the cluster secret, returns the SCRAM server
+/// signature to send back.
 pub(crate) async fn receive(stream: &mut Stream, secret: Option<&ScramCredential>) -> Result<Option<String>, Failure> {
     let mut reader = FrameReader::new(MESSAGE_BYTES_MAX);
     if stream.read_u32().await?.to_be_bytes() != *MAGIC {

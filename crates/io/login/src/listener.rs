@@ -45,8 +45,8 @@ pub struct Authenticated {
     pub principal: Principal,
     /// The session of the SASL login. `None` without SASL.
     pub session: Option<Box<Session>>,
-    /// Whether the peer has shown a trusted node certificate. `Err` has the reason if its certificate was refused.
-    /// `None` without TLS.
+    /// Whether the peer's TLS certificate was accepted as that of a cluster node. `Err` has the reason if its
+    /// certificate was refused. `None` without TLS.
     pub(crate) node_certificate: Option<Result<(), Option<tls::HandshakeError>>>,
 }
 
@@ -70,8 +70,8 @@ impl Authenticated {
         }
     }
 
-    /// Whether the peer may send Kafka's requests. A peer with a node certificate may not, because that certificate may
-    /// be valid only for servers.
+    /// Whether the peer may send Kafka requests as a client. False if its certificate was accepted as that of a cluster
+    /// node, because such a certificate may be valid only for TLS server authentication.
     #[must_use]
     pub fn may_be_client(&self) -> bool {
         self.node_certificate != Some(Ok(()))

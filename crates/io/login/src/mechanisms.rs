@@ -40,7 +40,7 @@ pub(crate) struct Proof {
     pub(crate) is_provisional: bool,
     /// The time at which the credential expires.
     pub(crate) expires_at_ms: Option<i64>,
-    /// The server's last message, which isn't sent yet.
+    /// The server's final SASL message. The caller still has to send it to the client.
     pub(crate) last_message: String,
 }
 
@@ -67,7 +67,7 @@ impl Offer {
 }
 
 impl SecuredListener {
-    /// Exchanges the mechanism's messages, except for the server's last one.
+    /// Runs the SASL exchange and verifies the client's credentials. The server's final message is returned, not sent.
     pub(crate) async fn verify(
         &self,
         offer: &Offer,

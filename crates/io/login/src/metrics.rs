@@ -36,7 +36,7 @@ impl LoginMetrics {
         );
     }
 
-    /// Counts a login.
+    /// Counts a login attempt by listener, mechanism and result.
     pub fn count_login(&self, listener: &str, mechanism: &str, result: &str) {
         let labels = [("listener", listener), ("mechanism", mechanism), ("result", result)];
         self.logins

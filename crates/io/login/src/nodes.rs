@@ -82,8 +82,8 @@ impl NodeSecurity {
             .authorizer
             .clone()
             .filter(|authorizer| !authorizer.is_super_user(&principal));
-        // Without an authorizer, a node stays connected after its SASL user is deleted, so such a mistake doesn't stop
-        // the cluster. The exception is a login from before this node had metadata.
+        // Without an authorizer, a node stays connected after its SASL user is deleted, so that an accidental deletion
+        // doesn't stop the cluster. Only a login that was accepted before this node had metadata is still rechecked.
         let session = session.filter(|session| authorizer.is_some() || session.is_provisional);
         if authorizer.is_none() && session.is_none() {
             return Some((stream, None));
@@ -116,7 +116,8 @@ impl NodeRules {
             sleep(REFUSAL_DELAY).await;
         }
         if greets {
-            // A write error is ignored. gRPC notices a broken connection, and a refusal must be logged in any case.
+            // A write error is ignored. If the peer was admitted, gRPC notices the broken connection. If it was
+            // refused, the refusal must still be logged.
             let _ = greeting::answer(&mut peer.stream, &verdict).await;
         }
         Some(verdict.map(drop))
@@ -148,6 +149,7 @@ fn has_cluster_action(
         operation: Operation::ClusterAction,
         resource: Resource::CLUSTER,
     };
-    // Without metadata there are no ACLs, and `allow.everyone.if.no.acl.found` would let every peer in.
+    // Refuse the peer until this node has metadata. Before that there are no ACLs, so `allow.everyone.if.no.acl.found`
+    // would admit every peer.
     image.cluster_id().is_some() && authorizer.decide(image.acls(), requester, action).is_allowed()
 }

@@ -19,7 +19,7 @@ const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 pub(crate) struct Stores {
     /// The listener's TLS server. `None` for the controller listener on a node that is only a broker.
     pub(crate) server: Option<Arc<tls::Server>>,
-    /// The clients that connect to the same listener on other nodes.
+    /// This node's TLS clients for connections to the listener of the same name on other nodes.
     pub(crate) clients: Vec<Arc<tls::Client>>,
     /// The error of the last reload, which is logged only once.
     last_error: Mutex<Option<String>>,
@@ -86,7 +86,8 @@ impl NodeSecurity {
 
 impl Stores {
     fn reload(&self, settings: &TlsConfig) -> Result<bool, SecurityError> {
-        // The TLS clients reload before the server, because they refuse stores that other nodes wouldn't trust.
+        // Reload this node's TLS clients first. They reject a keystore that other nodes wouldn't trust, and the TLS
+        // server then keeps its old one too.
         let mut changed = false;
         for client in &self.clients {
             changed |= client.refresh(settings)?;

@@ -117,7 +117,7 @@ impl<P: Ports> BrokerRole<P> {
         if timeout(CONTROLLED_SHUTDOWN, leaderships_moved(&mut self.session)).await != Ok(true) {
             tracing::warn!(
                 effect = "the broker stops anyway",
-                "some leaderships could not be moved"
+                "the controlled shutdown could not move all partition leaderships"
             );
         }
         ports.stop(self.serving).await;
@@ -126,8 +126,8 @@ impl<P: Ports> BrokerRole<P> {
     }
 }
 
-/// Waits until the controller lets the broker stop. Returns false if there is no active controller, for example because
-/// all nodes stop at once or the quorum is lost.
+/// Waits until the controller has finished this broker's controlled shutdown. Returns false if there is no active
+/// controller, for example because all nodes stop at once or the quorum is lost.
 async fn leaderships_moved(session: &mut watch::Receiver<SessionState>) -> bool {
     loop {
         let state = session.borrow_and_update().clone();

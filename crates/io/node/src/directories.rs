@@ -34,8 +34,8 @@ impl NamedCluster {
     }
 }
 
-/// Finds the cluster that the node's directories belong to. A cluster id counts if the broker has registered with it,
-/// or if another program such as `kafka-storage.sh` wrote it.
+/// Finds the cluster that the node's directories belong to. A directory's cluster id is used only if the broker has
+/// registered with that cluster, or if another program such as `kafka-storage.sh` wrote the id.
 pub(crate) fn named_cluster(config: &ServerConfig, files: &dyn FileSystem) -> Result<NamedCluster, NodeError> {
     let mut named = NamedCluster::default();
     let mut first: Option<(ClusterId, &Path)> = None;
@@ -133,7 +133,8 @@ pub(crate) fn check_not_empty(config: &ServerConfig, files: &dyn FileSystem) -> 
     if config.roles.controller {
         used.push(&config.metadata_log_dir);
     }
-    // A directory that can't be read isn't empty: the broker takes it offline.
+    // An unreadable directory doesn't count as empty, so the node starts. The broker later takes that directory
+    // offline.
     let empty = used
         .into_iter()
         .find(|directory| matches!(MetaProperties::read(files, directory), Ok(None)));

@@ -9,7 +9,7 @@ use storage::DirectoryError;
 use thiserror::Error;
 use types::{BrokerId, ClusterId};
 
-/// Why a node doesn't start on a directory. Each text says what to do.
+/// Why a node doesn't start on a directory. Each error message tells the operator what to do.
 #[derive(Debug, Error)]
 pub enum DirectoryRefusal {
     /// The directory's own files, such as `meta.properties`, can't be read or written.
@@ -43,7 +43,7 @@ pub enum DirectoryRefusal {
         directory: PathBuf,
         /// The cluster id in the directory's `meta.properties`.
         found: ClusterId,
-        /// The configured cluster.
+        /// The cluster id in this node's configuration.
         configured: ClusterId,
     },
     /// Two directories of one node belong to two clusters.
@@ -53,11 +53,11 @@ pub enum DirectoryRefusal {
         first = first.join("meta.properties").display(), second = second.join("meta.properties").display()
     )]
     TwoClusters {
-        /// One directory.
+        /// The first of the two directories whose cluster ids differ.
         first: PathBuf,
         /// The cluster id of the first directory.
         first_cluster: ClusterId,
-        /// The other directory.
+        /// The second of the two directories whose cluster ids differ.
         second: PathBuf,
         /// The cluster id of the second directory.
         second_cluster: ClusterId,
@@ -95,7 +95,7 @@ pub enum DirectoryRefusal {
         log = log.display(), file = directory.join("meta.properties").display()
     )]
     MetadataLogOfOtherCluster {
-        /// The metadata log.
+        /// The path of the metadata log.
         log: PathBuf,
         /// The cluster id in the metadata log.
         log_cluster: ClusterId,

@@ -22,7 +22,7 @@ pub struct NodeEnvironment {
     pub network: Arc<dyn Network>,
     /// The keystores, truststores and logins that were loaded from the configuration.
     pub security: Arc<NodeSecurity>,
-    /// The disk.
+    /// The file system that holds the node's logs and metadata.
     pub file_system: Arc<dyn FileSystem>,
     /// The wall clock. Deadlines use the runtime's timer instead.
     pub clock: Arc<dyn Clock>,
@@ -121,7 +121,8 @@ impl NodeThreads {
                 quorum.log_io = LogIo::Inline;
                 quorum.threads = RaftThreads::Current;
                 quorum.snapshot_entries = *snapshot_entries;
-                // A simulated node has no image cache, because the cache would be on the real disk.
+                // A simulated node doesn't cache its metadata image on disk, because that cache would use the real
+                // disk.
                 quorum.image_cache = None;
             }
         }

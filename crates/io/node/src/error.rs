@@ -17,7 +17,7 @@ pub enum NodeError {
     /// A directory can't be used. The operator can set `key` to another directory.
     #[error("{key}: {refusal}")]
     Directory {
-        /// The key that names the directory.
+        /// The configuration key that names the directory, such as `log.dirs`.
         key: &'static str,
         /// Why the directory can't be used.
         #[source]
@@ -53,7 +53,7 @@ pub enum NodeError {
 /// Why a running node must stop.
 #[derive(Debug, Error)]
 pub enum NodeFault {
-    /// The metadata log can't be trusted any further.
+    /// This node's member of the metadata quorum has a fatal error, so its metadata log can't be used any more.
     #[error(transparent)]
     Quorum(#[from] FatalError),
     /// The broker has a fault after which the process can't continue.
@@ -78,7 +78,7 @@ pub enum NodeFault {
         code: ErrorCode,
         /// The controller's error message.
         reason: String,
-        /// This node.
+        /// This node's `node.id`.
         node: BrokerId,
     },
 }

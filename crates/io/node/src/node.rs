@@ -61,8 +61,8 @@ impl<P: Ports> Node<P> {
                 BrokerRole::start(&config, &environment, node.ports.as_ref(), &identity, session_runtime).await?;
             if let Some(quorum) = &node.quorum {
                 let (quorum, session) = (quorum.clone(), broker.session.clone());
-                // A closed session is the first sign that the active controller has died. So tell the quorum at once,
-                // instead of letting it wait for two missed heartbeats.
+                // When the broker's connection to the active controller closes, that controller may have died. Tell
+                // this node's Raft member at once, so that it needn't wait for two missed heartbeats.
                 tokio::spawn(whenever_closed(session, move || {
                     let quorum = quorum.clone();
                     async move { quorum.suspect_leader().await }

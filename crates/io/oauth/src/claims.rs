@@ -13,7 +13,7 @@ use crate::jwt::Jwt;
 pub struct ValidToken {
     /// The user's name.
     pub subject: String,
-    /// The claim `exp`. It may be in the past by the allowed clock skew.
+    /// The token's expiry time (claim `exp`). It may have passed already, by at most the allowed clock skew.
     pub expires_at_ms: i64,
 }
 

@@ -32,7 +32,7 @@ impl OAuthError {
         }
     }
 
-    /// Prefixes the error's text with the key or the URL that it is about.
+    /// Prefixes the error's text with the configuration key or the URL that it is about.
     pub(crate) fn about(self, subject: impl Display) -> Self {
         Self::new(format!("{subject}: {self}"), self.is_refusal)
     }

@@ -24,7 +24,7 @@ pub(crate) const MAX_DOCUMENT_BYTES: usize = 1 << 20;
 pub(crate) struct Patience {
     /// The timeout of one request, from resolving the host to the end of the response.
     pub(crate) per_request: Duration,
-    /// How long the first read of the JWKS is retried.
+    /// How long the first download of the identity provider's keys (JWKS) is retried at startup.
     pub(crate) at_start: Duration,
 }
 
@@ -136,7 +136,7 @@ impl Endpoint {
         if let Ok(Err(error)) = tokio::task::spawn_blocking(move || stores.refresh(&config)).await {
             tracing::warn!(
                 %error,
-                effect = "the old stores stay in use",
+                effect = "the old keystore and truststore stay in use",
                 "can't reload the TLS stores for the identity provider"
             );
         }

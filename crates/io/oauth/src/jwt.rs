@@ -47,7 +47,7 @@ impl<'a> Jwt<'a> {
         }
     }
 
-    /// A claim that is one string or a list of strings.
+    /// The string values of a claim, which may be one string or a list. Empty if the claim is missing.
     pub(crate) fn strings(&self, claim: &str) -> Vec<&str> {
         match &self.claims[claim] {
             Value::Array(items) => items.iter().filter_map(Value::as_str).collect(),

@@ -11,7 +11,8 @@ use crate::http::Patience;
 use crate::key_set::KeySet;
 use crate::location::Location;
 
-/// Tokens with an unknown `kid` cause at most one read of the keys in this time, because any client can send them.
+/// A token with an unknown key id (`kid`) causes a reload of the provider's keys at most once in this interval.
+/// Otherwise any client could flood the provider.
 pub(crate) const UNKNOWN_KEY_INTERVAL_MS: u64 = 5000;
 /// The delay before a failed read of the provider's keys is retried, unless the refresh interval is shorter.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
@@ -26,7 +27,7 @@ struct Request {
     _done: oneshot::Sender<()>,
 }
 
-/// The current keys. Dropping this value ends the task that refreshes them.
+/// The identity provider's current public keys. Dropping this value ends the task that refreshes them.
 #[derive(Debug)]
 pub(crate) struct Keys {
     pub(crate) current: watch::Receiver<KeySet>,
@@ -91,7 +92,10 @@ async fn run(
                 interval
             }
             Err(error) => {
-                tracing::warn!(%error, effect = "its old keys stay in use", "can't refresh the JWKS");
+                tracing::warn!(
+                    %error, effect = "tokens are still verified with the old keys",
+                    "can't refresh the identity provider's keys (JWKS)"
+                );
                 // This read also answers all queued requests. Otherwise each waiting login would cause another read,
                 // which may take a whole timeout.
                 (0..requests.len()).for_each(|_| drop(requests.try_recv()));

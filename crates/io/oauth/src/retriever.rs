@@ -36,7 +36,7 @@ enum Source {
     Unsecured(unsecured::Options),
 }
 
-/// The client credentials grant (RFC 6749, section 4.4).
+/// Gets tokens from the identity provider with OAuth's client credentials grant (RFC 6749, section 4.4).
 #[derive(Debug)]
 struct Grant {
     endpoint: Endpoint,

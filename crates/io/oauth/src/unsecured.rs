@@ -11,7 +11,7 @@ use crate::{OAuthError, ValidToken};
 
 pub(crate) type Options = BTreeMap<String, String>;
 
-/// The `unsecuredValidator…` options.
+/// The rules for validating unsigned tokens, from the JAAS options `unsecuredValidator…`.
 #[derive(Debug)]
 pub(crate) struct UnsecuredRules {
     subject_claim: String,
@@ -49,7 +49,7 @@ impl UnsecuredRules {
     }
 }
 
-/// A token from the `unsecuredLogin…` options.
+/// Creates an unsigned token from the JAAS options `unsecuredLogin…`.
 pub(crate) fn create(options: &Options, now_ms: i64) -> Result<Secret, OAuthError> {
     let expires_at_ms = now_ms + 1000 * number(options, "unsecuredLoginLifetimeSeconds", "3600")?;
     // `iat` is set a second into the past, because validators allow no clock skew by default.

@@ -12,7 +12,8 @@ use prost::Message;
 use tokio::sync::Mutex;
 use types::MetadataOffset;
 
-/// The pause between two comparisons. An image that was found equal isn't compared again.
+/// The pause between two comparisons of this node's metadata image with the active controller's. After a match, the
+/// next comparison waits until the image changes.
 const INTERVAL: Duration = Duration::from_secs(10);
 /// Computing a digest yields to other tasks after this many records, so that a large image doesn't delay heartbeats.
 const RECORDS_A_TURN: usize = 256;
@@ -68,7 +69,10 @@ impl ImageCheck {
             if ours == theirs {
                 equal_at = offset;
             } else if !differed {
-                tracing::error!(%offset, ours, theirs, "this node's metadata image differs from the active controller's");
+                tracing::error!(
+                    metadata_offset = %offset, local_checksum = ours, controller_checksum = theirs,
+                    "this node's metadata image differs from the active controller's"
+                );
             }
         }
     }

@@ -6,8 +6,8 @@ use futures::stream::BoxStream;
 use futures::{FutureExt as _, Stream, StreamExt as _};
 use tokio::sync::mpsc;
 
-/// Outgoing and incoming messages, in order. The stream closes when either half is dropped. `rx` ends when the stream
-/// is closed.
+/// One end of an ordered two-way stream of messages between nodes. The stream closes when `tx` or `rx` is dropped. `rx`
+/// ends when the stream is closed.
 #[derive(Debug)]
 pub struct Link<Out, In> {
     /// Messages to the peer. The channel is bounded, so the sender waits for a slow peer.
@@ -20,7 +20,7 @@ impl<Out, In> Link<Out, In> {
     /// The number of messages that can wait in each direction. After that, the sender has to wait.
     pub const DEPTH: usize = 64;
 
-    /// Two connected ends, for the simulator and for tests.
+    /// Creates both ends of an in-memory stream, for the simulator and for tests.
     #[must_use]
     pub fn pair() -> (Self, Link<In, Out>) {
         let (out_tx, out_rx) = mpsc::channel(Self::DEPTH);

@@ -30,7 +30,7 @@ pub enum NetworkError {
     Timeout {
         /// The peer.
         to: PeerAddress,
-        /// The deadline.
+        /// The call's timeout, in milliseconds.
         after_ms: u64,
     },
     /// The peer refused the call, and did nothing.

@@ -33,18 +33,18 @@ pub enum PeerRefusal {
          misconfigured node, or start it with an empty data directory"
     )]
     OtherCluster {
-        /// The caller.
+        /// The node id of the calling peer.
         node: BrokerId,
-        /// The caller's cluster.
+        /// The cluster id that the calling peer has sent.
         theirs: String,
-        /// This node's cluster.
+        /// This node's cluster id.
         ours: String,
     },
     /// The peer's release shares no format level with this node's release, or doesn't support the cluster's level. A
     /// level is the set of formats that all nodes of a cluster write.
     #[error("node {0} can't join: {1}")]
     Level(BrokerId, LevelMismatch),
-    /// The call has no header.
+    /// The call lacks the header with the caller's node id, cluster id and release.
     #[error("the call has no header")]
     NoHeader,
 }
@@ -100,7 +100,7 @@ impl PeerIdentity {
         }
     }
 
-    /// The header of this node's calls.
+    /// The header that identifies this node in its calls to other nodes.
     #[must_use]
     pub fn header(&self, broker_epoch: BrokerEpoch) -> PeerHeader {
         PeerHeader {
@@ -135,7 +135,8 @@ impl PeerIdentity {
         self.check_cluster(Some(self.check_release(header)?))
     }
 
-    /// Checks the caller's cluster id, but not its release. This is for calls that ask whether a node may join.
+    /// Checks the caller's cluster id, but not its release. It is used for broker registration and quorum status, which
+    /// must also answer a node whose release is incompatible.
     ///
     /// # Errors
     /// `NoHeader` if the call has no header. `OtherCluster` if the caller has a different cluster id.

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use crate::file_system::{FileSystem, OpenMode};
 
-/// Size limit for a file that is read whole. Klamm's checkpoints and lists are never larger.
+/// Size limit for a file that is read whole. Klamm's checkpoints and other small files are never larger.
 const MAX_WHOLE_FILE_BYTES: u64 = 64 << 20;
 
 /// Durably replaces the content of `path`. It writes and syncs a temporary file, renames it, and syncs the directory.
@@ -24,7 +24,7 @@ pub fn write_file_atomically(file_system: &dyn FileSystem, path: &Path, content:
     }
 }
 
-/// The temporary file for `path`.
+/// The path of the temporary file that is written first, and then renamed to `path`.
 pub(crate) fn temporary(path: &Path) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(".tmp");

@@ -62,7 +62,8 @@ pub struct DirectoryHealth {
     slow: AtomicBool,
     reason: OnceLock<String>,
     file_system: Arc<dyn FileSystem>,
-    /// Whether writes are lost and the incarnation file is removed: one of the `MARK_` constants.
+    /// One of the `MARK_` constants. It says whether writes are lost, and if so, whether `klamm.incarnation` has been
+    /// removed to make the next startup assume an unclean shutdown.
     mark: AtomicU8,
     reserve: Reserve,
     listener: OnceLock<Box<dyn Fn() + Send + Sync>>,
@@ -80,7 +81,7 @@ impl fmt::Debug for DirectoryHealth {
     }
 }
 
-/// A running call that changes the disk. Drop it when the call returns.
+/// Marks a disk write as running, so that a hang can be detected. Drop it when the write returns.
 #[derive(Debug)]
 pub struct PendingCall<'a>(Option<&'a AtomicU64>);
 
@@ -175,12 +176,13 @@ impl DirectoryHealth {
     pub(crate) fn fail_change(&self, reason: &str) {
         let first = self.go_offline(reason);
         self.lose_writes();
-        // Remove the incarnation file before calling the listener, because the listener may end the process.
+        // Remove the incarnation file before calling the `on_change` callback, because the callback may end the
+        // process.
         let is_removed = self.is_wrongly_marked() && self.remove_mark();
         if first {
             self.changed();
         }
-        // Sync after calling the listener, because the sync may hang.
+        // Sync the directory only after calling the `on_change` callback, because the sync may hang.
         if is_removed && !self.sync_names() {
             self.changed();
         }
@@ -200,7 +202,7 @@ impl DirectoryHealth {
     }
 
     /// Removes the incarnation file after lost writes, durably. Blocks on the disk. A failure isn't reported to the
-    /// `on_change` listener, because the listener would retry for ever.
+    /// `on_change` callback, because the callback would retry for ever.
     pub fn unmark(&self) {
         if self.is_wrongly_marked() && self.remove_mark() {
             let _ = self.sync_names();

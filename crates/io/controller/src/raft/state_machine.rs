@@ -23,14 +23,14 @@ use super::type_config::{LogId, Outcome, Proposal, Snapshot, SnapshotMeta, Store
 /// Interval between two attempts to write a snapshot to a full disk.
 const ROOM_PAUSE: Duration = Duration::from_secs(5);
 
-/// The applied state, shared with the rest of the member.
+/// The results of applying the metadata log. The state machine shares them with this controller's other tasks.
 #[derive(Debug)]
 pub(super) struct Applied {
     pub(super) images: watch::Sender<Arc<AppliedImage>>,
     pub(super) recent: RecentBatches,
     /// Bytes of applied records since the last snapshot began.
     pub(super) bytes_since_snapshot: AtomicU64,
-    /// Log id and membership of the last applied entry, for the image cache.
+    /// Log id and quorum membership at the last applied entry. They are saved with the cached metadata image.
     pub(super) position: parking_lot::Mutex<SnapshotMeta>,
 }
 
@@ -68,7 +68,7 @@ pub(super) struct StateMachine {
 const LARGE_PROPOSAL: usize = 64 << 10;
 
 impl StateMachine {
-    /// Starts with an empty image or a cached one.
+    /// Creates the state machine. It starts from the `cached` metadata image if there is one, else from an empty image.
     pub(super) fn new(
         applied: Arc<Applied>,
         snapshots: Arc<Snapshots>,
@@ -175,7 +175,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                 }
             };
             self.last_applied = Some(entry.log_id);
-            // The image must be published before the response, so that the caller finds its records in it.
+            // Publish the metadata image before responding, so that the proposer can read its own records from the
+            // image.
             if let Some(responder) = responder {
                 self.publish();
                 responder.send(outcome);
@@ -226,8 +227,8 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
         loop {
             let (snapshots, image, meta) = (Arc::clone(&self.snapshots), Arc::clone(&self.image), self.meta.clone());
             match blocking(self.inline, move || snapshots.build(&meta, &image)?.to_raft()).await {
-                // Returning an error would stop this node. On a full disk it can wait instead, because the log still
-                // contains all entries.
+                // Returning an error would stop this node. On a full disk the snapshot is retried later instead,
+                // because the metadata log still contains all entries.
                 Err(error) if storage::is_full(&error) => {
                     if !std::mem::replace(&mut told, true) {
                         tracing::warn!(

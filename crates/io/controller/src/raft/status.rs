@@ -38,7 +38,7 @@ pub struct QuorumStatus {
 pub struct ReplicaStatus {
     /// The address at which this node reaches the member.
     pub address: VoterAddress,
-    /// The member's controller listeners. Empty if it has only one.
+    /// The member's controller listeners, if it has several. Empty if `address` is its only listener.
     pub listeners: Vec<MemberListener>,
     /// The member's `node.id`.
     pub node_id: BrokerId,
@@ -48,8 +48,8 @@ pub struct ReplicaStatus {
     pub matched_index: Option<u64>,
     /// Number of the leader's entries that the member lacks. `None` unless this node is the leader.
     pub lag: Option<u64>,
-    /// Time since the member was last caught up. Only the leader knows it. `None` if it never was under this leader.
-    /// Zero for the leader.
+    /// Time since the member was last caught up. `None` if this node isn't the leader, or if the member has never
+    /// caught up with this leader. Zero for the leader itself.
     pub last_caught_up: Option<Duration>,
     /// Time since the last contact over Raft. `None` if there was none since this process started. Zero for this node
     /// itself.

@@ -31,7 +31,7 @@ pub(super) type Raft = openraft::Raft<TypeConfig, super::state_machine::StateMac
 pub(super) type Metrics = openraft::RaftMetrics<TypeConfig>;
 pub(super) type MetricsReceiver = openraft::type_config::alias::WatchReceiverOf<TypeConfig, Metrics>;
 
-/// Creates a log id.
+/// Creates openraft's id of the log entry with this term and index.
 pub(super) fn log_id(term: u64, index: u64) -> LogId {
     LogId::new(term.into(), index)
 }
@@ -72,8 +72,8 @@ pub(super) struct Member {
 }
 
 impl Member {
-    /// The id for openraft, from the node id (high bits) and the directory id (low bits). So a wiped disk is another
-    /// member (RAFT-2), and the lowest id belongs to the lowest node.
+    /// The id for openraft, from the node id (high bits) and the directory id (low bits). So a node with a wiped disk
+    /// is a new member (RAFT-2), and these ids sort like the node ids.
     pub(super) fn raft_id(&self) -> u64 {
         let directory = self.directory_id.0.as_u128();
         let folded = (directory ^ (directory >> 32) ^ (directory >> 64) ^ (directory >> 96)) & u128::from(u32::MAX);

@@ -80,8 +80,8 @@ impl GrpcNetwork {
             Purpose::Tail | Purpose::CatchUp | Purpose::Transactions => self.to_brokers.clone(),
         };
         let channel = endpoint.connect_with_connector_lazy(Dialer { to: to.clone(), login });
-        // Peers can advertise any number of addresses, so the cache needs a limit. Clearing it leaves connections in
-        // use open.
+        // Peers can advertise any number of addresses, so the cache needs a limit. Clearing the cache doesn't close
+        // connections that are in use.
         if channels.len() >= MAX_CHANNELS {
             channels.clear();
         }
@@ -89,7 +89,7 @@ impl GrpcNetwork {
         Ok(channel)
     }
 
-    /// Drops a failed connection, so that the next call resolves the name again.
+    /// Drops a failed connection from the cache, so that the next call resolves the peer's host name again.
     fn forget(&self, to: &PeerAddress, purpose: Purpose) {
         self.channels.lock().remove(&(to.clone(), purpose));
     }

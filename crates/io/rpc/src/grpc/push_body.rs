@@ -130,13 +130,13 @@ fn pieces_of(batch: PushBatch) -> VecDeque<Bytes> {
     pieces
 }
 
-/// Writes the key and the length of a length-delimited field.
+/// Writes the tag and the length of a length-delimited protobuf field.
 fn begin(buffer: &mut BytesMut, field: u32, length: usize) {
     encode_key(field, WireType::LengthDelimited, buffer);
     encode_varint(length as u64, buffer);
 }
 
-/// The encoded size of a length-delimited protobuf field: key, length and content.
+/// The encoded size of a length-delimited protobuf field: tag, length and content.
 fn nested(field: u32, length: usize) -> usize {
     key_len(field) + encoded_len_varint(length as u64) + length
 }

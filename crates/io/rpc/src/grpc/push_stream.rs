@@ -44,7 +44,8 @@ impl Stream for PushStream {
             }
             match ready!(Pin::new(&mut this.body).poll_frame(context)) {
                 Some(Ok(frame)) => {
-                    // The trailers only have the final status, and the stream ends after them.
+                    // HTTP/2 trailers are ignored. They hold only the final gRPC status, and the stream ends after
+                    // them.
                     if let Ok(data) = frame.into_data() {
                         this.received.push(data);
                     }

@@ -107,7 +107,7 @@ impl GrpcServer {
         }
         let Ok(permit) = Arc::clone(&self.node_permits).try_acquire_owned() else {
             tracing::warn!(
-                address = ?stream.tcp().peer_addr().ok(), limit = NODE_CONNECTIONS,
+                peer_address = ?stream.tcp().peer_addr().ok(), max_node_connections = NODE_CONNECTIONS,
                 "refused a connection from another node, because too many are open"
             );
             return;

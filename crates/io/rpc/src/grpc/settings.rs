@@ -1,6 +1,6 @@
 //! The limits and timeouts of gRPC connections.
 //!
-//! These settings matter. Each one follows from a measurement or a failure:
+//! Each setting follows from a measurement or a failure:
 //! - HTTP/2 windows of 8 and 16 MiB. Bulk transfers are ten times slower with the default of 64 KiB.
 //! - Frames of 1 MiB, and TCP_NODELAY.
 //! - Keep-alive on idle connections. Otherwise a call to a half-open peer would never end.
@@ -33,7 +33,7 @@ pub(super) const NODE_CONNECTIONS: usize = 4_096;
 /// The size limit for a request. Only the entries of the metadata quorum travel in large requests. Partition records
 /// travel in responses.
 pub(super) const REQUEST_BYTES: usize = 16 << 20;
-/// The largest message, except for those with the records of partitions.
+/// The size limit for a gRPC message. Replication messages with partition records have a higher limit, `PUSHES_BYTES`.
 pub(super) const MESSAGE_BYTES: usize = 64 << 20;
 /// The largest message in which a leader pushes records to a follower. A Produce request is at most 2 GiB, because its
 /// size is an `i32`. So every accepted batch fits, together with the records of other partitions.
@@ -41,10 +41,10 @@ pub const PUSHES_BYTES: usize = (2 << 30) + (16 << 20);
 /// How often a gRPC client pings its server. It is short, so that a node quickly detects a dead peer and tries another
 /// one.
 pub(super) const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
-/// How often a server probes a connection. This only frees the resources of dead clients. Heartbeats and
-/// acknowledgements show whether a node is alive.
+/// How often a gRPC server pings its clients, to free the resources of dead ones. These pings don't decide whether a
+/// node is alive: heartbeats and acknowledgements do.
 pub(super) const SERVER_KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
-/// A connection is closed if a probe isn't answered within this time.
+/// A connection is closed if a keep-alive ping isn't answered within this time.
 pub(super) const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(4);
 /// The timeout for opening a connection.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);

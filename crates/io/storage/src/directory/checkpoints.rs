@@ -25,7 +25,7 @@ pub enum Checkpoint {
 }
 
 impl Checkpoint {
-    /// Every kind.
+    /// All kinds of checkpoint file.
     pub const ALL: [Self; 4] = [
         Self::RecoveryPoint,
         Self::HighWatermark,
@@ -50,7 +50,7 @@ impl Checkpoint {
 pub struct CheckpointEntry {
     /// The partition.
     pub partition: TopicPartition,
-    /// The offset.
+    /// The partition's checkpointed offset, such as its recovery point or high watermark.
     pub offset: Offset,
 }
 

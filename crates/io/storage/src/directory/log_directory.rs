@@ -82,13 +82,13 @@ impl LogDirectory {
         Arc::clone(&self.health)
     }
 
-    /// The path.
+    /// The log directory's path, from `log.dirs`.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// The directory's file system, which updates [`LogDirectory::health`].
+    /// The directory's file system. Its calls report disk faults and a full disk to [`LogDirectory::health`].
     #[must_use]
     pub fn shared_file_system(&self) -> Arc<dyn FileSystem> {
         Arc::clone(&self.file_system)

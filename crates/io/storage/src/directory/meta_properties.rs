@@ -87,8 +87,8 @@ impl MetaProperties {
         text.is_some_and(|text| Self::decode(&text).is_ok_and(|found| found.encode() != text))
     }
 
-    /// Replaces the identity of a directory, durably. Only the directory's owner may call it, because no lock protects
-    /// the file.
+    /// Replaces the identity of a directory, durably. This function takes no lock, so only the process that uses the
+    /// directory may call it.
     ///
     /// # Errors
     /// `Storage` if the file can't be written or synced.

@@ -43,7 +43,7 @@ pub struct AppendOutcome {
 }
 
 impl AppendOutcome {
-    /// The parts of the outcome that follow from the batch headers alone.
+    /// Computes the offsets and the size of an append from its batch headers.
     fn expected(headers: &[BatchHeader], log_end_offset: Offset) -> Self {
         Self {
             first_offset: headers.first().map_or(log_end_offset, |first| first.base_offset),
@@ -312,8 +312,8 @@ impl Log {
         let completed = self.producers.on_append(header, bytes, now);
         if let Some(aborted) = completed.and_then(|ended| self.producers.index_entry(&ended)) {
             if active.aborted.is_empty() {
-                // The next flush creates `.txnindex`. It must sync the directory before the recovery point passes the
-                // marker.
+                // The next flush creates `.txnindex`. That flush must also sync the directory, before the recovery
+                // point passes this abort marker.
                 self.durability.on_names_changed();
             }
             self.aborted.push(aborted);

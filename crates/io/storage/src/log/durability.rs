@@ -15,7 +15,8 @@ use types::Offset;
 #[derive(Debug, Default)]
 pub(crate) struct FlushState {
     poisoned: AtomicBool,
-    /// The log no longer owns its directory, so flushes and reads must not touch it (FLUSH-4).
+    /// Set when the log no longer owns its directory, for example after a topic deletion. Flushes and reads must then
+    /// not use the directory (FLUSH-4).
     given_up: AtomicBool,
     /// Held by a flush while it runs, and by a truncation (FLUSH-3).
     exclusive: Mutex<FlushProgress>,
@@ -26,7 +27,7 @@ pub(crate) struct FlushProgress {
     truncations: u64,
     /// The newest version of the leader epoch cache that a flush has written to `leader-epoch-checkpoint`.
     pub(crate) epochs_written: u64,
-    /// Flushes have written the aborted transactions below this offset.
+    /// The aborted transactions below this offset are already written to `.txnindex`.
     pub(crate) aborted_written: Offset,
 }
 
@@ -91,10 +92,11 @@ impl PartialEq for LogVersion {
 #[derive(Debug)]
 pub(crate) struct Durability {
     recovery_point: Offset,
-    /// Counts changes of file names in the log's directory. `names_synced` is the count at the last directory sync.
+    /// Counts how often files were created, renamed or removed in the log's directory. `names_synced` is the count at
+    /// the last directory sync.
     names_version: u64,
     names_synced: u64,
-    /// Whether the name of the partition's directory is durable in its log directory.
+    /// Whether the parent log directory has been synced, so that the partition's directory survives a power cut.
     directory_synced: bool,
     version: LogVersion,
 }

@@ -215,7 +215,7 @@ impl Log {
         self.producers.on_flushed();
     }
 
-    /// Flushes in one call, for callers without concurrency.
+    /// Plans and runs a flush, and raises the recovery point. It is for callers that can block the log during the sync.
     ///
     /// # Errors
     /// As [`FlushTask::run`].

@@ -52,7 +52,8 @@ impl LazyFile {
             Err(error) => return Err(error),
         };
         if self.flushes.is_given_up() {
-            // FLUSH-4: the opened file may belong to a new topic of the same name.
+            // The log no longer owns its directory, so the opened file may belong to a new topic of the same name
+            // (FLUSH-4).
             return Err(io::ErrorKind::NotFound.into());
         }
         if is_kept {

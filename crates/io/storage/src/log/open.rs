@@ -124,8 +124,8 @@ impl Log {
         } else {
             input.recovery_point
         };
-        // The recovery point isn't raised to the first segment's base offset. Until the directory is synced, a power
-        // cut may bring deleted segments back.
+        // The recovery point isn't raised to the first segment's base offset. The segments deleted before that offset
+        // may be unsynced, and a power cut can restore them until the directory is synced.
         let recovery_point = trusted.min(self.log_end_offset);
         self.durability.set_recovery_point(recovery_point);
         self.log_start_offset = self.segments.first_base_offset().max(input.log_start_offset);

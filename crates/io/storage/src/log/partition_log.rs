@@ -207,7 +207,7 @@ impl Log {
     }
 
     /// Makes the next append keep the batches from `offset` on in memory, if they fit, because a follower still needs
-    /// them. That append must have a single batch, as every append of a leader has.
+    /// them. That append must contain exactly one batch, which is always true on a leader.
     pub fn unsent_from(&mut self, offset: Option<Offset>) {
         self.tail.unsent_from(offset);
     }

@@ -70,8 +70,8 @@ pub struct FileRead {
     file: Arc<dyn File>,
     segment: Offset,
     size_bytes: u64,
-    /// The offset index entry to start from, if it is only in memory. The active segment writes its newest entries
-    /// later.
+    /// The offset index entry to start from, if it is only in memory. The active segment's newest index entries aren't
+    /// in the index file yet.
     known: Option<OffsetEntry>,
     /// Number of valid entries in the index file. `None` means all, as in a closed segment.
     index_entries: Option<u64>,
@@ -107,7 +107,8 @@ impl FileRead {
     pub fn run(self) -> Result<ReadOutcome, LogError> {
         let mut read = self;
         if !read.cached_only && read.next_segment.is_some() {
-            // The file may be opened only now, after compaction has replaced it by a shorter one.
+            // Read the size again. The file is opened lazily, and compaction may have replaced it with a shorter one
+            // since the read was prepared.
             read.size_bytes = read.file.len().unwrap_or(read.size_bytes);
         }
         match read.read() {
@@ -208,8 +209,8 @@ impl FileRead {
                 Ok(_) | Err(LogError::Corrupt { .. }) => {
                     tracing::warn!(
                         segment = %self.path().display(),
-                        position = entry.position,
-                        effect = "the segment is scanned",
+                        byte_position = entry.position,
+                        effect = "the segment is scanned from its start",
                         "offset index entry doesn't match the log"
                     );
                 }

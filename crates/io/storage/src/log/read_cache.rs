@@ -24,7 +24,7 @@ struct BatchPosition {
 #[derive(Debug, Default)]
 struct Content {
     positions: Vec<BatchPosition>,
-    /// The closed segment that was read last.
+    /// The base offset and the open file of the most recently read closed segment.
     file: Option<(Offset, Arc<dyn File>)>,
     is_outdated: bool,
 }

@@ -44,7 +44,7 @@ impl ReadOutcome {
         }
     }
 
-    /// Whether it holds no batch.
+    /// Whether the read returned no batch.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.slices.is_empty()

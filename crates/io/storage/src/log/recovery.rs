@@ -49,7 +49,7 @@ impl Log {
             }
             tracing::warn!(
                 directory = %self.directory().display(),
-                effect = "the last segment is checked",
+                effect = "every batch of the last segment is verified",
                 "log end is damaged after a clean shutdown"
             );
         }
@@ -174,7 +174,10 @@ impl Log {
                 }
                 Ok(Some(_)) => {}
                 Err(LogError::Corrupt { position, reason, .. }) => {
-                    tracing::warn!(path = %path.display(), position, length, reason, "log ends in a damaged batch");
+                    tracing::warn!(
+                        path = %path.display(), byte_position = position, file_size_bytes = length, reason,
+                        "log ends in a damaged batch"
+                    );
                 }
                 Err(error) => return Err(error),
             }
@@ -209,7 +212,8 @@ impl Log {
         // Remove the newest segment first, so that a crash in between leaves no gap in the offsets.
         for base_offset in bases.iter().rev() {
             tracing::warn!(
-                directory = %self.directory().display(), segment = %base_offset, log_end_offset = %self.log_end_offset,
+                directory = %self.directory().display(), segment_base_offset = %base_offset,
+                log_end_offset = %self.log_end_offset,
                 "removing a segment after the damaged end of the log"
             );
             self.files.remove_segment(*base_offset)?;
@@ -260,7 +264,10 @@ fn for_each_epoch(
 pub(super) fn skip_corrupt<T>(result: Result<Option<T>, LogError>) -> Result<Option<T>, LogError> {
     match result {
         Err(LogError::Corrupt { path, position, reason }) => {
-            tracing::warn!(path = %path.display(), position, reason, "stopped scanning a segment at a damaged batch below the recovery point");
+            tracing::warn!(
+                path = %path.display(), byte_position = position, reason,
+                "stopped scanning a segment at a damaged batch below the recovery point"
+            );
             Ok(None)
         }
         other => other,

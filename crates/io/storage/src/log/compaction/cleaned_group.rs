@@ -104,7 +104,8 @@ impl Log {
         let base_offset = group.closed.base_offset;
         let end = self.segments.end_of_closed(first + group.replaced.len() - 1);
         if group.removes_markers {
-            // A replay from an older producer snapshot would miss the removed markers, and leave transactions open.
+            // Remove the older producer snapshots. A replay from one of them would miss the transaction markers that
+            // compaction has removed, and so leave those transactions open.
             remove_snapshots_below(&self.files, end)?;
         }
         let cleaned = self.files.cleaned_path(base_offset, LOG);
@@ -130,8 +131,8 @@ impl Log {
     }
 
     fn swap(&mut self, group: &CleanedGroup, first: usize, end: Offset) -> Result<Option<DeletionTask>, LogError> {
-        // Drops the cached read positions, which are invalid in the compacted file. Reads that are already running may
-        // open that file (READ-3).
+        // Drops the cached read positions, which are invalid in the compacted file. The whole cache is replaced,
+        // because a read that is already running may open the compacted file too (READ-3).
         self.reads.replace();
         let (files, base_offset) = (self.files.clone(), group.closed.base_offset);
         let rename = |from: PathBuf, to: PathBuf| files.fs().rename(&from, &to).during("rename", &from);
@@ -153,7 +154,8 @@ impl Log {
         };
         self.segments.replace_closed(first, group.replaced.len(), installed);
         self.durability.on_names_changed();
-        // The batches cached in memory may still have aborted records, which the new `.txnindex` no longer lists.
+        // Drop the compacted range's batches from memory. They may hold records of aborted transactions that the new
+        // `.txnindex` no longer lists.
         self.tail.release_below(end);
         self.aborted.replace(base_offset..end, &group.aborted);
         self.cleaner.on_installed();
@@ -213,7 +215,7 @@ fn rebuild_indexes(files: &LogFiles, base_offset: Offset) -> Result<Offset, LogE
             }
             Ok(None) => break,
             Err(LogError::Corrupt { position, reason, .. }) => {
-                tracing::warn!(path = %path.display(), position, reason, "compacted segment is damaged");
+                tracing::warn!(path = %path.display(), byte_position = position, reason, "compacted segment is damaged");
                 break;
             }
             Err(error) => return Err(error),

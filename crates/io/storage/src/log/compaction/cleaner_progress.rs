@@ -11,8 +11,8 @@ use types::Offset;
 #[derive(Debug)]
 pub(crate) struct CleanerProgress {
     first_dirty: Offset,
-    /// The log's count of file name changes when the last pass ended. `first_dirty` may be checkpointed only after a
-    /// directory sync has covered these changes (CLEAN-6).
+    /// How many times files in the log's directory had been created, renamed or removed when the last compaction pass
+    /// ended. `first_dirty` may be checkpointed only after a directory sync has covered these changes (CLEAN-6).
     names_version: u64,
     /// Counts installed compacted segments. Log copies and timestamp look-ups run outside the log's lock, and use this
     /// count to detect a compaction.

@@ -49,14 +49,14 @@ pub struct Cleaning {
     pub(crate) first_dirty: Offset,
     pub(crate) pass: CompactionPass<RandomState>,
     pub(crate) transactions: TransactionCompaction,
-    /// The aborted transactions that begin below the pass's end, in the order of their markers.
+    /// The aborted transactions that begin below this compaction pass's end offset, in the order of their markers.
     pub(crate) aborted: Vec<AbortedTransaction>,
     /// The last offset of each producer's newest batch. Compaction keeps the headers of these batches, because they
     /// hold the producers' last sequence numbers.
     pub(crate) last_of_producers: HashMap<ProducerId, Offset>,
-    /// All segments below the pass's end, oldest first.
+    /// All segments below this compaction pass's end offset, oldest first.
     pub(crate) segments: Vec<Source>,
-    /// How many of `segments` the current stage has finished.
+    /// How many of `segments` the current stage (collecting keys, or rewriting) has finished.
     pub(crate) done: usize,
     pub(crate) stage: Stage,
 }
@@ -102,7 +102,7 @@ pub(crate) struct Writing {
 pub enum CleaningStep {
     /// The step has read and written this many bytes, and the pass needs more steps.
     More(u64),
-    /// A group is rewritten: install it before the next step.
+    /// A group of segments has been compacted into one. Install that segment in the log before the next step.
     Group(Box<CleanedGroup>),
     /// The pass has ended early, because retention or a truncation removed some of its segments.
     Overtaken,
