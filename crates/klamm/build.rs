@@ -13,16 +13,18 @@ use std::process::Command;
 
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed=code_order.ld");
-    // A program for another machine can't be tried here.
+    // Add options only for a native Linux build, because each option is tested by linking and running a program.
     if var("CARGO_CFG_TARGET_OS")? != "linux" || var("HOST")? != var("TARGET")? {
         return Ok(());
     }
-    // The linker gets a copy, because cargo reuses this script's output after the sources have moved.
+    // Copy the linker script to `OUT_DIR`. Cargo reuses this build script's output even after the source directory has
+    // moved, so a path into the sources could become invalid.
     let folder = PathBuf::from(var("OUT_DIR")?);
     let script = folder.join("code_order.ld");
     fs::write(&script, include_str!("code_order.ld"))?;
     let options = [
-        // Each start reads all relocations. Packing shrinks them by 1.7 MB, and needs glibc 2.36.
+        // Pack the binary's ELF relocations, which the loader reads at each start. This saves 1.7 MB, and needs glibc
+        // 2.36.
         "-Wl,-z,pack-relative-relocs".to_owned(),
         format!("-T{}", script.display()),
     ];

@@ -26,13 +26,18 @@ impl ControllerListener {
                 Ok((tcp, address)) => {
                     let address = SocketAddr::new(address.ip().to_canonical(), address.port());
                     match connections.open(&self.name, address.ip()) {
-                        // Each connection has a task, because a silent client must not delay the others.
+                        // Serve each connection in its own task, so that a peer that sends nothing can't delay the
+                        // others.
                         Ok(slot) => drop(tokio::spawn(Arc::clone(&self).serve(tcp, address, slot))),
-                        Err(limit) => tracing::warn!(%address, limit, "refused a connection to the controller"),
+                        Err(limit) => tracing::warn!(
+                            peer_address = %address,
+                            limit_config_key = limit,
+                            "refused a connection to the controller: a connection limit is reached"
+                        ),
                     }
                 }
                 Err(error) => {
-                    tracing::warn!(%error, "could not accept a connection");
+                    tracing::warn!(%error, "could not accept a connection on the controller listener; retrying");
                     sleep(ACCEPT_PAUSE).await;
                 }
             }

@@ -53,7 +53,7 @@ struct Sample {
     occupied: usize,
 }
 
-/// A decision after a measurement.
+/// How to change the number of active worker threads after a load measurement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Change {
     None,
@@ -75,7 +75,8 @@ struct Policy {
 impl Policy {
     fn decide(&mut self, sample: Sample) -> Change {
         let cores = sample.cores();
-        // An occupied worker may stay blocked for a long time, so the other workers must be able to do all the work.
+        // Don't count occupied workers (blocked, or busy throughout) as available, because they may stay blocked for
+        // long.
         let available = sample.active.saturating_sub(sample.occupied);
         let is_overloaded = available == 0 || cores > HIGH_LOAD * available as f64;
         self.overloaded = if is_overloaded { self.overloaded + 1 } else { 0 };
@@ -112,7 +113,7 @@ impl Sample {
 struct Workers {
     count: usize,
     metrics: RuntimeMetrics,
-    /// Asks the worker that runs the notified task to suspend itself.
+    /// Wakes one `suspend_on_request` task, which then suspends the worker thread that runs it.
     suspend: Notify,
     suspended: Mutex<Suspended>,
     resume: Condvar,
@@ -124,7 +125,7 @@ struct Suspended {
     count: usize,
     /// The number of suspended workers that are about to resume.
     resuming: usize,
-    /// Whether another worker may suspend itself.
+    /// Whether a request to suspend one more worker is pending.
     is_requested: bool,
     /// Whether a worker was suspended since the last measurement.
     is_new: bool,
@@ -232,7 +233,7 @@ fn start(runtime: &Handle) -> io::Result<Arc<Workers>> {
     let thread = thread::Builder::new()
         .name("data-threads".to_owned())
         .spawn(move || observe(&runtime, &observed))?;
-    // The observer is set only here, so `set` can't fail.
+    // The handle of the measuring thread is set only here, so `set` can't fail.
     let _ = workers.observer.set(thread.thread().clone());
     Ok(workers)
 }

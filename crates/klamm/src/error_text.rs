@@ -11,9 +11,9 @@ const DENIED: &str = "Permission denied (os error 13)";
 /// An error that the operator can fix by changing one configuration key.
 #[derive(Debug, Clone)]
 pub(crate) struct SettingError {
-    /// The key.
+    /// The name of the configuration key to change.
     pub(crate) key: &'static str,
-    /// The problem with its value.
+    /// What is wrong with the key's value.
     pub(crate) what: String,
 }
 
@@ -43,8 +43,8 @@ pub(crate) fn port_error(key: &'static str, error: &anyhow::Error) -> anyhow::Er
 /// The error for an unusable directory. `key` is the configuration key of the directory.
 pub(crate) fn directory_error(key: &'static str, error: &anyhow::Error) -> anyhow::Error {
     let mut what = explain(error);
-    // The error of an offline directory keeps only the text of its `io::Error`, not the kind. So `explain` didn't
-    // recognise the missing permission. Add the user of this process to the message here instead.
+    // Add this process's user to a "Permission denied" message that `explain` has missed. `explain` checks the kind of
+    // the `io::Error`, but the error of an offline directory keeps only the text.
     if io_kind(error) != Some(io::ErrorKind::PermissionDenied) && what.contains(DENIED) {
         add_user(&mut what);
     }

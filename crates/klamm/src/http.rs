@@ -169,8 +169,8 @@ impl NodeHealth {
     }
 }
 
-/// Names the broker's replicas that aren't in their ISR. A replica that a reassignment is still adding doesn't count:
-/// otherwise one reassignment could make all brokers unready.
+/// Lists the partitions for which this broker has a replica that isn't in the ISR. A replica that a reassignment is
+/// still adding doesn't count: otherwise one reassignment could make all brokers unready.
 fn out_of_sync(image: &MetadataImage, local: BrokerId) -> Option<String> {
     let mut lagging = image.partitions_of(local).filter_map(|id| {
         let topic = image.topic_by_id(id.topic_id)?;
@@ -257,7 +257,7 @@ async fn metrics(State(health): State<Arc<NodeHealth>>, uri: Uri, headers: Heade
 async fn ready(State(health): State<Arc<NodeHealth>>, uri: Uri) -> impl IntoResponse {
     let mut reasons = health.not_ready().await;
     let mut parameters = uri.query().unwrap_or_default().split('&');
-    // Some clients rewrite a parameter without a value as `in-sync=`.
+    // Accept both `in-sync` and `in-sync=`, because some HTTP clients add `=` to a parameter without a value.
     let in_sync = parameters.any(|parameter| parameter.split('=').next() == Some("in-sync"));
     if in_sync && let Some(broker) = health.broker.get() {
         reasons.extend(out_of_sync(&broker.shared.image.load(), broker.shared.local));

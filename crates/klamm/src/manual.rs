@@ -159,7 +159,8 @@ fn accepted(page: &mut String) {
     let keys = BROKER_TABLES.iter().copied().chain([TOPIC_KEYS]).flatten();
     let mut gathered: Vec<(&str, Vec<&str>)> = Vec::new();
     for key in keys.filter(|key| key.support == Support::Accepts) {
-        // Advice is given only for a value that differs from the default, so this passes a made-up value.
+        // Pass a made-up value, because `without_effect` returns its advice about an ignored key only for a value that
+        // differs from the default.
         let Some(advice) = without_effect(key.name, "another value") else {
             continue;
         };

@@ -5,7 +5,7 @@ use std::time::Duration;
 /// How a log with `cleanup.policy=compact` is compacted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CompactionConfig {
-    /// `min.cleanable.dirty.ratio` in millionths: a pass begins when a larger share of the log is dirty.
+    /// `min.cleanable.dirty.ratio` in millionths: compaction begins when a larger share of the log is uncompacted.
     pub min_dirty_millionths: u32,
     /// `min.compaction.lag.ms`: younger records aren't compacted.
     pub min_lag_ms: i64,
@@ -17,7 +17,7 @@ pub struct CompactionConfig {
     pub roll_bytes: Option<u64>,
 }
 
-/// Limits of one log. The defaults are Kafka's.
+/// The settings of one log: segment rolling, retention, compaction and syncing. The defaults are Kafka's.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogConfig {
     /// `segment.bytes`: the active segment is rolled before an append that would take it above this size.
@@ -77,8 +77,8 @@ impl LogConfig {
         self.flush_messages == Some(1)
     }
 
-    /// The time until a log with this many unsynced records has to be synced. `None` means no deadline, so the periodic
-    /// sync of all logs covers it.
+    /// The time until a log with this many unsynced records has to be synced. `None` means no deadline: the log waits
+    /// for the periodic sync of all logs.
     #[must_use]
     pub fn sync_within(&self, unsynced: i64) -> Option<Duration> {
         if unsynced <= 0 {

@@ -12,7 +12,7 @@ use crate::room;
 
 /// Why an operation on a log failed: an offset out of range, invalid input, or a fault of the disk.
 ///
-/// After a change has failed with `Storage`, the log takes no more changes (`Poisoned`), and the owner takes the log
+/// After a change has failed with `Storage`, the log takes no more changes (`Poisoned`), and the broker takes the log
 /// directory offline (promise DISK). Reads below the log end still work. A full disk is the exception: it doesn't
 /// poison the log, and the append or flush may be retried ([`LogError::is_passing`]).
 #[derive(Debug, Error)]
@@ -22,7 +22,7 @@ pub enum LogError {
     Storage {
         /// The operation that failed.
         operation: &'static str,
-        /// The file or directory.
+        /// The file or directory on which the operation failed.
         path: PathBuf,
         /// The disk's error.
         #[source]
@@ -41,7 +41,7 @@ pub enum LogError {
         requested: Offset,
         /// The first offset of the log.
         log_start_offset: Offset,
-        /// The offset after the last one.
+        /// The offset after the log's last record.
         log_end_offset: Offset,
     },
     /// An appended batch starts below the log end.
@@ -58,7 +58,7 @@ pub enum LogError {
     /// The appended bytes are more, or fewer, than one batch.
     #[error("batch has {actual} bytes, its header says {expected}")]
     BatchSize {
-        /// The size in its header.
+        /// The size that the batch's header declares.
         expected: usize,
         /// The size of the appended bytes.
         actual: usize,
@@ -66,11 +66,11 @@ pub enum LogError {
     /// There is no valid batch at this position.
     #[error("{path} is corrupt at byte {position}: {reason}")]
     Corrupt {
-        /// The segment.
+        /// The path of the corrupt segment file.
         path: PathBuf,
-        /// The position in the segment.
+        /// The byte position of the corruption in the segment file.
         position: u64,
-        /// The first error that was found.
+        /// Why the bytes at this position aren't a valid batch.
         reason: String,
     },
     /// The log can't be compacted.
@@ -78,7 +78,7 @@ pub enum LogError {
     Uncleanable {
         /// The partition's directory.
         path: PathBuf,
-        /// The reason.
+        /// Why the log can't be compacted.
         reason: String,
     },
     /// The directory belongs to another topic of the same name.
@@ -134,7 +134,7 @@ impl LogError {
     }
 }
 
-/// Adds the operation and the file to an error of the disk.
+/// Adds the name of the failed operation and the file's path to an I/O error.
 pub(crate) trait StorageContext<T> {
     fn during(self, operation: &'static str, path: &Path) -> Result<T, LogError>;
 }

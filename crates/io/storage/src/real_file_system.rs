@@ -21,7 +21,7 @@ use crate::room::lost_by_sync;
 /// `IOV_MAX` of Linux and macOS: the most slices in one call.
 const MAX_SLICES: usize = 1024;
 
-/// The real disk.
+/// The operating system's file system, as opposed to a simulated one.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct RealFileSystem;
 
@@ -142,7 +142,7 @@ fn make_noise(bytes: &mut [u8], seed: u64) {
     }
 }
 
-/// Writes the group with one `pwritev`. The rest of a short write is written slice by slice.
+/// Writes a group of slices with one `pwritev`. The rest of a short write is written slice by slice.
 fn write_group(file: &fs::File, group: &[IoSlice<'_>], position: u64) -> io::Result<u64> {
     let total: u64 = group.iter().map(|slice| slice.len() as u64).sum();
     if total == 0 {
@@ -187,7 +187,8 @@ impl FileSystem for RealFileSystem {
     }
 
     fn make_private(&self, path: &Path) -> io::Result<()> {
-        // Only other users lose access. The group keeps it, because backups and Kubernetes' fsGroup rely on that.
+        // Remove only the permission bits of "others". The group's bits stay, because backups and Kubernetes' fsGroup
+        // rely on them.
         const OTHERS: u32 = 0o007;
         let mode = fs::metadata(path)?.permissions().mode();
         if mode & OTHERS == 0 {

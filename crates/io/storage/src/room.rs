@@ -84,8 +84,8 @@ impl Reserve {
         released
     }
 
-    /// Checks that the disk has room for the reserve and `more` bytes, and keeps the reserve. It really allocates the
-    /// bytes, because the free space that the file system reports ignores quotas.
+    /// Checks that the disk has room for the reserve file plus `more` bytes. Afterwards only the reserve stays
+    /// allocated. It really allocates the bytes, because the free space that the file system reports ignores quotas.
     ///
     /// # Errors
     /// The disk's error. The reserve may then be unallocated.

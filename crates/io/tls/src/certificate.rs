@@ -28,7 +28,7 @@ impl<'a> Certificate<'a> {
         distinguished_name::text(self.x509.subject())
     }
 
-    /// The most specific CN of the subject.
+    /// The subject's common name (CN). If there are several, it is the last and most specific one.
     pub(crate) fn common_name(&self) -> Option<String> {
         distinguished_name::string(self.x509.subject().iter_common_name().last()?.attr_value())
     }
@@ -46,7 +46,7 @@ impl<'a> Certificate<'a> {
             .any(|name| matches!(name, GeneralName::DNSName(_) | GeneralName::Invalid(..)))
     }
 
-    /// The alternative names as openssl writes them.
+    /// The subject alternative names, formatted as openssl prints them.
     pub(crate) fn alternative_name_texts(&self) -> Vec<String> {
         let text = |name: &GeneralName<'_>| match name {
             GeneralName::DNSName(host) => format!("DNS:{host}"),

@@ -1,4 +1,4 @@
-//! Writes DER.
+//! Encodes ASN.1 values in DER, the binary format of certificates and keys.
 
 pub(crate) const BIT_STRING: u8 = 0x03;
 pub(crate) const OCTET_STRING: u8 = 0x04;

@@ -5,7 +5,7 @@ use std::io;
 
 use rustls::AlertDescription;
 
-/// A setting or a store can't be used. The message names the configuration key and the file.
+/// A TLS setting, a keystore or a truststore can't be used. The message names the configuration key and the file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct TlsError(String);
@@ -58,8 +58,8 @@ impl HandshakeError {
         }
     }
 
-    /// Creates a refusal. The text may quote the peer's certificate, so control characters are replaced before they can
-    /// reach a log.
+    /// Creates the error for a refused handshake. The text may quote the peer's certificate, so control characters are
+    /// replaced before they can reach a log.
     pub(crate) fn refusal(text: impl Display) -> Self {
         const MAX_CHARS: usize = 2000;
         let printable = |c: char| if c.is_control() { char::REPLACEMENT_CHARACTER } else { c };

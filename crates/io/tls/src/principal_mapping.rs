@@ -45,7 +45,7 @@ impl PrincipalMapping {
         Ok(Self(rules))
     }
 
-    /// The result of the first rule that matches the whole subject.
+    /// Maps a certificate's subject to a user name, by the first rule that matches the whole subject.
     pub(crate) fn apply(&self, subject: &str) -> Option<String> {
         self.0.iter().find_map(|rule| match rule {
             Rule::Default => Some(subject.to_owned()),

@@ -31,8 +31,8 @@ impl Reloadable {
         })
     }
 
-    /// Marks the stores as used between nodes. A reload then refuses a keystore that the truststore doesn't trust,
-    /// because other nodes with the same truststore would refuse it.
+    /// Marks the keystore and truststore as used for connections between nodes. A reload then refuses a keystore that
+    /// the truststore doesn't trust, because other nodes with the same truststore would refuse it.
     pub(crate) fn between_nodes(self) -> Self {
         Self {
             is_between_nodes: true,

@@ -21,12 +21,12 @@ pub struct Server(Reloadable);
 /// A connection after its handshake.
 #[derive(Debug)]
 pub struct Accepted {
-    /// The connection.
+    /// The encrypted connection to the peer.
     pub stream: Stream,
     /// The certificate's subject after `ssl.principal.mapping.rules`. `None` stands for ANONYMOUS.
     pub principal: Option<String>,
-    /// The peer announced itself as a node and has a trusted certificate. This certificate may be for servers only,
-    /// so the peer must not be served as a client.
+    /// Whether the peer announced itself as a Klamm node and has a trusted certificate. Such a peer must not be served
+    /// as a Kafka client, because its certificate may allow only server authentication.
     pub is_node: bool,
     /// Why the certificate of a peer that announced itself as a node isn't trusted. With `ssl.client.auth=none` this
     /// doesn't fail the handshake, because the node may still log in with SASL.

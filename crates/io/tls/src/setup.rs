@@ -48,7 +48,8 @@ impl Setup {
         self.truststore.as_ref().unwrap_or_else(|| Truststore::system())
     }
 
-    /// See [`check_trusts_itself`].
+    /// Checks that the truststore trusts the keystore's certificate, so that nodes with these settings accept each
+    /// other.
     pub(crate) fn check_trusts_itself(&self) -> Result<(), TlsError> {
         let verdicts = self
             .keystore

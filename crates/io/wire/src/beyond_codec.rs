@@ -34,13 +34,13 @@ const TRANSACTION_VERSION_TAG: u16 = 10_000;
 /// A topic, by name or by id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TopicReference<'a> {
-    /// By its name.
+    /// The request identifies the topic by its name.
     Name(&'a str),
-    /// By its id.
+    /// The request identifies the topic by its topic id.
     Id(TopicId),
 }
 
-/// Decodes a topic name of a request. The name may stand for a topic id, in versions that the codec lacks.
+/// Decodes a request's topic name. In API versions that `kafka-protocol` lacks, the name may encode a topic id.
 #[must_use]
 pub fn topic_reference(name: &TopicName) -> TopicReference<'_> {
     let text = name.0.as_str();

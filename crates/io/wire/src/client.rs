@@ -33,9 +33,9 @@ const SOFTWARE_NAME: &str = "klamm";
 pub struct ApiRange {
     /// Kafka's API key.
     pub key: i16,
-    /// The oldest version.
+    /// The oldest version of the API that the broker supports.
     pub min: i16,
-    /// The newest version.
+    /// The newest version of the API that the broker supports.
     pub max: i16,
 }
 
@@ -148,7 +148,7 @@ impl Client {
         self.decode_response::<R>(version, &mut body)
     }
 
-    /// The versions of `R` in the codec. The ranges of request and response differ for some APIs.
+    /// The oldest and newest version in which the codec (`kafka-protocol`) has both request `R` and its response.
     fn versions<R: Request>() -> (i16, i16) {
         let (request, response) = (R::VERSIONS, <R::Response as Message>::VERSIONS);
         (request.min.max(response.min), request.max.min(response.max))

@@ -13,7 +13,7 @@ pub enum ClientError {
     /// The connection couldn't be opened.
     #[error("cannot connect to {address}: {source}; check the address and that a broker is running there")]
     Connect {
-        /// The address, as it was given.
+        /// The broker address, as the caller gave it.
         address: String,
         /// The socket's error.
         source: std::io::Error,
@@ -26,11 +26,11 @@ pub enum ClientError {
         "{address} did not answer within {timeout:?} ({step}); the broker may be overloaded or paused, try again or raise the timeout"
     )]
     Timeout {
-        /// The address.
+        /// The broker address that the client used.
         address: String,
         /// The step that took too long.
         step: &'static str,
-        /// The timeout.
+        /// The time limit that was exceeded.
         timeout: Duration,
     },
     /// The broker closed the connection without a response.
@@ -38,35 +38,35 @@ pub enum ClientError {
         "{address} closed the connection; it may have stopped, or this listener requires TLS or SASL: check the port and security.protocol"
     )]
     Closed {
-        /// The address.
+        /// The broker address that the client used.
         address: String,
     },
     /// The listener answered with a TLS alert.
     #[error("{address} is a TLS listener; set security.protocol to SSL or SASL_SSL in the file of --command-config")]
     NeedsTls {
-        /// The address.
+        /// The broker address that the client used.
         address: String,
     },
     /// The peer speaks another protocol.
     #[error("{address} isn't a Kafka listener ({protocol:?}); check the port")]
     NotKafka {
-        /// The address.
+        /// The broker address that the client used.
         address: String,
-        /// The protocol.
+        /// The protocol that the peer speaks instead of Kafka's.
         protocol: NotKafka,
     },
     /// The response couldn't be read.
     #[error("cannot read a response from {address}: {source}")]
     Read {
-        /// The address.
+        /// The broker address that the client used.
         address: String,
-        /// The error.
+        /// Why the response frame couldn't be read.
         source: FrameError,
     },
     /// The request couldn't be sent.
     #[error("cannot send to {address}: {source}; the connection is gone, try again")]
     Write {
-        /// The address.
+        /// The broker address that the client used.
         address: String,
         /// The socket's error.
         source: std::io::Error,
@@ -76,13 +76,13 @@ pub enum ClientError {
         "{address} does not support {api} in versions {min} to {max}; the broker may be older or newer than this command, or run another role"
     )]
     Unsupported {
-        /// The address.
+        /// The broker address that the client used.
         address: String,
         /// Kafka's name of the API.
         api: String,
-        /// The oldest requested version.
+        /// The oldest version of the API that the client could send.
         min: i16,
-        /// The newest requested version.
+        /// The newest version of the API that the client could send.
         max: i16,
     },
     /// The request can't be encoded in the newest version that both sides support, usually because the broker is too
@@ -101,27 +101,27 @@ pub enum ClientError {
     /// The response is invalid.
     #[error("{address} answered {api} version {version} with bytes that cannot be decoded: {reason}")]
     Decode {
-        /// The address.
+        /// The broker address that the client used.
         address: String,
         /// Kafka's name of the API.
         api: String,
         /// The API version of the request.
         version: i16,
-        /// The error.
+        /// Why the response couldn't be decoded.
         reason: String,
     },
     /// The broker refused `ApiVersions`.
     #[error("{address} refused ApiVersions with {}", .error.name())]
     Refused {
-        /// The address.
+        /// The broker address that the client used.
         address: String,
-        /// The error code.
+        /// The error code in the `ApiVersions` response.
         error: ErrorCode,
     },
     /// An earlier call failed or was cancelled, so responses may not match requests.
     #[error("the connection to {address} is unusable after an earlier failure; connect again")]
     Broken {
-        /// The address.
+        /// The broker address that the client used.
         address: String,
     },
 }

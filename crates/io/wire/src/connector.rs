@@ -22,7 +22,7 @@ pub struct Connector {
 /// A connection that is ready for requests.
 #[derive(Debug)]
 pub struct Opened {
-    /// The connection.
+    /// The connection, after any TLS handshake and SASL login.
     pub stream: Stream,
     /// From this time on, [`Connector::reauthenticate`] must precede the next request (KIP-368).
     pub reauthenticate_at: Option<Instant>,

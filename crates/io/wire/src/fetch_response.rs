@@ -49,7 +49,7 @@ pub struct FetchTopic {
 /// The response for one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FetchPartition {
-    /// The partition.
+    /// The partition's index in its topic.
     pub index: PartitionIndex,
     /// The partition's error code, or `ErrorCode::None`.
     pub error: ErrorCode,
@@ -69,7 +69,7 @@ pub struct FetchPartition {
     pub current_leader: Option<FetchLeader>,
     /// The snapshot to fetch instead (v12 and up). Only Kafka's metadata quorum uses it.
     pub snapshot_id: Option<FetchSnapshotId>,
-    /// Complete record batches in order. Each slice has one or more. The last batch may be truncated.
+    /// The record batches in offset order, one or more in each slice. Only the last batch may be incomplete.
     pub records: Vec<Bytes>,
 }
 
@@ -102,9 +102,9 @@ impl FetchPartition {
 /// An aborted transaction. Consumers skip its records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FetchAbortedTransaction {
-    /// The producer.
+    /// The producer id of the aborted transaction.
     pub producer_id: ProducerId,
-    /// The offset of its first record in this partition.
+    /// The offset of the transaction's first record in this partition.
     pub first_offset: Offset,
 }
 
@@ -124,7 +124,7 @@ pub struct FetchLeader {
 /// The id of a metadata snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FetchSnapshotId {
-    /// The end offset, exclusive.
+    /// The end offset of the snapshot, exclusive.
     pub end_offset: Offset,
     /// The last epoch in the snapshot.
     pub epoch: LeaderEpoch,
@@ -133,11 +133,11 @@ pub struct FetchSnapshotId {
 /// The address of a broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FetchNodeEndpoint {
-    /// The broker.
+    /// The broker's node id.
     pub node_id: BrokerId,
-    /// Its advertised host on this listener.
+    /// The broker's advertised host on the client's listener.
     pub host: String,
-    /// Its advertised port on this listener.
+    /// The broker's advertised port on the client's listener.
     pub port: i32,
     /// The broker's `broker.rack`.
     pub rack: Option<String>,

@@ -15,7 +15,7 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 /// Kafka's default of `socket.request.max.bytes`: 100 MiB.
 pub const SOCKET_REQUEST_MAX_BYTES_DEFAULT: usize = 100 * 1024 * 1024;
 
-/// The size of the size prefix.
+/// The length of the int32 prefix that holds a frame's size.
 const SIZE_BYTES: usize = 4;
 /// The buffer space for one read while the size of the next frame is unknown. Most requests fit into it.
 const READ_BYTES: usize = 8 * 1024;
@@ -31,15 +31,15 @@ pub enum FrameError {
     /// The size is 0 or negative.
     #[error("frame size {size} is not positive")]
     NotPositive {
-        /// The size in the prefix.
+        /// The frame size that the peer declared in the size prefix.
         size: i32,
     },
     /// The size exceeds `socket.request.max.bytes`.
     #[error("a frame of {size} bytes exceeds the limit of {max_bytes} (socket.request.max.bytes on a broker)")]
     TooLarge {
-        /// The size in the prefix.
+        /// The frame size that the peer declared in the size prefix.
         size: i32,
-        /// The limit.
+        /// The largest frame size that the reader accepts.
         max_bytes: usize,
     },
     /// The connection's first bytes belong to another protocol.
@@ -122,8 +122,8 @@ impl FrameReader {
         }
         self.buffer.advance(SIZE_BYTES);
         if size > READ_BYTES && self.buffer.len() == size {
-            // A large frame takes the whole buffer with it. If the reader kept a reference, its next read would try to
-            // reuse this buffer's memory.
+            // Give the whole buffer to a large frame, so that the frame's owner can reuse the memory. If the reader
+            // kept a reference, its next read would try to reuse that memory itself.
             return Ok(Some(std::mem::take(&mut self.buffer).freeze()));
         }
         Ok(Some(self.buffer.split_to(size).freeze()))

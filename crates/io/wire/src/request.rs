@@ -41,7 +41,7 @@ pub enum DecodeError {
     UnsupportedVersion {
         /// The API key.
         api_key: i16,
-        /// The version.
+        /// The API version of the request.
         version: i16,
     },
     /// The bytes aren't a valid request of this API and version. Kafka closes the connection.
@@ -51,7 +51,7 @@ pub enum DecodeError {
         api_key: i16,
         /// The version; -1 if it couldn't be read.
         version: i16,
-        /// The error and its position.
+        /// What is wrong with the request's bytes.
         reason: MalformedReason,
     },
 }
@@ -59,10 +59,10 @@ pub enum DecodeError {
 /// Why a request is malformed.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum MalformedReason {
-    /// The decode guard refused it.
+    /// The request failed the check against its schema (the decode guard), which runs before decoding.
     #[error(transparent)]
     Guard(#[from] GuardError),
-    /// The guard accepted the request, but the codec didn't.
+    /// The request passed the check against its schema, but the codec (`kafka-protocol`) couldn't decode it.
     #[error("decoding failed: {0}")]
     Codec(String),
 }

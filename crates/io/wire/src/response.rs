@@ -13,7 +13,7 @@ use crate::beyond_codec::{codec_version, response_from_codec};
 /// An encoded response: size prefix, header and body.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ResponseFrame {
-    /// The slices in order. None is empty.
+    /// The frame's bytes as slices, in the order of sending. No slice is empty.
     pub chunks: Vec<Bytes>,
 }
 
@@ -124,7 +124,7 @@ pub fn encode_response<T: Encodable + Message>(
     })
 }
 
-/// The size of the size prefix.
+/// The length of the int32 prefix that holds a frame's size.
 pub(crate) const SIZE_BYTES: usize = 4;
 /// The maximum combined size of the size prefix and the response header (a correlation id and empty tagged fields).
 pub(crate) const HEADER_BYTES_MAX: usize = SIZE_BYTES + 4 + 1;

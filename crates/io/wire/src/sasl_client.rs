@@ -34,7 +34,7 @@ const LOGIN_INTERVAL_MIN: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(crate) struct SaslClient {
     login: SaslLogin,
-    /// The source of tokens. Only OAUTHBEARER has one.
+    /// Retrieves OAuth tokens. `None` unless the mechanism is OAUTHBEARER.
     tokens: Option<Retriever>,
     /// The password with its cached salted form. It is set at the first SCRAM login.
     password: OnceLock<Arc<Mutex<ScramPassword>>>,
@@ -44,7 +44,7 @@ pub(crate) struct SaslClient {
 struct Exchange<'a> {
     stream: &'a mut Stream,
     client_id: &'a str,
-    /// The session's lifetime from the last response. 0 means unlimited.
+    /// The SASL session's lifetime, from the last SaslAuthenticate response. 0 means unlimited.
     session_lifetime_ms: u64,
 }
 
@@ -54,8 +54,8 @@ pub fn scram_nonce() -> String {
     Alphanumeric.sample_string(&mut rand::rng(), 24)
 }
 
-/// Runs [`ScramClient::prove`] on a blocking thread, and locks the password only there. An async task might never
-/// release the lock, because Klamm's commands block their runtime while they call librdkafka.
+/// Runs [`ScramClient::prove`] on a blocking thread, and locks the password only there. An async task that held the
+/// lock might never run again to release it, because Klamm's commands block their runtime while they call librdkafka.
 ///
 /// # Errors
 /// The server's challenge is malformed.

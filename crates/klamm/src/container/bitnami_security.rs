@@ -136,7 +136,8 @@ impl NodeVariables {
 
     pub(super) fn translate_bitnami_sasl(&mut self) -> Result<()> {
         let listeners = self.listeners_with(SecurityProtocol::has_sasl);
-        // A controller without SASL still creates the users of the brokers' listeners.
+        // Skip a node without SASL listeners, unless it is a dedicated controller. That controller still creates the
+        // SCRAM users for the brokers' listeners.
         if listeners.is_empty() && self.get("process.roles").as_deref() != Some("controller") {
             return Ok(());
         }

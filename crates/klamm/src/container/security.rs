@@ -21,7 +21,7 @@ const SECRET_FILES: [(&str, &str); 5] = [
     ("KAFKA_SSL_TRUSTSTORE_CREDENTIALS", "ssl.truststore.password"),
 ];
 
-/// Security choices that are read from the variables before the translation removes or renames them.
+/// Security options that are read from the environment variables before those are translated to configuration keys.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct SecurityWishes {
     has_bitnamis_defaults: bool,

@@ -68,7 +68,8 @@ impl NodeVariables {
             .retain(|name, value| name != "KAFKA_LOG_DIRS" || value != MARKED_DATA_VOLUME);
         let wishes = node.security_wishes();
         let is_bitnami = node.translate_bitnami() || node.mounts.is_bitnamis_file;
-        // Deployment templates that serve both roles leave the advertised listeners empty for controllers.
+        // Treat an empty `KAFKA_ADVERTISED_LISTENERS` as unset. Deployment templates that brokers and controllers share
+        // leave it empty for controllers.
         node.variables
             .retain(|name, value| name != "KAFKA_ADVERTISED_LISTENERS" || !value.is_empty());
         let directory = match node.get("log.dir") {
@@ -80,8 +81,8 @@ impl NodeVariables {
         node.set_default("log.dirs", &directory);
         if is_bitnami {
             node.set_default("controller.listener.names", "CONTROLLER");
-            // Bitnami's default is one replica for the offsets topic. That applies only with a single voter. Larger
-            // clusters keep the safer default of three.
+            // Apply Bitnami's default of one replica for `__consumer_offsets` only if the quorum has a single voter.
+            // Larger clusters keep the safer default of three.
             if node.get(VOTERS).is_some_and(|voters| !voters.contains(',')) {
                 node.set_default(OFFSETS_REPLICAS, "1");
             }

@@ -20,9 +20,9 @@ pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 /// The state of a node from its exit until it is ready again.
 #[derive(Debug, Clone, Copy)]
 enum Outage {
-    /// The other nodes are taking over its partitions.
+    /// The other nodes are taking over the exited node's partitions.
     Failover { since: Instant },
-    /// Its new process is starting.
+    /// The node was restarted, and isn't ready yet.
     Starting,
 }
 
@@ -43,7 +43,8 @@ impl Supervisor {
         })
     }
 
-    /// Advances each node's outage, from the failover to the restart. Fails if no node is running any more.
+    /// Restarts each exited node once its failover has ended, and reports when the node is ready again. Fails if no
+    /// node is running any more.
     pub(super) fn check(&mut self, cluster: &mut LocalCluster) -> Result<()> {
         self.note_exits(cluster)?;
         for (id, outage) in self.outages.clone() {

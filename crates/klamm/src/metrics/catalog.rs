@@ -21,7 +21,7 @@ use super::table::TABLE;
 /// The description of a metric.
 pub(crate) struct MetricEntry {
     pub(crate) origin: Origin,
-    /// Its name, with its labels in braces.
+    /// The metric's name, followed by its labels in braces.
     pub(crate) series: String,
     pub(crate) kind: String,
     pub(crate) reporter: &'static str,
@@ -128,7 +128,7 @@ fn names_labels_and_types_are_the_golden_ones() {
 
 #[test]
 fn the_dashboard_the_alerts_and_the_manual_name_only_existing_metrics() {
-    // `kafka_exporter` is a program, but its name looks like a metric's name.
+    // Allow the word `kafka_exporter`. It names a program, but this test would take it for a metric's name.
     let mut known = BTreeSet::from(["kafka_exporter".to_owned()]);
     for entry in catalog() {
         let name = entry.series.split('{').next().unwrap();

@@ -11,7 +11,8 @@ pub(super) fn cpu_seconds() -> f64 {
 }
 
 pub(super) fn open_files() -> Option<u64> {
-    // Since Linux 6.2 the directory's size is the number of its entries. Listing them is slow with many partitions.
+    // Since Linux 6.2, the size of `/proc/self/fd` is the number of open files. Older kernels report 0, so the
+    // directory has to be listed, which is slow with many partitions.
     match fs::metadata("/proc/self/fd").ok()?.len() {
         0 => Some(fs::read_dir("/proc/self/fd").ok()?.count() as u64),
         count => Some(count),

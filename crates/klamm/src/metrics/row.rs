@@ -29,7 +29,7 @@ const QUANTILES: [(&str, f64); 6] = [
 /// The most labels that a row has.
 const LABELS_MAX: usize = 3;
 
-/// The program from which a metric's name comes.
+/// The program that defined a metric's name: Klamm, the JMX exporter or kafka_exporter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Origin {
     Klamm,
@@ -300,7 +300,7 @@ fn sample(encoder: &mut MetricEncoder<'_>, is_counter: bool, value: f64) -> fmt:
     if is_counter {
         encoder.encode_counter::<NoLabelSet, f64, f64>(&value, None)
     } else if whole as f64 == value {
-        // Integers are shorter, and faster to format.
+        // Encode a whole number as an integer, which is shorter and faster to format than a float.
         encoder.encode_gauge(&whole)
     } else {
         encoder.encode_gauge(&value)

@@ -12,7 +12,7 @@ use types::BrokerId;
 use super::options::ScrapeOptions;
 use super::recent::Totals;
 
-/// The state of a controller.
+/// A controller's state at one scrape, from which its metrics are computed.
 #[derive(Debug)]
 pub(super) struct ControllerSnapshot {
     local: BrokerId,

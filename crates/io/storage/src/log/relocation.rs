@@ -32,31 +32,31 @@ use crate::log_files::LogFiles;
 /// The size of each read and write while copying.
 const PIECE_BYTES: usize = 256 * 1024;
 
-/// The segments and epochs of a log at one moment, for [`LogCopy::copy`].
+/// The segments and leader epochs of a log at one moment, for [`LogCopy::copy`].
 #[derive(Debug, Clone)]
 pub struct LogContent {
     version: ContentVersion,
     segments: Vec<SegmentInfo>,
-    /// The text of the epoch checkpoint. The log's own file may lack the newest epoch.
+    /// The content for the copy's `leader-epoch-checkpoint`. The old log's file may lack the newest leader epoch.
     epochs: String,
 }
 
 impl LogContent {
-    /// Whether the log was neither truncated nor compacted between the two views of its content.
+    /// Whether the log was neither truncated nor compacted between the snapshots `self` and `other`.
     #[must_use]
     pub fn is_same_log(&self, other: &Self) -> bool {
         self.version == other.version
     }
 }
 
-/// An unfinished copy of a log. See the module for its invariants.
+/// An unfinished copy of a log in another log directory: Kafka's future replica (MOVE-1 to MOVE-3).
 #[derive(Debug)]
 pub struct LogCopy {
     from: LogFiles,
     to: LogFiles,
     topic_id: TopicId,
     version: ContentVersion,
-    /// Copied bytes of each segment's `.log`.
+    /// How many bytes of each segment's `.log` are copied, by the segment's base offset.
     copied: BTreeMap<Offset, u64>,
     /// The closed segments that are completely copied and synced, including their indexes.
     complete: BTreeSet<Offset>,
@@ -73,7 +73,8 @@ impl Log {
         }
     }
 
-    /// Writes indexes and producer states, as a clean shutdown does, but without a sync. The files are then complete.
+    /// Writes indexes and producer states, as a clean shutdown does, but without a sync. The log's files are then up to
+    /// date and can be copied.
     ///
     /// # Errors
     /// `Storage` if a write fails, including on a full disk. `Poisoned` if an earlier write or sync failed.
@@ -116,8 +117,8 @@ impl Log {
 }
 
 impl LogCopy {
-    /// Copies at most `bytes` of the log, oldest segment first. Returns the bytes copied, and the bytes left of
-    /// `content`.
+    /// Copies at most `bytes` of the log, oldest segment first. Returns how many bytes it copied, and how many bytes of
+    /// `content` remain to be copied.
     ///
     /// # Errors
     /// `Storage` if reading the log or writing the copy fails. The error's path shows which disk failed.
@@ -311,7 +312,7 @@ impl LogCopy {
                 .during("write", &copy_path)?;
             at = at.saturating_add(read as u64);
         }
-        // Sync after each step, because a sync of a whole segment could take so long that the disk seems to hang.
+        // Sync each copied range, because a sync of a whole segment could take so long that the disk seems to hang.
         copy.sync_data().during("sync", &copy_path)?;
         Ok(true)
     }

@@ -39,8 +39,8 @@ impl DeletionTask {
         self.delay
     }
 
-    /// Removes the files. The renames are synced first. Otherwise a power cut could bring back some files of a segment
-    /// without the others.
+    /// Removes the `.deleted` files. The directory is synced first, to make their renames durable. Otherwise a power
+    /// cut could bring back some files of a segment without the others.
     ///
     /// # Errors
     /// `Storage` if the directory can't be synced, or a file can't be removed. A missing file isn't an error.

@@ -14,7 +14,7 @@ use crate::segment::ClosedSegment;
 #[must_use = "segments of unknown age are kept"]
 pub struct AgeCheck {
     files: LogFiles,
-    /// The segments, oldest first. Reading stops at the first segment that isn't older than `time`.
+    /// The segments whose ages are read, oldest first. Reading stops at the first segment that isn't older than `time`.
     segments: Vec<ClosedSegment>,
     time: TimestampMs,
     /// The first uncompacted segment, if its first timestamp is needed for `max.compaction.lag.ms`.
@@ -85,7 +85,7 @@ impl Log {
         })
     }
 
-    /// `retention.ms` deletes segments whose records are all older than this.
+    /// The cutoff time of `retention.ms`: segments whose records are all older are deleted.
     pub(super) fn retired_before(&self, now: TimestampMs) -> Option<TimestampMs> {
         let limit = self
             .config

@@ -67,7 +67,7 @@ impl Segments {
             .map_or(self.active.base_offset, |next| next.base_offset)
     }
 
-    /// The closed segment that `offset` belongs to, with its end. `None` for the active segment.
+    /// The closed segment that `offset` belongs to, with its end offset. `None` for the active segment.
     pub(crate) fn closed_with(&self, offset: Offset) -> Option<(&ClosedSegment, Offset)> {
         if offset >= self.active.base_offset {
             return None;
@@ -148,7 +148,7 @@ impl Segments {
         self.change_closed(|all| all.drain(..count.min(all.len())).collect())
     }
 
-    /// Replaces `count` closed segments, from this index on, by one.
+    /// Replaces `count` closed segments, starting at index `first`, by the single `segment`.
     pub(crate) fn replace_closed(&mut self, first: usize, count: usize, segment: ClosedSegment) {
         self.change_closed(|all| drop(all.splice(first..first + count, std::iter::once(segment))));
     }

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// A memory budget that clones share, so that all logs of a process can use one. By default a log has its own budget,
-/// without a limit.
+/// A memory limit for the newest batches that logs cache. Clones share the limit, so it can cover all logs of a
+/// process. By default a log has its own budget, without a limit.
 #[derive(Debug, Clone)]
 pub struct TailBudget {
     max_bytes: usize,
@@ -12,7 +12,7 @@ pub struct TailBudget {
 }
 
 impl TailBudget {
-    /// A budget of `max_bytes`.
+    /// Creates a budget that lets its logs cache `max_bytes` of batches in total.
     #[must_use]
     pub fn new(max_bytes: usize) -> Self {
         Self {

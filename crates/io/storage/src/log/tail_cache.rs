@@ -10,8 +10,8 @@
 //! - TAIL-3: batches that aren't sent to every follower yet stay longer. Otherwise a few large batches would force the
 //!   leader to read from files for its followers.
 //!
-//! A cached batch is a slice that keeps its whole buffer alive, and that buffer may be much larger. So the owner
-//! releases the tails of idle logs.
+//! A cached batch is a slice that keeps its whole buffer alive, and that buffer may be much larger. So the broker drops
+//! the cached batches of idle logs.
 
 use std::collections::VecDeque;
 
@@ -35,11 +35,11 @@ struct TailBatch {
 #[derive(Debug)]
 pub(crate) struct TailCache {
     max_bytes: usize,
-    /// The first offset in the tail.
+    /// The offset at which the cached batches start.
     start_offset: Offset,
     size_bytes: usize,
     batches: VecDeque<TailBatch>,
-    /// See [`TailCache::unsent_from`].
+    /// The lowest offset that isn't sent to every follower yet. Batches from there on stay cached longer (TAIL-3).
     unsent_from: Option<Offset>,
     budget: TailBudget,
 }
@@ -103,7 +103,7 @@ impl TailCache {
         true
     }
 
-    /// Drops all batches. The tail restarts at `log_end_offset`.
+    /// Drops all cached batches. Caching continues at `log_end_offset`.
     pub(crate) fn clear(&mut self, log_end_offset: Offset) {
         self.batches = VecDeque::new();
         self.budget.remove(std::mem::take(&mut self.size_bytes));
@@ -124,7 +124,7 @@ impl TailCache {
         self.size_bytes
     }
 
-    /// Reads whole batches. `None` when the request starts below the tail.
+    /// Reads whole batches from the cache. `None` when the request starts below the first cached offset.
     pub(crate) fn read(&self, request: &ReadRequest) -> Option<ReadOutcome> {
         if request.from < self.start_offset || self.batches.is_empty() {
             return None;

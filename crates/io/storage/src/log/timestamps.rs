@@ -32,7 +32,7 @@ pub struct TimeLookup {
     log_start_offset: Offset,
 }
 
-/// A copy of the active segment's state.
+/// A snapshot of the active segment, so that a search by timestamp can run outside the log's lock.
 #[derive(Debug)]
 struct ActiveTimes {
     base_offset: Offset,
@@ -77,7 +77,7 @@ impl Log {
         lookup.version == self.content_version() && lookup.files.directory() == self.directory()
     }
 
-    /// As [`TimeLookup::find`], for callers without concurrency.
+    /// Prepares and runs [`TimeLookup::find`] in one call, for callers that share the log with no other thread.
     ///
     /// # Errors
     /// As [`TimeLookup::find`].
@@ -85,7 +85,7 @@ impl Log {
         self.time_lookup().find(timestamp)
     }
 
-    /// As [`TimeLookup::find_largest`], for callers without concurrency.
+    /// Prepares and runs [`TimeLookup::find_largest`] in one call, for callers that share the log with no other thread.
     ///
     /// # Errors
     /// As [`TimeLookup::find`].

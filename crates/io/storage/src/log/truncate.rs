@@ -7,9 +7,9 @@
 //! ```
 //! - TRUNC-1: after a crash at any moment the log opens as the new one, or as a prefix of the old one. So segments are
 //!   removed newest first.
-//! - TRUNC-2: file length, epochs and names are synced before the call returns, because offsets below the old recovery
-//!   point may be written again. For the same reason the owner has to checkpoint a lowered recovery point before the
-//!   next append.
+//! - TRUNC-2: the file's length, the leader epochs and the directory are synced before the call returns, because
+//!   offsets below the old recovery point may be written again. For the same reason the caller has to checkpoint a
+//!   lowered recovery point before the next append.
 //! - TRUNC-3: a damaged batch header below the offset fails the truncation before any change. Ending the log at the
 //!   damage would remove acknowledged records from a replica that may still be elected as the leader.
 
@@ -35,7 +35,7 @@ const PENDING_TRUNCATION: &str = "truncation.pending";
 #[derive(Debug)]
 #[must_use = "the owner runs the deletion, and checkpoints a lowered recovery point"]
 pub struct TruncateOutcome {
-    /// The new log end. It is below the requested offset when that was inside a batch or a gap.
+    /// The new log end. It is below the requested offset when that was inside a batch, or in a gap between batches.
     pub log_end_offset: Offset,
     /// Whether the recovery point was lowered: write its checkpoint before the next append.
     pub recovery_point_lowered: bool,
@@ -94,8 +94,8 @@ impl Log {
         while kept.log_end_offset < offset {
             let Some(located) = scan.next_header()? else { break };
             if located.header.last_offset() >= offset {
-                // `offset` is in this batch or in a gap before it, unless damage has raised the batch's offsets. In
-                // that case the next header is out of order.
+                // Read one more header to detect corruption. If this batch's offsets are corrupt and too high, the next
+                // header is out of order, and the truncation fails.
                 scan.next_header()?;
                 break;
             }
@@ -127,8 +127,8 @@ impl Log {
                 (segment.base_offset, segment.created, segment.last_append)
             });
         if !removed.is_empty() {
-            // Sync before the file is truncated. Otherwise a power cut could restore the removed segments after the
-            // truncated one.
+            // Sync the directory before the last kept segment is truncated. Otherwise a power cut could bring back the
+            // removed segments that followed it.
             self.files.sync_names()?;
         }
         self.cut_segment(base_offset, kept.position)?;
@@ -172,7 +172,7 @@ impl Log {
         log_end_offset: Offset,
         created: TimestampMs,
     ) -> Result<(), LogError> {
-        // Reopening reads the index files, so the entries in memory have to be written first.
+        // Write the in-memory index entries first, because reopening the segment reads its indexes from the files.
         let active = self.segments.active_mut();
         if base_offset == active.base_offset {
             match active.write_indexes(self.files.fs()) {

@@ -17,11 +17,11 @@ const ENTRY_BYTES: usize = 34;
 /// One aborted transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AbortedTransaction {
-    /// The producer.
+    /// The producer id of the aborted transaction.
     pub producer_id: ProducerId,
-    /// The offset of its first record.
+    /// The offset of the transaction's first record.
     pub first_offset: Offset,
-    /// The offset of its marker.
+    /// The offset of the transaction's abort marker.
     pub last_offset: Offset,
     /// The last stable offset after the marker was written.
     pub last_stable_offset: Offset,
@@ -95,14 +95,15 @@ pub(crate) fn append(file_system: &dyn FileSystem, path: &Path, entry: AbortedTr
         .during("write", path)
 }
 
-/// Removes the entries whose marker is at `end` or above. Returns the others.
+/// Removes the entries whose marker is at `end` or above. Returns the remaining entries.
 pub(crate) fn truncate(
     file_system: &dyn FileSystem,
     path: &Path,
     end: Offset,
 ) -> Result<Vec<AbortedTransaction>, LogError> {
     let mut entries = read(file_system, path)?;
-    // Also stop where the marker offsets don't rise, because a torn entry may have an offset that is too low.
+    // Also remove the entries from the first one whose marker offset doesn't rise. A partly written entry may have an
+    // offset that is too low.
     let mut previous = Offset::ZERO;
     let kept = entries
         .iter()

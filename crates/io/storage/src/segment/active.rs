@@ -33,7 +33,7 @@ pub(crate) struct RollLimits {
     pub(crate) now: TimestampMs,
 }
 
-/// The active segment.
+/// The last segment of a log, to which batches are appended.
 #[derive(Debug)]
 pub(crate) struct ActiveSegment {
     pub(crate) base_offset: Offset,
@@ -68,8 +68,8 @@ impl ActiveSegment {
         for suffix in [INDEX, TIME_INDEX, TXN_INDEX] {
             files.remove(&files.path(base_offset, suffix))?;
         }
-        // The `.log` is created last, because each step may find the disk full. A failure must not leave an empty
-        // segment, because a restart would end the log there.
+        // Create the `.log` last, so that a full disk in an earlier step leaves no empty segment. After a restart, the
+        // log would end at such a segment.
         Self::create_in_new_directory(files, base_offset, now)
     }
 
@@ -208,7 +208,7 @@ impl ActiveSegment {
         self.file.get()
     }
 
-    /// Keeps the file that an append has opened.
+    /// Caches the handle of the segment's file that an append has opened, unless a handle is already cached.
     pub(crate) fn keep_file(&self, opened: Option<&Arc<dyn File>>) {
         if let Some(file) = opened {
             let _ = self.file.get_or_init(|| Arc::clone(file));
@@ -237,8 +237,8 @@ impl ActiveSegment {
         self.max_timestamp
     }
 
-    /// The time from which `retention.ms` counts: the largest timestamp, or the last append if timestamps are missing
-    /// or too low.
+    /// The time from which `retention.ms` counts: the largest timestamp. The time of the last append counts too, if
+    /// batch headers have no MaxTimestamp or one that is too low.
     pub(crate) fn newest(&self) -> TimestampMs {
         match self.max_timestamp {
             Some((timestamp, _)) if self.understates => timestamp.max(self.last_append),
@@ -303,7 +303,7 @@ impl ActiveSegment {
         i32::try_from(offset.0.saturating_sub(self.base_offset.0)).unwrap_or(i32::MAX)
     }
 
-    /// Reads `.txnindex`, and removes its entries from `end` on.
+    /// Reads `.txnindex`, and removes the aborted transactions whose marker is at offset `end` or above.
     pub(crate) fn reopen_aborted(&mut self, file_system: &dyn FileSystem, end: Option<Offset>) -> Result<(), LogError> {
         self.aborted = match end {
             Some(end) => aborted_transactions::truncate(file_system, &self.txn_index, end)?,
@@ -347,7 +347,7 @@ impl ActiveSegment {
         i64::try_from(hasher.finish() % most).unwrap_or(0)
     }
 
-    /// Writes the index entries that are in memory, and one for the largest timestamp.
+    /// Writes the in-memory index entries to the index files, including a time index entry for the largest timestamp.
     pub(crate) fn write_indexes(&mut self, file_system: &dyn FileSystem) -> Result<(), LogError> {
         self.note_max_timestamp(file_system)?;
         if let Some(unwritten @ [_, ..]) = self.aborted.get(self.aborted_written..) {

@@ -29,7 +29,7 @@ pub(crate) struct ClosedSegment {
 }
 
 impl ClosedSegment {
-    /// A segment that was found on disk. `changed` is the time of its file's last change.
+    /// Creates the in-memory state of a segment that already exists on disk. `changed` is its file's modification time.
     pub(crate) fn found(base_offset: Offset, size_bytes: u64, changed: Option<TimestampMs>, now: TimestampMs) -> Self {
         Self {
             base_offset,

@@ -94,8 +94,8 @@ impl SegmentTimes {
             match scan.next_header() {
                 Ok(Some(located)) => tail.note(&located.header),
                 Ok(None) => break,
-                // The segment is damaged, or compaction has just replaced it. In the second case this result is dropped
-                // with the old segment.
+                // Mark the headers' timestamps as unreliable. The segment is damaged, or compaction has just replaced
+                // it. After a compaction, this result is dropped with the old segment.
                 Err(LogError::Corrupt { .. }) => {
                     tail.understates = true;
                     break;

@@ -13,7 +13,7 @@ use crate::segment::index_entry::IndexEntry;
 /// Maximum number of unwritten entries. They take half a KiB, and cover 256 KiB of log at Kafka's index interval.
 const MAX_PENDING: usize = 64;
 
-/// An index of the active segment.
+/// The offset index or the time index of the active segment.
 #[derive(Debug, Clone)]
 pub(crate) struct SparseIndex<E> {
     path: PathBuf,
@@ -100,8 +100,8 @@ impl<E: IndexEntry> SparseIndex<E> {
         self.last = Some(entry);
         if self.pending.len() >= MAX_PENDING {
             return match self.write_pending(file_system) {
-                // A temporary error doesn't fail the batch. The entries stay in memory, and the next write overwrites a
-                // torn one.
+                // A temporary error, such as a full disk, doesn't fail the append. The index entries stay in memory,
+                // and the next write overwrites any partly written entry.
                 Err(error) if error.is_passing() => Ok(()),
                 written => written,
             };

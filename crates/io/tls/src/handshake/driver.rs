@@ -69,14 +69,15 @@ pub(crate) struct Handshake<S> {
 }
 
 impl<S: Side> Handshake<S> {
-    /// Completes the handshake of the connection that `begin` creates.
+    /// Runs a TLS handshake over `tcp` to its end. `begin` creates the rustls client or server connection.
     pub(crate) async fn run(
         tcp: &mut TcpStream,
         lane: Lane,
         received: Vec<u8>,
         begin: impl FnOnce() -> Result<S, Error> + Send + 'static,
     ) -> Result<Box<Self>, HandshakeError> {
-        // Without TCP_NODELAY, the first request waits until the peer acknowledges the last message of the handshake.
+        // Set TCP_NODELAY. Otherwise the first request waits until the peer acknowledges the last message of the
+        // handshake.
         tcp.set_nodelay(true).map_err(HandshakeError::interrupted)?;
         let first_step = move || {
             let side = begin().map_err(HandshakeError::from_rustls)?;
@@ -123,7 +124,7 @@ impl<S: Side> Handshake<S> {
 
     fn step(mut self: Box<Self>) -> Box<Self> {
         self.failure = self.process_records().err();
-        // After a failure, this loop collects the alert for the peer.
+        // Collect the bytes that rustls still has to send. After a failure, they are the TLS alert for the peer.
         while self.side.state().wants_write() && self.process_once() == Ok(true) {}
         self
     }

@@ -16,7 +16,7 @@ use crate::certificate::Certificate;
 use crate::setup::Setup;
 use crate::trust::{Distrust, Purpose, check_host, signatures};
 
-/// The principal of a trusted certificate, or the reason for its refusal.
+/// The result of checking a peer's certificate: its principal if it is trusted, or else the reason for refusing it.
 type Verdict = Result<Option<String>, HandshakeError>;
 
 /// Checks a client's certificate.

@@ -9,7 +9,7 @@ use x509_parser::asn1_rs::{Any, FromDer as _};
 use super::source::KeyEntry;
 
 const DIGEST_BYTES: usize = 20;
-/// The format hashes this text between the password and the content.
+/// A JKS file's integrity digest is computed over the password, this fixed text, and the file's content.
 const DIGEST_SALT: &[u8] = b"Mighty Aphrodite";
 const PRIVATE_KEY: usize = 1;
 const TRUSTED_CERTIFICATE: usize = 2;

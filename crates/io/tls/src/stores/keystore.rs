@@ -17,7 +17,7 @@ use crate::certificate::{Certificate, date};
 /// A certificate that expires within two weeks gets a warning.
 const WARNING_SECONDS: u64 = 14 * 24 * 60 * 60;
 
-/// The private keys and certificate chains that this server or client presents. The default has none.
+/// The private keys and certificate chains that this server or client presents. The default value has no keys.
 #[derive(Debug, Default)]
 pub(crate) struct Keystore {
     /// The configuration key and the file, for error messages.
@@ -105,8 +105,8 @@ fn certified(KeyEntry { key, mut chain }: KeyEntry) -> Result<Arc<CertifiedKey>,
 }
 
 impl ResolvesServerCert for Keystore {
-    /// Selects the server's key. If none is usable, it returns the first, so that rustls reports the missing signature
-    /// scheme.
+    /// Selects a server key that fits the client's signature schemes. If none fits, it returns the first key, so that
+    /// rustls reports the mismatch.
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         self.usable(hello.signature_schemes())
             .next()

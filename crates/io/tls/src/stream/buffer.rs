@@ -12,7 +12,7 @@ thread_local! {
     static SPARES: RefCell<Vec<Vec<u8>>> = const { RefCell::new(Vec::new()) };
 }
 
-/// A queue of bytes.
+/// A queue of the bytes that a TLS connection has received, or has yet to send.
 #[derive(Default)]
 pub(super) struct Buffer {
     bytes: Vec<u8>,
@@ -35,7 +35,7 @@ impl Buffer {
         self.start += count;
     }
 
-    /// Returns the queued bytes as a vector to append to. A small vector is first replaced by one of [`CAPACITY`].
+    /// Returns the queued bytes as a vector to append to. The vector has a capacity of at least [`CAPACITY`] bytes.
     pub(super) fn grow(&mut self) -> &mut Vec<u8> {
         if self.bytes.capacity() < CAPACITY {
             let mut large = SPARES
@@ -50,7 +50,8 @@ impl Buffer {
         &mut self.bytes
     }
 
-    /// Returns the large vector to this thread's pool of spare buffers, unless more than one TLS record is queued.
+    /// Moves the queued bytes to a small vector, and gives the large one back to this thread's pool. Does nothing if
+    /// more than one TLS record is queued.
     pub(super) fn shrink(&mut self) {
         let queued = self.bytes().len();
         if self.bytes.capacity() >= CAPACITY && queued <= MAX_RECORD {

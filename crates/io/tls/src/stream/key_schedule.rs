@@ -1,4 +1,4 @@
-//! The part of rustls that remains after the handshake.
+//! The rustls state that a connection keeps after the handshake, to derive new keys.
 
 use std::io;
 

@@ -21,7 +21,8 @@ use crate::HandshakeError;
 const MAX_RECORDS_WITHOUT_DATA: usize = 64;
 /// The largest handshake message, as in rustls. After the handshake, only session tickets are large.
 const MAX_MESSAGE_BYTES: usize = 64 << 10;
-/// A caller's buffer with this much room receives the encrypted bytes itself. The first TLS record always fits.
+/// If the caller's buffer has this much room, encrypted bytes are read into it and decrypted there, which saves a copy.
+/// The size ensures that the first TLS record fits.
 const IN_PLACE_MIN_BYTES: usize = 2 * MAX_RECORD;
 
 /// Why the connection delivers no more data. No TLS record is read after that.

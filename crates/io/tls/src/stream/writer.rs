@@ -27,7 +27,7 @@ thread_local! {
 /// Encrypts the TLS records that a connection sends.
 pub(super) struct Writer {
     cipher: Cipher,
-    /// Records that the socket hasn't taken yet.
+    /// Encrypted TLS records that aren't written to the socket yet.
     buffer: Buffer,
     /// How many more bytes the current key may encrypt. At 0, the next data needs a new key.
     pub(super) bytes_left_for_key: u64,
@@ -62,7 +62,7 @@ impl Writer {
                 self.is_closed = true;
                 self.buffer = Buffer::default();
             })?;
-        // The next write or flush sends the records that the socket doesn't take now.
+        // If the socket is full, the remaining TLS records stay buffered until the next write or flush.
         let _ = self.poll_flush(cx, tcp)?;
         Poll::Ready(Ok(taken))
     }
@@ -78,7 +78,7 @@ impl Writer {
         Poll::Ready(Ok(()))
     }
 
-    /// Sends close_notify.
+    /// Sends the TLS alert close_notify, which tells the peer that no more data follows.
     pub(super) fn poll_close(&mut self, cx: &mut Context<'_>, tcp: &mut TcpStream) -> Poll<io::Result<()>> {
         ready!(self.poll_flush(cx, tcp))?;
         self.queue_close()?;
@@ -106,7 +106,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Fills the buffer with records, and returns how many bytes of `slices` they hold.
+    /// Encrypts `slices` into TLS records in the send buffer, and returns how many bytes of `slices` they hold.
     fn encrypt(&mut self, keys: &mut KeySchedule, slices: &[IoSlice<'_>], joined: &mut Vec<u8>) -> io::Result<usize> {
         if self.bytes_left_for_key == 0 {
             self.update_key(keys)?;
@@ -135,7 +135,7 @@ impl Writer {
                 "the connection has sent 256 GiB, and TLS 1.2 can't update its key",
             ));
         }
-        // The bytes mean that the body's length is 1, and that the peer needn't update its own key.
+        // A KeyUpdate message: its type, the length 1 in three bytes, and 0 for "the peer needn't update its own key".
         let message = [HandshakeType::KeyUpdate.into(), 0, 0, 1, 0];
         self.cipher.seal(ContentType::Handshake, &message, self.buffer.grow())?;
         self.cipher = keys.next_for_writing()?;

@@ -1,4 +1,4 @@
-//! The refusal of a certificate.
+//! The error for a peer's certificate that isn't trusted: the reason, and the TLS alert to send.
 
 use rustls::CertificateError;
 

@@ -64,8 +64,8 @@ fn allows<'a>(constraints: &NameConstraints<'a>, name: &GeneralName<'a>) -> bool
             .all(|base| contains(base, name) == Some(false))
 }
 
-/// Whether `name` is within `base`. `None` if that is uncertain, or the type of name isn't supported. The caller
-/// refuses such a name.
+/// Whether a certificate's `name` falls under the name constraint `base`. `None` if that is uncertain, or the type of
+/// name isn't supported. The caller refuses such a name.
 fn contains(base: &GeneralName<'_>, name: &GeneralName<'_>) -> Option<bool> {
     match (base, name) {
         (GeneralName::DNSName(base), GeneralName::DNSName(name)) => {

@@ -24,7 +24,8 @@ impl<'a> Search<'a> {
         self.extend(&[], leaf, &mut 0)
     }
 
-    /// Adds `top` to the path `below`, which starts at the leaf, and tries each issuer of `top`.
+    /// Appends the certificate `top` to the partial chain `below`, which starts at the leaf. Then searches the issuers
+    /// of `top` recursively, until the chain reaches a trusted certificate.
     fn extend(
         &self,
         below: &[&'a Certificate<'a>],

@@ -48,8 +48,8 @@ pub(super) fn has_signed(issuer: &Certificate<'_>, certificate: &Certificate<'_>
     let x509 = &certificate.x509;
     let (signed, signature) = (x509.tbs_certificate.as_ref(), &x509.signature_value.data);
     let id = algorithm_id(certificate.der).unwrap_or_default();
-    // The parser tolerates wrong tags and lengths outside the signed part. So the certificate must equal its strict
-    // encoding.
+    // Encode the certificate again in strict DER, and refuse it if the bytes differ. The parser alone would accept
+    // wrong tags and lengths outside the signed part.
     let strict = der(
         SEQUENCE,
         &[signed, &der(SEQUENCE, &[id]), &der(BIT_STRING, &[&[0], signature])],

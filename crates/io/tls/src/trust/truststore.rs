@@ -45,12 +45,13 @@ impl Truststore {
         Ok(store)
     }
 
-    /// The system's authorities. They are read once, when the first certificate is checked.
+    /// The certificate authorities that the operating system trusts. They are read once, when the first certificate is
+    /// checked.
     pub(crate) fn system() -> &'static Self {
         static SYSTEM: LazyLock<Truststore> = LazyLock::new(|| {
             let mut store = Truststore::empty("the system's authorities (ssl.truststore.location isn't set)", false);
             for der in rustls_native_certs::load_native_certs().certs {
-                // One malformed authority must not disable the others.
+                // Skip a malformed CA certificate, so that the other ones stay usable.
                 let _ = store.add(der);
             }
             store.hints = Vec::new();
@@ -146,7 +147,7 @@ fn webpki_accepts(chain: &[CertificateDer<'_>], anchor: &Certificate<'_>, purpos
     .is_ok()
 }
 
-/// Adds the checks that Java has and webpki lacks: the key usage of issuers, the CA flag of the anchor, and name
+/// Adds the checks that Java has and webpki lacks: the key usage of issuers, the CA flag of the trusted root, and name
 /// constraints for a host in the CN.
 fn check_beyond_webpki(path: &VerifiedPath<'_>, anchor: &Certificate<'_>) -> Result<(), String> {
     let leaf = path.end_entity().der();

@@ -30,7 +30,7 @@ pub struct GuardError {
     pub field: &'static str,
     /// The position of the error in the body. For an error in the header, the position in the frame.
     pub offset: usize,
-    /// The error.
+    /// What is wrong with the field.
     pub violation: Violation,
 }
 
@@ -51,25 +51,25 @@ pub enum Violation {
     /// The frame is shorter than any request header.
     #[error("the frame is shorter than a request header")]
     HeaderCut,
-    /// The API has no schema.
+    /// The decode guard has no request schema for this API key.
     #[error("no request schema exists for this API")]
     NoSchema,
     /// A value is longer than the remaining bytes.
     #[error("the value needs {needed_bytes} bytes, but only {left_bytes} are left")]
     Truncated {
-        /// The size of the value.
+        /// The number of bytes that the value needs.
         needed_bytes: usize,
-        /// The remaining bytes.
+        /// The number of unread bytes in the request.
         left_bytes: usize,
     },
     /// The remaining bytes are too few for this number of elements.
     #[error("{count} elements of at least {element_bytes} bytes are declared, but only {left_bytes} bytes are left")]
     CountExceedsBytes {
-        /// The declared number.
+        /// The number of elements that the request declares.
         count: usize,
         /// The smallest size of an element.
         element_bytes: usize,
-        /// The remaining bytes.
+        /// The number of unread bytes in the request.
         left_bytes: usize,
     },
     /// A negative length other than -1, which means null.
@@ -96,29 +96,30 @@ pub enum Violation {
     /// A tagged field's actual size differs from its declared size.
     #[error("tagged field {tag} declares {declared_bytes} bytes but has {taken_bytes}")]
     TagSize {
-        /// The tag.
+        /// The tag number of the tagged field.
         tag: u32,
-        /// The declared size.
+        /// The size that the tagged field declares.
         declared_bytes: usize,
-        /// The actual size.
+        /// The size that the tagged field's value really has.
         taken_bytes: usize,
     },
     /// A tagged field that this version does not have.
     #[error("tagged field {tag} does not exist in this version")]
     TagNotInVersion {
-        /// The tag.
+        /// The tag number of the tagged field.
         tag: u32,
     },
     /// The byte before a nullable structure is neither 1 nor negative.
     #[error("invalid presence byte {mark} before a nullable structure")]
     PresenceMark {
-        /// The byte.
+        /// The invalid byte, which should say whether the structure is null.
         mark: u8,
     },
     /// More than [`DECODED_ELEMENTS_MAX`] elements in all.
     #[error("more than {DECODED_ELEMENTS_MAX} elements")]
     TooManyElements,
-    /// The names exceed [`REPEATED_BYTES_MAX`], when each is counted once for every element below it.
+    /// The request's strings exceed [`REPEATED_BYTES_MAX`] when each counts once per array element nested under it. For
+    /// example, a topic's name counts once per partition.
     #[error("names exceed {REPEATED_BYTES_MAX} bytes when counted once for each element below them")]
     TooManyRepeatedBytes,
     /// More than 16384 unknown tagged fields in all.

@@ -11,7 +11,7 @@ use super::{DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, UNKNOWN_TAGGED
 /// Kafka refuses longer strings, also in the compact form.
 const STRING_BYTES_MAX: usize = i16::MAX as usize;
 
-/// Checks `body`. Returns the number of bytes that belong to the request.
+/// Checks a request's `body` against its schema. Returns the number of bytes that belong to the request.
 pub(super) fn walk(schema: &Schema, version: i16, body: &[u8]) -> Result<usize, GuardError> {
     let mut cursor = Cursor::new(body);
     let walk = Walk {
@@ -273,8 +273,8 @@ impl Walk {
             Kind::FixedArray(element_bytes) => match cursor.int32_length(self.flexible)? {
                 Some(count) => {
                     let length = cursor.fits(count, element_bytes)?;
-                    // Numbers count as elements too, because a handler builds a structure for each, such as a
-                    // partition's result.
+                    // An array of numbers also counts against the request's element limit. A handler builds a structure
+                    // for each number, such as the result for a partition index.
                     cursor.charge_elements(count)?;
                     cursor.take(length)?;
                 }
