@@ -53,10 +53,10 @@ pub(crate) struct ServerArguments {
     /// Filter for log messages, in the syntax of RUST_LOG.
     #[arg(long, env = "RUST_LOG", default_value = DEFAULT_LOG)]
     log: String,
-    /// For kafka-server-start: as in Kafka, KAFKA_* variables and CLUSTER_ID set no keys.
+    /// For kafka-server-start: as in Kafka, don't read configuration from KAFKA_* variables or CLUSTER_ID.
     #[arg(long, hide = true)]
     ignore_kafka_variables: bool,
-    /// For the image: the broker's listener, derived from the advertised one, also accepts clients on port 9092.
+    /// For the container image: the broker's first listener also accepts clients on port 9092.
     #[arg(long, hide = true)]
     keep_default_port: bool,
 }
@@ -107,7 +107,8 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
         config.listeners.broker.push(listener);
     }
     raise_file_limit();
-    // One worker per core, plus spare ones, because a write to a hanging disk blocks its worker (promise DISK).
+    // Starts one worker thread per core, plus spare ones. A write to a stalled disk blocks its thread, and must not
+    // stall the whole node (promise DISK).
     let threads = std::thread::available_parallelism().map_or(1, usize::from) + REACTOR_WRITES;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
@@ -128,7 +129,7 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
             fault = node.fault() => bail!(fault),
             () = stop.received() => {}
         }
-        tracing::info!("stopping");
+        tracing::info!("received a stop signal, shutting down the node");
         tokio::select! {
             stopped = node.stop() => Ok(stopped?),
             () = stop.repeated() => bail!("a second Ctrl-C interrupted the clean shutdown"),

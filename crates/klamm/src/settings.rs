@@ -11,7 +11,8 @@ use config::{
 
 use crate::first_users_file;
 
-/// Variables that name a file whose content is the value of a key. Containers get their secrets as such files.
+/// Environment variables that name a file whose content is the value of a configuration key. Containers get their
+/// secrets as such files.
 const SECRET_FILES: [(&str, &str); 2] = [
     ("KLAMM_BOOTSTRAP_SCRAM_FILE", "klamm.bootstrap.scram"),
     ("KLAMM_CLUSTER_SECRET_FILE", "klamm.cluster.secret"),
@@ -34,7 +35,7 @@ pub(crate) struct SettingsSource<'a> {
 pub(crate) struct Settings {
     pub(crate) config: Result<ServerConfig>,
     pub(crate) warnings: Vec<String>,
-    /// The place where each key was set.
+    /// The properties, each with the file line, environment variable or override that set it.
     pub(crate) gathered: GatheredProperties,
 }
 

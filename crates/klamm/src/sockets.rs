@@ -49,8 +49,8 @@ impl Sockets {
         tracing::info!(
             node_id = %self.config.node_id,
             listeners = %join([&all.broker, &all.controller]),
-            advertised = %join([&all.advertised, &all.advertised_controller]),
-            http = self.config.http_listener.as_ref().map(tracing::field::display),
+            advertised_listeners = %join([&all.advertised, &all.advertised_controller]),
+            http_listener = self.config.http_listener.as_ref().map(tracing::field::display),
             "listening"
         );
     }
@@ -79,7 +79,7 @@ impl Ports for Sockets {
         let applied = controller.quorum().images();
         let images: Images = Arc::new(move || Arc::clone(&applied.borrow().image));
         for (name, listener) in bound {
-            // The socket was bound in another runtime. This moves it to the quorum's runtime.
+            // Moves the socket from the Tokio runtime in which it was bound to the metadata quorum's Tokio runtime.
             let listener = TcpListener::from_std(listener.into_std()?)?;
             let served = ControllerListener {
                 name,

@@ -21,7 +21,7 @@ pub(crate) async fn report_start<T>(start: impl Future<Output = anyhow::Result<T
     let socket = std::env::var_os("NOTIFY_SOCKET");
     let notify = |state| {
         if let Some(Err(error)) = socket.as_deref().map(|socket| send(socket, state)) {
-            tracing::warn!(%error, "can't notify systemd");
+            tracing::warn!(%error, "can't report the node's start to systemd");
         }
     };
     report(start, START_WAIT, notify).await

@@ -47,7 +47,7 @@ pub struct Acl {
     pub principal: String,
     /// An IP address, a CIDR range or `*`. A host name matches no client, as in Kafka.
     pub host: String,
-    /// The operation.
+    /// The operation that the ACL allows or denies.
     pub operation: Operation,
     /// Whether the operation is allowed or denied.
     pub permission: Permission,
@@ -56,7 +56,7 @@ pub struct Acl {
 /// Why an ACL or a filter is refused. Kafka's code is INVALID_REQUEST.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum InvalidAcl {
-    /// The field with this name has a code that isn't allowed.
+    /// An enum field has a numeric code that isn't allowed. Holds the field's name and the code.
     #[error("Invalid {0} {1}")]
     Code(&'static str, i32),
     /// The field with this name is empty.

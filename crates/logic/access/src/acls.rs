@@ -12,7 +12,7 @@ use crate::{Acl, AclFilter, Operation, PatternType, Permission, ResourceType};
 #[derive(Clone, Default)]
 pub struct Acls {
     all: OrdSet<Arc<Acl>>,
-    /// The same ACLs, in one tree for each resource type.
+    /// An index of all ACLs for authorization, with one radix tree of resource names for each resource type.
     trees: Arc<[Node; ResourceType::VALUES.len()]>,
 }
 

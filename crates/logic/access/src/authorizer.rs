@@ -1,6 +1,6 @@
 //! Decides whether a client may perform an operation on a resource.
 
-// This pure crate uses `core::net`, which has addresses but, unlike `std::net`, no sockets.
+// This crate must do no I/O, so it uses `core::net`. Unlike `std::net`, that module has no sockets.
 use core::net::IpAddr;
 
 use crate::{Acls, Operation, Permission, Principal, Resource, ResourceType, Verdict, WILDCARD};
@@ -17,9 +17,9 @@ pub struct Requester<'a> {
 /// An operation on a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Action<'a> {
-    /// The operation.
+    /// The operation that the client wants to perform.
     pub operation: Operation,
-    /// The resource.
+    /// The resource on which the client wants to perform the operation.
     pub resource: Resource<'a>,
 }
 

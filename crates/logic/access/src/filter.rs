@@ -16,21 +16,21 @@ pub struct AclFilter {
     pub principal: Option<String>,
     /// The host, compared as text with the ACL's host.
     pub host: Option<String>,
-    /// The operation.
+    /// The operation that a matching ACL must have.
     pub operation: Option<Operation>,
-    /// The permission.
+    /// The permission (ALLOW or DENY) that a matching ACL must have.
     pub permission: Option<Permission>,
 }
 
 /// The resource patterns that a filter selects.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum PatternFilter {
-    /// Patterns of both types with the filter's name.
+    /// Literal and prefixed patterns whose name equals the filter's resource name.
     #[default]
     Any,
     /// All patterns that apply to a resource with the filter's name: the name, its prefixes, and `*`.
     Match,
-    /// Patterns of this type with the filter's name.
+    /// Patterns of this type whose name equals the filter's resource name.
     Only(PatternType),
 }
 

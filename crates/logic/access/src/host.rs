@@ -1,6 +1,6 @@
 //! The addresses that an ACL applies to (KIP-1276).
 
-// This pure crate uses `core::net`, which has addresses but, unlike `std::net`, no sockets.
+// This crate must do no I/O, so it uses `core::net`. Unlike `std::net`, that module has no sockets.
 use core::net::IpAddr;
 
 use crate::WILDCARD;

@@ -73,7 +73,7 @@ impl fmt::Display for ResourceType {
     }
 }
 
-/// One resource.
+/// A resource that a client can be authorized for, identified by its type and name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Resource<'a> {
     /// The resource's type.

@@ -6,7 +6,7 @@ use crate::{Operation, ResourceType};
 /// the cluster is enough instead.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rule {
-    /// The operation.
+    /// The operation that the client must be allowed to perform on each named resource.
     pub operation: Operation,
     /// The type of the named resources.
     pub resource_type: ResourceType,

@@ -1,6 +1,6 @@
 //! The ACLs of one resource type in a radix tree. One walk along a name finds the ACLs of all its prefixes.
 //!
-//! A change copies only the nodes on its path, so older metadata images keep their tree.
+//! A change copies only the nodes on its path, so older snapshots of the cluster's metadata keep an unchanged tree.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What a validator allows, in words, for `docs/configuration.md`.
+//! Describes in words the values that a configuration key allows, for `docs/configuration.md`.
 
 use std::fmt;
 

@@ -45,7 +45,7 @@ impl ClientTrait {
     }
 }
 
-/// Why a subscription is invalid.
+/// Why the configuration of a client metrics subscription is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ClientMetricsError {
     /// An unknown key, or an interval out of range: `INVALID_REQUEST`.
@@ -59,7 +59,7 @@ pub enum ClientMetricsError {
     Value(String),
 }
 
-/// A subscription.
+/// A client metrics subscription (KIP-714): which clients push which metrics, and how often.
 #[derive(Debug, Clone)]
 pub struct ClientMetricsSubscription {
     /// How often a client pushes its metrics.

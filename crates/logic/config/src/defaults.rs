@@ -1,7 +1,7 @@
 //! A broker's configuration in three layers. It provides the defaults for settings that a topic doesn't override.
 //!
 //! Values set at run time for this broker come first, then those for all brokers. Both are metadata records (KIP-226).
-//! The broker's properties file follows, and finally the tables' defaults.
+//! The broker's properties file follows, and finally each key's built-in default.
 
 use crate::describe::ConfigSource;
 use crate::dynamic::{BrokerScope, validate_broker_config};
@@ -20,7 +20,7 @@ pub struct BrokerDefaults {
 }
 
 impl BrokerDefaults {
-    /// A broker with a properties file and no dynamic configuration.
+    /// Creates the configuration of a broker that has a properties file and no dynamic values.
     #[must_use]
     pub fn new(file: Properties) -> Self {
         Self {
@@ -78,7 +78,7 @@ impl BrokerDefaults {
         merged
     }
 
-    /// The configured value of a broker key, without the table's default.
+    /// The configured value of a broker key. The key's built-in default isn't applied.
     #[must_use]
     pub fn get(&self, broker_key: &str) -> Option<&str> {
         self.layers(broker_key).next().map(|(_, value)| value)

@@ -51,18 +51,18 @@ impl ConfigSource {
 /// A source that sets a key or one of its synonyms.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigSynonym {
-    /// The key in that source. It can be a synonym: `log.retention.hours` for `retention.ms`.
+    /// The name of the key that sets the value. It can be a synonym: `log.retention.hours` for `retention.ms`.
     pub name: String,
-    /// The value in the unit of that key; `None` for secrets.
+    /// The value in the unit of the key `name`, such as hours for `log.retention.hours`; `None` for secrets.
     pub value: Option<String>,
-    /// The source.
+    /// Where the value is set, such as the topic's configuration or the properties file.
     pub source: ConfigSource,
 }
 
-/// The configuration of a resource for one key.
+/// One configuration of a topic, group or broker, as DescribeConfigs returns it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigEntry {
-    /// The key.
+    /// The name of the configuration, such as `retention.ms`.
     pub name: Cow<'static, str>,
     /// The effective value; `None` if it is unset or secret.
     pub value: Option<String>,
@@ -91,7 +91,8 @@ where
 }
 
 /// Like [`describe_topic`], for the response to CreateTopics. As in Kafka, a broker key in another unit, such as
-/// `log.retention.hours`, counts as a value's source here, but not in DescribeConfigs.
+/// `log.retention.hours`, is reported as a value's source here. DescribeConfigs may report the built-in default
+/// instead.
 #[must_use]
 pub fn effective_topic<K, V>(overrides: impl IntoIterator<Item = (K, V)>, broker: &BrokerDefaults) -> Vec<ConfigEntry>
 where
@@ -259,8 +260,8 @@ fn broker_places<'a>(name: &'a str, broker: &'a BrokerDefaults) -> impl Iterator
 
 /// All sources that set one of these broker keys, in order of precedence.
 ///
-/// Like Kafka, it leaves out sources before the first one that sets the described key itself. For example, Kafka's
-/// sample file only sets `log.retention.hours`. Then `log.retention.ms` has no source, and the value counts as its
+/// As in Kafka, the list starts at the first source that sets the key `described` itself, not a synonym. For example,
+/// if only `log.retention.hours` is set, the list for `log.retention.ms` is empty, and its value is reported as a
 /// default.
 fn places_of(described: &str, names: &[&'static str], broker: &BrokerDefaults) -> Vec<ConfigSynonym> {
     let places = all_places_of(names, broker).into_iter();
@@ -273,7 +274,7 @@ fn all_places_of(names: &[&'static str], broker: &BrokerDefaults) -> Vec<ConfigS
     places
 }
 
-/// The broker keys for the same setting in all units, in order of precedence.
+/// The broker key `name` and its synonyms in other time units (ms, minutes, hours), in order of precedence.
 fn names_for(name: &'static str) -> Vec<&'static str> {
     TOPIC_KEYS
         .iter()

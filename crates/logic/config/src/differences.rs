@@ -3,13 +3,13 @@
 /// A key whose default differs from Kafka's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DifferentDefault {
-    /// The broker key.
+    /// The name of the broker configuration whose default differs.
     pub key: &'static str,
     /// Apache Kafka's default.
     pub kafka: &'static str,
     /// Klamm's default.
     pub klamm: &'static str,
-    /// The reason.
+    /// Why Klamm's default differs from Kafka's.
     pub reason: &'static str,
 }
 

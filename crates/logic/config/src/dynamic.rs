@@ -13,7 +13,7 @@ use crate::{security, value};
 /// The default of `log.local.retention.ms` and `.bytes`. It means that `log.retention.ms` or `.bytes` applies.
 const SAME_AS_RETENTION: i64 = -2;
 
-/// Thread pools. A change can at most double or halve their size.
+/// The keys that set the size of a thread pool. A dynamic change can at most double or halve the size.
 const THREAD_POOLS: &[&str] = &[
     "background.threads",
     "log.cleaner.threads",

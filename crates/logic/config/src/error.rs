@@ -27,7 +27,7 @@ pub enum ConfigError {
     /// A key without a default is missing.
     #[error("missing required configuration {key}: {expected}")]
     Missing {
-        /// The key.
+        /// The name of the configuration key.
         key: String,
         /// A description of the missing value.
         expected: String,
@@ -40,12 +40,12 @@ pub enum ConfigError {
         /// The known key with the most similar name, if there is one.
         nearest: Option<String>,
     },
-    /// The key exists, but can't be changed while the node runs or at this level (broker, cluster).
+    /// The key exists, but can't be changed while the node runs or in the requested scope (one broker, all brokers).
     #[error("configuration {key} can't be changed here: {reason}")]
     NotDynamic {
-        /// The key.
+        /// The name of the configuration key.
         key: String,
-        /// Where it can be changed instead.
+        /// Explains where the key can be changed instead.
         reason: String,
     },
 }
@@ -129,9 +129,9 @@ pub enum Warning {
     },
     /// The value is allowed, but probably a mistake.
     Doubtful {
-        /// The key.
+        /// The name of the configuration key.
         key: String,
-        /// The problem, and a better value.
+        /// Explains why the value is probably a mistake, and suggests a better one.
         message: String,
     },
 }

@@ -1,5 +1,5 @@
-//! All configurations of groups in Kafka 4.x (KIP-848, KIP-932, KIP-1071), and their limits in the brokers'
-//! configuration.
+//! All configurations of groups in Kafka 4.x (KIP-848, KIP-932, KIP-1071), and the limits that broker configurations
+//! set for them.
 
 use std::collections::BTreeMap;
 

@@ -26,7 +26,7 @@ pub enum ConfigType {
     List,
     /// The name of a Java class. Klamm stores and describes it, but can't load it.
     Class,
-    /// A secret: never shown.
+    /// A secret. Its value is hidden in messages and DescribeConfigs responses.
     Password,
 }
 
@@ -51,7 +51,7 @@ impl ConfigType {
 /// When a broker key's value may change (KIP-226).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum UpdateMode {
-    /// Only by a restart.
+    /// A change takes effect only after a restart.
     ReadOnly,
     /// At run time, for a single broker.
     PerBroker,

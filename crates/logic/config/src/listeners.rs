@@ -132,7 +132,7 @@ impl fmt::Display for Endpoint {
 pub struct Listener {
     /// The listener's name, in upper case.
     pub name: String,
-    /// The address where it listens, or the advertised one.
+    /// The address that the listener binds. For an entry of `advertised.listeners`, the advertised address.
     pub endpoint: Endpoint,
     /// The security protocol of its connections.
     pub protocol: SecurityProtocol,
@@ -147,9 +147,9 @@ impl fmt::Display for Listener {
 /// A node's listeners.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Listeners {
-    /// The broker's listeners; empty without that role.
+    /// The broker's listeners. Empty if the node isn't a broker.
     pub broker: Vec<Listener>,
-    /// The controller's listeners; empty without that role.
+    /// The controller's listeners. Empty if the node isn't a controller.
     pub controller: Vec<Listener>,
     /// The addresses that clients and brokers connect to. An empty host stands for the machine's name, and port 0 for
     /// the port that the listener was bound to.
@@ -326,7 +326,7 @@ impl Protocols {
             }
         }
         // KIP-631: if the protocol map isn't set, controller listeners use PLAINTEXT, so that small clusters don't need
-        // a map. A node with a TLS or SASL listener must list them in the map explicitly, as in Kafka.
+        // a map. A node with a TLS or SASL listener must list its controller listeners in the map, as in Kafka.
         let named = reader.list("listeners").into_iter();
         let mut named = named.filter_map(|text| SecurityProtocol::parse(text.split_once("://")?.0));
         if reader.given(Self::KEY).is_none() && named.all(|protocol| protocol == SecurityProtocol::Plaintext) {

@@ -15,9 +15,9 @@ use crate::server::ProcessRoles;
 /// One of the initial voters in `controller.quorum.voters`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct QuorumVoter {
-    /// Its `node.id`.
+    /// The voter's `node.id`.
     pub id: BrokerId,
-    /// The address of its controller listener.
+    /// The address of the voter's controller listener.
     pub endpoint: Endpoint,
 }
 
@@ -36,7 +36,7 @@ pub struct QuorumConfig {
     pub bootstrap_servers: Vec<Endpoint>,
     /// `controller.quorum.auto.join.enable`: whether a controller adds itself to the voters.
     pub auto_join: bool,
-    /// The size of new metadata records after which a snapshot is written.
+    /// A metadata snapshot is written after this many bytes of new metadata records.
     pub snapshot_after_bytes: u64,
 }
 

@@ -79,25 +79,25 @@ pub struct CleanupPolicy {
 /// The codec in which a topic's batches are stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TopicCompression {
-    /// The codec of the producer.
+    /// Batches keep the codec that the producer used.
     Producer,
     /// Not compressed.
     Uncompressed,
     /// gzip; level 1 to 9, or -1 for the codec's default.
     Gzip {
-        /// The level.
+        /// The compression level.
         level: i32,
     },
     /// LZ4; level 1 to 17.
     Lz4 {
-        /// The level.
+        /// The compression level.
         level: i32,
     },
     /// Snappy.
     Snappy,
     /// Zstandard; level up to 22.
     Zstd {
-        /// The level.
+        /// The compression level.
         level: i32,
     },
 }
@@ -128,11 +128,11 @@ pub struct TopicSettings {
     pub retention_ms: Option<i64>,
     /// Above this size of a partition, its oldest segments are deleted; `None` means no limit.
     pub retention_bytes: Option<u64>,
-    /// How old segments are cleaned.
+    /// Whether old segments are deleted, compacted, both or neither.
     pub cleanup_policy: CleanupPolicy,
     /// The largest batch that is accepted.
     pub max_message_bytes: u32,
-    /// The in-sync replicas that a write with acks=all needs. At least 1.
+    /// The minimum number of in-sync replicas for a write with acks=all. At least 1.
     pub min_insync_replicas: u32,
     /// The codec in which batches are stored.
     pub compression: TopicCompression,
@@ -145,7 +145,8 @@ pub struct TopicSettings {
     /// The number of records after which the log is synced, at least 1. With 1, an acknowledgement waits for the sync.
     /// With `None`, the number of records triggers no sync.
     pub flush_messages: Option<i64>,
-    /// A write is synced within this time. With `None`, only the background sync writes it to disk.
+    /// A write is synced within this time. With `None`, this topic sets no time limit, and only the broker's background
+    /// sync applies.
     pub flush_ms: Option<i64>,
     /// The files of deleted segments stay on disk this long.
     pub file_delete_delay_ms: i64,

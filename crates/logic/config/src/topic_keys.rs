@@ -101,7 +101,7 @@ pub const INTERNAL_TOPIC_KEYS: &[ConfigKey] = keys! {
 /// The unit of a broker key that sets the default of a topic configuration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SynonymUnit {
-    /// The unit of the topic configuration.
+    /// The broker key has the same unit as the topic configuration.
     Same,
     /// Minutes; the topic configuration has milliseconds.
     Minutes,
@@ -112,7 +112,7 @@ pub enum SynonymUnit {
 /// A broker key that sets the default of a topic configuration.
 #[derive(Debug, Clone, Copy)]
 pub struct BrokerSynonym {
-    /// The broker key.
+    /// The name of the broker configuration that supplies this topic configuration's default.
     pub name: &'static str,
     /// The unit of the broker key's value.
     pub unit: SynonymUnit,

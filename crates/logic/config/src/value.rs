@@ -6,7 +6,7 @@ use std::collections::HashSet;
 
 use crate::key::ConfigType;
 
-/// Stands for a secret in messages.
+/// The placeholder that messages show instead of a secret value.
 pub(crate) const HIDDEN: &str = "[hidden]";
 
 /// Parses `true` or `false`, ignoring case.
@@ -21,17 +21,17 @@ pub(crate) fn boolean(text: &str) -> Result<bool, String> {
     }
 }
 
-/// A 32-bit number.
+/// Parses a signed 32-bit integer.
 pub(crate) fn int(text: &str) -> Result<i32, String> {
     text.trim().parse().map_err(|_| no_whole_number(text, i32::MAX.into()))
 }
 
-/// A 16-bit number.
+/// Parses a signed 16-bit integer.
 pub(crate) fn short(text: &str) -> Result<i16, String> {
     text.trim().parse().map_err(|_| no_whole_number(text, i16::MAX.into()))
 }
 
-/// A 64-bit number.
+/// Parses a signed 64-bit integer.
 pub(crate) fn long(text: &str) -> Result<i64, String> {
     text.trim().parse().map_err(|_| no_whole_number(text, i64::MAX))
 }
@@ -49,14 +49,14 @@ fn no_whole_number(text: &str, most: i64) -> String {
     }
 }
 
-/// Whether a value is in quotes. In `.properties` these are ordinary characters and become part of the value.
+/// Whether a value is in quotes. In a `.properties` file, quotes are ordinary characters and become part of the value.
 pub(crate) fn is_quoted(text: &str) -> bool {
     let text = text.trim();
     let between = |quote| text.len() > 1 && text.starts_with(quote) && text.ends_with(quote);
     between('"') || between('\'')
 }
 
-/// A floating point number.
+/// Parses a floating point number.
 pub(crate) fn double(text: &str) -> Result<f64, String> {
     text.trim().parse().map_err(|_| "expected a decimal number".to_owned())
 }

@@ -17,9 +17,9 @@ pub type ShardEffects<Shard> = Effects<<Shard as CoordinatorShard>::Response, <S
 pub trait CoordinatorShard: Debug + Send + 'static {
     /// A request that the shard handles.
     type Request: Debug + Send;
-    /// The response to such a request.
+    /// The shard's response to a `Request`.
     type Response: CoordinatorResponse + Debug + Send;
-    /// The information needed to restore the shard's memory after a refused append.
+    /// The data with which the shard rolls back its in-memory state if its records can't be appended to the log.
     type Undo: Default + Debug + Send;
     /// The part of the cluster's metadata that the shard needs.
     type Cluster: ?Sized;
@@ -54,7 +54,8 @@ pub trait CoordinatorShard: Debug + Send + 'static {
     /// Called when the whole log has been replayed. From now on the shard accepts requests.
     fn on_load_finished(&mut self, now: TimestampMs, cluster: &Self::Cluster) -> ShardEffects<Self>;
 
-    /// Handles a request. The response may come in the effects of a later call.
+    /// Handles a request, and returns the records to append and the replies to send. A later call may return the
+    /// response instead, for example at the end of a rebalance.
     fn decide(
         &mut self,
         now: TimestampMs,
@@ -86,8 +87,7 @@ pub trait CoordinatorShard: Debug + Send + 'static {
         cluster: &Self::Cluster,
     ) -> ShardEffects<Self>;
 
-    /// The deleted topics that the shard still has records about. They were deleted while no broker had the shard
-    /// loaded.
+    /// The topics that the shard still has records about, but that were deleted while no broker had the shard loaded.
     fn missing_topics(&self, cluster: &Self::Cluster) -> Vec<Self::Topic>;
 
     /// The records to append in order to remove the shard's state about these deleted topics.

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use types::ErrorCode;
 
-/// Identifies one request that waits for a response. The runtime chooses it, unique among the unanswered requests.
+/// Identifies one request that waits for a response. The broker gives each unanswered request a different token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReplyToken(pub u64);
 
@@ -39,7 +39,7 @@ pub trait CoordinatorResponse {
 pub struct Reply<Response> {
     /// Identifies the request that is answered.
     pub token: ReplyToken,
-    /// Its response.
+    /// The response to the request that `token` identifies.
     pub response: Response,
     /// When the response may be sent.
     pub wait: Wait,
@@ -68,7 +68,8 @@ impl<Response, Undo: Default> Default for Effects<Response, Undo> {
 }
 
 impl<Response, Undo: Default> Effects<Response, Undo> {
-    /// The effects of an operation that only reads. The response waits until all replayed records are committed.
+    /// Creates the result of a read-only operation: no records, and a response that waits until all replayed records
+    /// are committed.
     pub fn read(token: ReplyToken, response: impl Into<Response>) -> Self {
         let mut effects = Self::default();
         effects.reply_committed(token, response);

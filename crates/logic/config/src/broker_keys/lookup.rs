@@ -58,7 +58,7 @@ pub fn broker_key(name: &str) -> Option<&'static ConfigKey> {
         .strip_prefix("listener.name.")
         .and_then(|rest| rest.split_once('.'));
     let name = listeners_own.map_or(name, |(_, key)| key);
-    // A value for a SASL mechanism has one more part: listener.name.NAME.MECHANISM.sasl.jaas.config.
+    // A key for one SASL mechanism has a second prefix: listener.name.NAME.MECHANISM.sasl.jaas.config.
     let mechanisms_own = listeners_own.and_then(|_| name.split_once('.')).map(|(_, key)| key);
     let dynamic = [replication::DYNAMIC_KEYS];
     let tables = || BROKER_TABLES.iter().chain(INTERNAL_TABLES).chain(&dynamic).copied();
@@ -70,7 +70,7 @@ pub fn broker_keys() -> impl Iterator<Item = &'static ConfigKey> {
     BROKER_TABLES.iter().copied().flatten()
 }
 
-/// All broker keys, with the internal and the purely dynamic ones.
+/// All broker keys, including Kafka's internal keys and those that only exist as dynamic configuration.
 #[cfg(test)]
 pub(crate) fn all_broker_keys() -> impl Iterator<Item = &'static ConfigKey> {
     let hidden = INTERNAL_TABLES.iter().copied().flatten();
@@ -87,7 +87,7 @@ pub(crate) fn is_removed(name: &str) -> bool {
     REMOVED_KEYS.contains(&name)
 }
 
-/// Whether the key belongs to a plugin, which chooses the names of its keys.
+/// Whether the key has the prefix of a tiered storage plugin or a config provider. Plugins define their own keys.
 pub(crate) fn is_plugins(name: &str) -> bool {
     ["rsm.config.", "rlmm.config.", "config.providers."]
         .iter()

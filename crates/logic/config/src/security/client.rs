@@ -10,11 +10,11 @@ use super::{OAuthLogin, TlsConfig};
 pub struct ClientSecurity {
     /// The TLS settings. Only SSL and SASL_SSL have them.
     pub tls: Option<TlsConfig>,
-    /// The login. Only SASL_PLAINTEXT and SASL_SSL have one.
+    /// The SASL mechanism and credentials. Only SASL_PLAINTEXT and SASL_SSL have them.
     pub sasl: Option<SaslLogin>,
 }
 
-/// A mechanism with its credentials.
+/// The SASL mechanism and the credentials with which a client or a node logs in.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SaslLogin {
     /// PLAIN.
@@ -26,13 +26,13 @@ pub enum SaslLogin {
     },
     /// SCRAM.
     Scram {
-        /// The hash function.
+        /// The SCRAM variant: SHA-256 or SHA-512.
         mechanism: ScramMechanism,
         /// The user's name, or the token's id.
         user: String,
         /// The password, or the token's HMAC.
         password: Secret,
-        /// Whether this is a delegation token.
+        /// Whether `user` and `password` are the id and HMAC of a delegation token.
         is_token: bool,
     },
     /// OAUTHBEARER.
@@ -40,7 +40,7 @@ pub enum SaslLogin {
 }
 
 impl SaslLogin {
-    /// The mechanism.
+    /// The SASL mechanism of this login.
     #[must_use]
     pub fn mechanism(&self) -> Mechanism {
         match self {

@@ -62,7 +62,7 @@ pub enum Verifier {
 }
 
 impl Verifier {
-    /// The mechanism.
+    /// The SASL mechanism whose credentials this verifier checks.
     #[must_use]
     pub fn mechanism(&self) -> Mechanism {
         match self {
@@ -95,12 +95,12 @@ pub struct TokenConfig {
     pub expiry_check_interval: Duration,
 }
 
-/// A password that only nodes know.
+/// `klamm.cluster.secret`: a shared password with which nodes prove that they belong to the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterSecret {
     /// The password.
     pub secret: Secret,
-    /// Whether a peer is refused as a node unless it proves that it knows the secret.
+    /// `klamm.cluster.secret.required`: whether other nodes must prove that they know the secret.
     pub is_required: bool,
 }
 
@@ -109,7 +109,7 @@ pub struct ClusterSecret {
 pub struct FirstUser {
     /// The user's name.
     pub name: String,
-    /// The hash function.
+    /// The SCRAM variant: SHA-256 or SHA-512.
     pub mechanism: ScramMechanism,
     /// The password.
     pub password: FirstPassword,
@@ -118,11 +118,11 @@ pub struct FirstUser {
 /// The password of a [`FirstUser`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FirstPassword {
-    /// A password that still needs a random salt.
+    /// A plain password. The configuration gave no salt, so the SCRAM keys are derived with a random one.
     Unsalted {
         /// The password.
         password: Secret,
-        /// The number of iterations.
+        /// The number of SCRAM hash iterations with which the password is salted.
         iterations: u32,
     },
     /// The derived SCRAM keys, if the configuration gave a salt.

@@ -8,7 +8,7 @@ use sasl::Secret;
 
 use super::{Setting, TlsConfig};
 
-/// How a listener checks tokens.
+/// How a listener validates the OAuth tokens of clients.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OAuthValidation {
     /// A token must be signed with a key of the identity provider.
@@ -24,15 +24,15 @@ pub struct JwksConfig {
     pub url: Setting<String>,
     /// The TLS settings for an https URL. They come from the login module's `ssl.*` options.
     pub tls: TlsConfig,
-    /// How often the keys are read again.
+    /// How often the identity provider's signing keys are reloaded.
     pub refresh: Duration,
     /// A token must have one of these audiences. If the list is empty, the audience isn't checked.
     pub audiences: Vec<String>,
     /// A token must have this issuer. With `None`, the issuer isn't checked.
     pub issuer: Option<String>,
-    /// The claim with the user's name.
+    /// The name of the token claim that holds the user's name.
     pub subject_claim: String,
-    /// The claim with the scope.
+    /// The name of the token claim that holds the OAuth scope.
     pub scope_claim: String,
     /// The allowed difference between the identity provider's clock and this node's.
     pub clock_skew: Duration,
@@ -50,20 +50,20 @@ pub struct OAuthLogin {
 /// Where a token comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TokenSource {
-    /// The client credentials grant of an identity provider.
+    /// The token is requested from an identity provider, with OAuth's client credentials grant.
     Endpoint {
         /// An http or https URL.
         url: String,
         /// The TLS settings for an https URL. They come from the login module's `ssl.*` options.
         tls: Box<TlsConfig>,
-        /// The client's id.
+        /// The OAuth client id, not Kafka's `client.id`.
         client_id: String,
         /// The client's secret.
         client_secret: Secret,
         /// The requested scope.
         scope: Option<String>,
     },
-    /// A file with the token. Another program renews it.
+    /// The token is read from this file. Another program keeps the file's token valid.
     File(PathBuf),
     /// An unsigned token, for development. The map has the `unsecuredLogin…` options of JAAS.
     Unsecured(BTreeMap<String, String>),

@@ -75,8 +75,8 @@ impl ClientSecurity {
             protocol
         });
         let security = Self::read(view, protocol.unwrap_or_default(), "sasl.mechanism");
-        // Files for PLAINTEXT often have leftover security keys, which aren't errors. A misspelt `security.protocol` is
-        // still an error if no protocol is set.
+        // The properties files of PLAINTEXT clients often have leftover security keys, which aren't errors. A misspelt
+        // `security.protocol` is still an error if no protocol is set.
         let is_plaintext = protocol.is_none_or(|it| it == SecurityProtocol::Plaintext);
         for (key, supported) in FIXED.iter().filter(|_| !is_plaintext) {
             if let Some(given) = view

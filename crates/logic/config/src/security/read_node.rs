@@ -56,7 +56,7 @@ impl SecurityConfig {
         config
     }
 
-    /// How this node connects to a listener of other nodes.
+    /// Reads the TLS and SASL settings with which this node connects to a listener of other nodes.
     fn to_nodes(
         &self,
         view: &mut View<'_, '_>,
@@ -140,8 +140,8 @@ fn tokens(view: &mut View<'_, '_>) -> Option<TokenConfig> {
     })
 }
 
-/// Refuses settings that only seem to protect the node: Java policy classes, and secrets with an unreplaced variable.
-/// On a node without security they only cause a warning.
+/// Refuses Java policy classes, which Klamm can't enforce, and secrets with an unresolved `${...}` variable. On a node
+/// without security, this check is skipped and these settings only cause a warning.
 fn refuse_false_protection(view: &mut View<'_, '_>) {
     for key in ["create.topic.policy.class.name", "alter.config.policy.class.name"] {
         if let Some(given) = view.given(key) {

@@ -35,7 +35,7 @@ impl OAuthValidation {
             return Some(Self::Jwks(Box::new(jwks(view, jaas, url))));
         }
         // An `unsecuredLoginStringClaim_` option in JAAS doesn't prove that the operator wants unsigned tokens. Setups
-        // with signed tokens often have one, because Kafka needs a login on each listener.
+        // with signed tokens often set it, because Kafka's broker must itself log in on each listener.
         let wants_signatures = handler.is_some_and(|class| !class.contains("Unsecured"))
             || validator.is_some()
             || view.given(AUDIENCE).or(view.given(ISSUER)).is_some();

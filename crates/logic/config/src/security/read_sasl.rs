@@ -1,4 +1,4 @@
-//! Reads the mechanisms of a listener, and the login of a node or a client.
+//! Reads the SASL mechanisms that a listener enables, and the SASL credentials of a node or a client.
 
 use std::collections::BTreeMap;
 

@@ -10,7 +10,7 @@ use super::{ClientAuth, Setting, Store, TlsConfig};
 use crate::listeners::{Listener, SecurityProtocol};
 use crate::reader::Reader;
 
-/// Keys that select a Java implementation, each with the values that match Klamm's behavior.
+/// Keys that select a Java implementation of some part of TLS, each with the values that match Klamm's behavior.
 const IMPLEMENTATIONS: [(&str, &[&str]); 5] = [
     ("ssl.keystore.type", &["JKS", "PKCS12", "PEM"]),
     ("ssl.truststore.type", &["JKS", "PKCS12", "PEM"]),

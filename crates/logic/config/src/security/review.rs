@@ -16,7 +16,8 @@ const ANONYMOUS: &str = "ANONYMOUS";
 const PROTOCOL_MAP: &str = "listener.security.protocol.map";
 
 pub(super) fn warn(reader: &mut Reader<'_>, config: &SecurityConfig, node: &ServerConfig) {
-    // The review is skipped after an error, because some keys weren't read and the settings are incomplete.
+    // After a configuration error, no security warnings are given, because some keys weren't read and the settings are
+    // incomplete.
     if !reader.errors.is_empty() {
         return;
     }

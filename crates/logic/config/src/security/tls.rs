@@ -9,7 +9,7 @@ use sasl::Secret;
 pub struct Setting<T> {
     /// The key as the user wrote it, with a listener's prefix if it has one.
     pub key: String,
-    /// The value.
+    /// The value that is configured for `key`.
     pub value: T,
 }
 
@@ -27,7 +27,7 @@ impl<T> Setting<T> {
 pub enum Store {
     /// A file. Its first bytes show whether it is JKS, PKCS12 or PEM.
     File {
-        /// The location.
+        /// The path of the keystore or truststore file.
         path: PathBuf,
         /// The store's password.
         password: Option<Secret>,

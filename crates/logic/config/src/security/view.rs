@@ -10,7 +10,7 @@ use crate::reader::Reader;
 use crate::sources::providers::ProviderSources;
 use crate::value;
 
-/// Looks keys up with their prefixes, and records in the reader which ones were used.
+/// Looks up configuration keys under their listener and SASL mechanism prefixes, and marks the keys as used.
 pub(super) struct View<'r, 'a> {
     pub(super) reader: &'r mut Reader<'a>,
     pub(super) sources: &'r dyn ProviderSources,
@@ -81,7 +81,7 @@ impl<'r, 'a> View<'r, 'a> {
         self.written(key).filter(|setting| !setting.value.is_empty())
     }
 
-    /// The value of a key that only librdkafka or Java's client has. A node doesn't read it.
+    /// The value of a key that only librdkafka or Java's client has. Always `None` in the view of a listener.
     pub(super) fn of_client(&mut self, key: &str) -> Option<Setting<&'a str>> {
         self.listener.is_none().then(|| self.given(key))?
     }

@@ -5,15 +5,15 @@ use std::time::Duration;
 use super::server_config::seconds;
 use crate::reader::Reader;
 
-/// The key that enables group protocols.
+/// The broker key that lists the enabled rebalance protocols, such as `classic` and `consumer`.
 pub(super) const PROTOCOLS: &str = "group.coordinator.rebalance.protocols";
 
 /// The configuration of the group coordinator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct GroupConfig {
-    /// Partitions of `__consumer_offsets`.
+    /// The number of partitions of `__consumer_offsets`.
     pub offsets_topic_num_partitions: i32,
-    /// Replicas of `__consumer_offsets`.
+    /// The replication factor of `__consumer_offsets`.
     pub offsets_topic_replication_factor: i16,
     /// Segment size of `__consumer_offsets`.
     pub offsets_topic_segment_bytes: u32,
@@ -23,7 +23,7 @@ pub struct GroupConfig {
     pub offsets_retention: Duration,
     /// How often expired offsets are removed.
     pub offsets_retention_check_interval: Duration,
-    /// The most bytes of metadata in an offset commit.
+    /// The maximum size of the metadata string of a committed offset.
     pub offset_metadata_max_bytes: u32,
     /// A new classic group waits this long for more members.
     pub initial_rebalance_delay: Duration,
@@ -31,17 +31,17 @@ pub struct GroupConfig {
     pub min_session_timeout: Duration,
     /// The longest session timeout of a classic member.
     pub max_session_timeout: Duration,
-    /// The most members of a classic group.
+    /// The maximum number of members in a classic group.
     pub max_size: u32,
     /// Whether consumer groups (KIP-848) are enabled.
     pub consumer_protocol: bool,
-    /// The most members of a consumer group (KIP-848).
+    /// The maximum number of members in a consumer group (KIP-848).
     pub consumer_max_size: u32,
     /// A member of a consumer group is removed after this time without a heartbeat.
     pub consumer_session_timeout: Duration,
     /// The heartbeat interval of consumer group members.
     pub consumer_heartbeat_interval: Duration,
-    /// The shortest time between two assignments of a large consumer group (KIP-1263).
+    /// The shortest time between two target assignments of one consumer group (KIP-1263).
     pub consumer_assignment_interval: Duration,
     /// Whether a classic group can become a consumer group while it has members.
     pub consumer_upgrade: bool,
@@ -73,7 +73,7 @@ impl GroupConfig {
             consumer_upgrade: migrates(reader, "UPGRADE"),
             consumer_downgrade: migrates(reader, "DOWNGRADE"),
             consumer_default_assignor: match reader.list("group.consumer.assignors").first() {
-                // Kafka's class name is accepted, too.
+                // The range assignor can also be named by its Java class.
                 Some(first) if *first == "range" || first.ends_with(".RangeAssignor") => "range",
                 _ => "uniform",
             },

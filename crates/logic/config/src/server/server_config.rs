@@ -33,7 +33,7 @@ pub struct ProcessRoles {
     pub controller: bool,
 }
 
-/// The session between a broker and the active controller.
+/// The heartbeat interval and timeouts of a broker's session with the active controller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SessionConfig {
     /// The interval of the broker's heartbeats. It is the configured one, but at most 250 ms, at most an eighth of the
@@ -66,7 +66,8 @@ pub struct NetworkConfig {
     pub telemetry_max_bytes: u32,
 }
 
-/// Background work on logs. `TopicSettings` has the settings of single topics.
+/// The broker-wide settings of retention checks, checkpoints, log recovery and compaction. `TopicSettings` has the
+/// settings of single topics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogConfig {
     /// How often old segments are deleted.
@@ -88,13 +89,13 @@ pub struct LogConfig {
 /// The time windows over which a client's usage is measured for quotas.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct QuotaConfig {
-    /// The number of windows.
+    /// The number of time windows over which usage is measured.
     pub windows: u32,
     /// The length of each window.
     pub window: Duration,
 }
 
-/// In-sync replicas and leadership.
+/// The settings of follower lag, preferred leader election and fetching from followers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReplicationConfig {
     /// A follower that hasn't caught up for this long leaves the ISR.
@@ -107,7 +108,7 @@ pub struct ReplicationConfig {
     pub rack_aware_reads: bool,
 }
 
-/// Creation and deletion of topics.
+/// The settings for creating and deleting topics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TopicCreationConfig {
     /// Whether a request for an unknown topic creates it.
@@ -120,18 +121,18 @@ pub struct TopicCreationConfig {
     pub default_replication_factor: i16,
 }
 
-/// The transaction coordinator.
+/// The settings of the transaction coordinator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TransactionConfig {
-    /// Partitions of `__transaction_state`.
+    /// The number of partitions of `__transaction_state`.
     pub state_log_num_partitions: i32,
-    /// Replicas of `__transaction_state`.
+    /// The replication factor of `__transaction_state`.
     pub state_log_replication_factor: i16,
-    /// In-sync replicas that `__transaction_state` needs.
+    /// The `min.insync.replicas` of `__transaction_state`.
     pub state_log_min_isr: i32,
     /// Segment size of `__transaction_state`.
     pub state_log_segment_bytes: u32,
-    /// The longest transaction timeout.
+    /// The longest transaction timeout that a producer may request.
     pub max_timeout: Duration,
     /// An unused transactional id is removed after this time.
     pub transactional_id_expiration: Duration,
@@ -154,7 +155,7 @@ pub struct ServerConfig {
     pub security: SecurityConfig,
     /// The initial voters of the metadata quorum, or the bootstrap servers through which the node finds them.
     pub quorum: QuorumConfig,
-    /// The session with the active controller.
+    /// The heartbeat interval and timeouts of the broker's session with the active controller.
     pub sessions: SessionConfig,
     /// `log.dirs`, in the configured order; at least one.
     pub log_dirs: Vec<PathBuf>,
@@ -166,23 +167,24 @@ pub struct ServerConfig {
     pub suspend_idle_threads: bool,
     /// The address for metrics and health checks.
     pub http_listener: Option<Endpoint>,
-    /// Connections and requests.
+    /// The limits of connections and requests.
     pub network: NetworkConfig,
-    /// The log's background work.
+    /// The settings of retention checks, checkpoints, log recovery and compaction.
     pub log: LogConfig,
-    /// In-sync replicas and leadership.
+    /// The settings of follower lag, preferred leader election and fetching from followers.
     pub replication: ReplicationConfig,
-    /// Client quotas.
+    /// The time windows over which a client's usage is measured for quotas.
     pub quotas: QuotaConfig,
-    /// The quota for created and deleted partitions (KIP-599).
+    /// The time windows of the quota for created and deleted partitions (KIP-599).
     pub controller_quotas: QuotaConfig,
-    /// Topic creation.
+    /// The settings for creating and deleting topics.
     pub topics: TopicCreationConfig,
-    /// The group coordinator.
+    /// The settings of the group coordinator.
     pub groups: GroupConfig,
-    /// The transaction coordinator.
+    /// The settings of the transaction coordinator.
     pub transactions: TransactionConfig,
-    /// The static configuration, for topics and DescribeConfigs.
+    /// The node's properties as text. They supply the defaults of topic configurations and the values for
+    /// DescribeConfigs.
     pub defaults: BrokerDefaults,
 }
 
@@ -352,8 +354,8 @@ fn read_node_id(reader: &mut Reader<'_>) -> BrokerId {
 /// The upper limit of the heartbeat interval.
 ///
 /// A broker may assume that it isn't fenced for at most a second after a heartbeat response (its lease). With Kafka's
-/// default interval of 2 s, the lease would expire between two heartbeats. Without a lease, even a healthy leader can't
-/// answer OFFSET_OUT_OF_RANGE to a consumer.
+/// default interval of 2 s, the lease would expire between two heartbeats. A leader without a lease may be stale, so it
+/// can't answer OFFSET_OUT_OF_RANGE to a consumer.
 const LONGEST_HEARTBEAT: Duration = Duration::from_millis(250);
 
 fn read_sessions(reader: &mut Reader<'_>) -> SessionConfig {

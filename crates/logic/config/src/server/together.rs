@@ -55,8 +55,8 @@ impl ServerConfig {
         }
     }
 
-    /// Refuses a port that both `klamm.http.listener` and a listener use. The node binds the HTTP port first, so the
-    /// listener's error would wrongly blame another process.
+    /// Refuses a port that both `klamm.http.listener` and a listener use. Without this check, binding the listener
+    /// would fail with an error that wrongly blames another process.
     fn check_http_port(&self, reader: &mut Reader<'_>) {
         let Some(http) = &self.http_listener else { return };
         let mut all = self.listeners.broker.iter().chain(&self.listeners.controller);
@@ -191,8 +191,8 @@ fn warn_of_overruled(reader: &mut Reader<'_>) {
     }
 }
 
-/// Refuses a retention time of 0. Only the configured key with the smallest unit is checked, because it overrides the
-/// others. The validator of `log.retention.ms` has already checked that key.
+/// Refuses 0 in `log.retention.minutes` or `log.retention.hours`, unless a key with a smaller unit overrides it.
+/// `log.retention.ms` has its own validator.
 fn check_retention(reader: &mut Reader<'_>) {
     let given = ["log.retention.ms", "log.retention.minutes", "log.retention.hours"];
     let Some(key) = given.into_iter().find(|key| reader.given(key).is_some()) else {

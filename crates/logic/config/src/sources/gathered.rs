@@ -9,7 +9,7 @@ use crate::error::{ConfigError, ConfigErrors, Warning};
 use crate::sources::environment::key_of;
 use crate::sources::properties::Properties;
 
-/// Properties, each with the place that sets it.
+/// A node's properties, each with the file line, environment variable or override that sets it.
 #[derive(Debug, Clone, Default)]
 pub struct GatheredProperties {
     properties: Properties,

@@ -47,7 +47,7 @@ impl ProviderSources for NoSources {
     }
 }
 
-/// Replaces the variables in all values, except those of the providers' own keys.
+/// Replaces the `${...}` variables in all values, except in `config.providers` and `config.providers.*`.
 ///
 /// # Errors
 /// A provider with an invalid configuration, or a file that can't be read.
@@ -164,7 +164,7 @@ enum Provider {
     File(AllowedPaths),
     /// `DirectoryConfigProvider`.
     Directory(AllowedPaths),
-    /// A class that only a JVM can load. It is an error only if a value uses it.
+    /// A custom provider class, which Klamm can't load. That is an error only if a variable refers to this provider.
     Foreign { key: String, class: String },
 }
 

@@ -5,7 +5,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 /// The longest string that an i16 length allows. Operations refuse longer ones before they reach a record.
 pub(crate) const MAX_STRING_BYTES: usize = i16::MAX as usize;
 
-/// A key or value under construction.
+/// A buffer in which the key or value of a coordinator's record is encoded.
 #[derive(Debug, Default)]
 pub(crate) struct Writer {
     bytes: BytesMut,

@@ -12,7 +12,7 @@ use super::shard::*;
 use super::undo::Undo;
 use crate::{ClusterView, CoordinatorResponse, Effects, ReplyToken};
 
-/// The effects of the operations below.
+/// The result of a group coordinator's operation: records to append and replies to send.
 pub type GroupEffects = Effects<GroupResponse, Undo>;
 
 macro_rules! operations {
@@ -88,8 +88,8 @@ operations! {
     TxnOffsetCommit(request: OffsetCommitRequest) -> TxnOffsetCommitResponse {
         shard.txn_offset_commit(now, token, request, cluster)
     }
-    /// Ends a transaction. The runtime appends the marker for this request, and the response waits until the marker is
-    /// committed.
+    /// Ends a transaction that committed offsets. The broker appends the COMMIT or ABORT marker, and the response waits
+    /// until the high watermark has passed the marker.
     CompleteTransaction(_request: ()) -> CompleteTransactionResponse {
         GroupEffects::read(token, CompleteTransactionResponse(Ok(())))
     }

@@ -13,7 +13,7 @@ use super::record::CommittedOffset;
 /// A partition that a group reads.
 pub(super) type ReadPartition = (TopicName, PartitionIndex);
 
-/// The last commit of one transaction for one partition.
+/// The last offset that one open transaction has committed for one partition.
 #[derive(Debug, PartialEq, Eq)]
 struct PendingOffset {
     producer: ProducerId,
@@ -22,7 +22,7 @@ struct PendingOffset {
     offset: Option<CommittedOffset>,
 }
 
-/// The pending offsets of one shard.
+/// The offsets that open transactions have committed in one partition of `__consumer_offsets`.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct PendingOffsets {
     /// The pending offsets by group and partition, in log order. Empty maps and lists are removed.

@@ -15,7 +15,8 @@ use crate::{GroupConfig, GroupEffects, JoinGroupResponse, JoinProtocol, ReplyTok
 /// How long a new member may wait for its first JoinGroup response, as in Kafka. It can't send heartbeats until then.
 pub(crate) const NEW_MEMBER_JOIN_TIMEOUT_MS: i64 = 5 * 60 * 1000;
 
-/// The context of one call to a classic group. It collects the call's effects.
+/// The context in which a classic group handles one request or timer: the settings, the current time, and the records
+/// and replies produced so far.
 #[derive(Debug)]
 pub(crate) struct Turn {
     pub(crate) config: GroupConfig,
@@ -82,7 +83,8 @@ impl ClassicGroup {
     }
 
     /// Holds the member's JoinGroup until the join phase ends. If an earlier JoinGroup of the member is still waiting,
-    /// it gets REBALANCE_IN_PROGRESS. The client has given up on it, but every request must get a reply (SHARD-3).
+    /// it gets REBALANCE_IN_PROGRESS. The client no longer waits for that earlier request, but every request must get a
+    /// reply (SHARD-3).
     pub(crate) fn park_join(&mut self, turn: &mut Turn, token: ReplyToken, member_id: &str) {
         if let Some(member) = self.members.get_mut(member_id)
             && let Some(replaced) = member.awaiting_join.replace(token)
@@ -196,7 +198,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Handles a timer that has run out.
+    /// Handles an expired timer of the group.
     pub(crate) fn on_due(&mut self, turn: &mut Turn, due: Due) {
         match due {
             Due::Pending(member_id) => {
@@ -221,8 +223,8 @@ impl ClassicGroup {
                 }
             }
             Due::Commit => {
-                // The assignment's record may still be committed later. Members that repeat SyncGroup wait for that
-                // commit, so that no new rebalance is needed.
+                // The assignment's record wasn't committed in time. The waiting SyncGroup requests fail, but no
+                // rebalance starts: the record may still be committed, and members that repeat SyncGroup wait for it.
                 self.commit_deadline = None;
                 self.reply_to_syncs(turn, ErrorCode::CoordinatorNotAvailable);
             }

@@ -9,8 +9,8 @@ use super::ClassicGroup;
 pub(super) enum JoinTimer {
     /// The join phase ends when the members' rebalance timeout expires.
     Rebalance { at: TimestampMs },
-    /// The initial delay of a new group, which waits for more members (KIP-134). If more members join, it is extended
-    /// by up to `remaining_ms`.
+    /// The initial delay of a new group, which waits for more members (KIP-134). If more members join, the delay is
+    /// extended by up to `remaining_ms`.
     Initial {
         at: TimestampMs,
         delay_ms: i64,

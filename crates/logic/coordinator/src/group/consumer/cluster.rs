@@ -7,7 +7,7 @@ use types::{TopicId, TopicName};
 pub struct TopicView {
     /// The topic's id.
     pub id: TopicId,
-    /// The number of its partitions.
+    /// The topic's partition count.
     pub partitions: i32,
 }
 
@@ -36,7 +36,7 @@ pub trait ClusterView {
     /// All topics, in any order.
     fn topic_names(&self) -> Vec<TopicName>;
 
-    /// The settings of a group.
+    /// The group's own configuration, which overrides the broker's settings.
     fn overrides(&self, group_id: &str) -> GroupOverrides;
 }
 

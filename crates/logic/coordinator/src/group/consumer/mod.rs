@@ -2,7 +2,8 @@
 //! member towards its target.
 //!
 //! Durable state changes only when records are replayed ([`ConsumerGroup`]'s `set_…` and `remove_…`). Timers aren't
-//! durable, and are kept outside of the group. So after a refused append, only the timers need restoring.
+//! durable, and are kept outside of the group. So if an append fails, the group is unchanged, and only the timers must
+//! be rolled back.
 
 mod assignor;
 mod cluster;

@@ -12,7 +12,7 @@ pub(crate) enum ConsumerDue {
     /// The deadline for a member to advance from `epoch`. To advance, it must revoke partitions, or join again if it
     /// uses the classic protocol.
     Rebalance {
-        /// The member.
+        /// The member id.
         member_id: String,
         /// The member's epoch when the timer started.
         epoch: i32,
@@ -30,7 +30,7 @@ struct Deadlines {
 pub(crate) struct ConsumerTimers {
     of: BTreeMap<String, Deadlines>,
     queue: BTreeSet<(TimestampMs, ConsumerDue)>,
-    /// The version of the cluster's metadata when the group's topics were last checked.
+    /// The version of the cluster's metadata at which the group's subscribed topics were last checked for changes.
     pub(crate) seen_version: Option<i64>,
 }
 

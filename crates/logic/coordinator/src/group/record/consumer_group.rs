@@ -19,7 +19,7 @@ const LEAST_TOPIC_BYTES: usize = 18;
 const LEAST_PARTITION_BYTES: usize = 4;
 /// The smallest encoded size of a protocol: an empty name, empty metadata and no tags.
 const LEAST_PROTOCOL_BYTES: usize = 3;
-/// The tag of the target assignment's timestamp.
+/// The number of the tagged field (KIP-482) that holds the target assignment's timestamp.
 const TIMESTAMP_TAG: u32 = 0;
 const METADATA_HASH_TAG: u32 = 0;
 const CLASSIC_TAG: u32 = 0;
@@ -28,7 +28,7 @@ const EPOCHS_TAG: u32 = 0;
 /// `ConsumerGroupMetadataValue`: the group's epoch.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct GroupEpoch {
-    /// Grows with every change of the subscriptions or of the subscribed topics.
+    /// The group epoch. It grows with every change of the members' subscriptions or of the subscribed topics' metadata.
     pub epoch: i32,
     /// The hash of the subscribed topics' metadata. 0 if unknown.
     pub metadata_hash: i64,
@@ -71,7 +71,7 @@ pub struct MemberSubscription {
     pub rebalance_timeout_ms: i32,
     /// The assignor that the member prefers.
     pub assignor: Option<String>,
-    /// Only set for a member that uses the classic protocol.
+    /// The session timeout and protocols of a member that uses the classic protocol. `None` for other members.
     pub classic: Option<ClassicMember>,
 }
 
@@ -143,7 +143,7 @@ fn i64_field(value: i64) -> Bytes {
 }
 
 impl GroupEpoch {
-    /// Reads a value.
+    /// Decodes the record's value.
     ///
     /// # Errors
     /// The value has an unknown version, or is malformed.
@@ -159,7 +159,7 @@ impl GroupEpoch {
         Ok(Self { epoch, metadata_hash })
     }
 
-    /// Writes the value.
+    /// Encodes the record's value.
     #[must_use]
     pub fn encode(&self) -> Bytes {
         let hash = (METADATA_HASH_TAG, i64_field(self.metadata_hash));
@@ -169,7 +169,7 @@ impl GroupEpoch {
 }
 
 impl TargetEpoch {
-    /// Reads a value.
+    /// Decodes the record's value.
     ///
     /// # Errors
     /// The value has an unknown version, or is malformed.
@@ -185,7 +185,7 @@ impl TargetEpoch {
         Ok(Self { epoch, made_at })
     }
 
-    /// Writes the value.
+    /// Encodes the record's value.
     #[must_use]
     pub fn encode(&self) -> Bytes {
         let made_at = (TIMESTAMP_TAG, i64_field(self.made_at.0));
@@ -195,7 +195,7 @@ impl TargetEpoch {
 }
 
 impl MemberSubscription {
-    /// Reads a value.
+    /// Decodes the record's value.
     ///
     /// # Errors
     /// The value has an unknown version, or is malformed.
@@ -228,7 +228,7 @@ impl MemberSubscription {
         })
     }
 
-    /// Writes the value.
+    /// Encodes the record's value.
     #[must_use]
     pub fn encode(&self) -> Bytes {
         let classic = self.classic.as_ref().map(|classic| (CLASSIC_TAG, classic.encode()));
@@ -305,7 +305,7 @@ impl MemberState {
 }
 
 impl CurrentAssignment {
-    /// Reads a value. If a partition has no stored assignment epoch (KIP-1251), the member epoch is used.
+    /// Decodes the record's value. If a partition has no stored assignment epoch (KIP-1251), the member epoch is used.
     ///
     /// # Errors
     /// The value has an unknown version, or is malformed.
@@ -326,7 +326,7 @@ impl CurrentAssignment {
         })
     }
 
-    /// Writes the value.
+    /// Encodes the record's value.
     #[must_use]
     pub fn encode(&self) -> Bytes {
         let writer = Writer::flexible(0)
@@ -370,7 +370,7 @@ pub fn encode_target(target: &Assignment) -> Bytes {
 }
 
 impl ResolvedPattern {
-    /// Reads a value.
+    /// Decodes the record's value.
     ///
     /// # Errors
     /// The value has an unknown version, or is malformed.
@@ -387,7 +387,7 @@ impl ResolvedPattern {
         })
     }
 
-    /// Writes the value.
+    /// Encodes the record's value.
     #[must_use]
     pub fn encode(&self) -> Bytes {
         put_names(Writer::flexible(0), &self.topics)

@@ -22,14 +22,14 @@ pub struct GroupMetadata {
     pub leader: Option<String>,
     /// When the group entered its state. For an empty group, the retention of offsets counts from this time (KIP-211).
     pub current_state_timestamp: Option<TimestampMs>,
-    /// Its members.
+    /// The members of the group in this generation.
     pub members: Vec<PersistedMember>,
 }
 
 /// A member in the record of its group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PersistedMember {
-    /// The member.
+    /// The member id.
     pub member_id: String,
     /// `group.instance.id` of a static member.
     pub group_instance_id: Option<String>,
@@ -48,7 +48,7 @@ pub struct PersistedMember {
 }
 
 impl GroupMetadata {
-    /// Reads a value, v0 to v4.
+    /// Decodes the record's value, v0 to v4.
     ///
     /// # Errors
     /// The value has an unknown version, or is malformed.
@@ -83,7 +83,7 @@ impl GroupMetadata {
         })
     }
 
-    /// Writes the value.
+    /// Encodes the record's value.
     #[must_use]
     pub fn encode(&self) -> Bytes {
         let mut writer = Writer::new(3)

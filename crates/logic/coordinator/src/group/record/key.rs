@@ -10,54 +10,54 @@ use crate::encoding::{Reader, RecordError, Writer};
 pub enum RecordKey {
     /// `OffsetCommitKey`. Its versions 0 and 1 have the same layout, and Klamm writes version 1.
     OffsetCommit {
-        /// The group.
+        /// The group id.
         group_id: String,
-        /// The topic.
+        /// The topic that the offset was committed for.
         topic: TopicName,
-        /// The partition.
+        /// The partition that the offset was committed for.
         partition: PartitionIndex,
     },
     /// `GroupMetadataKey`, v2.
     GroupMetadata {
-        /// The group.
+        /// The group id.
         group_id: String,
     },
     /// `ConsumerGroupMetadataKey`, v3: a group of the consumer protocol (KIP-848), and its epoch.
     ConsumerGroup {
-        /// The group.
+        /// The group id.
         group_id: String,
     },
     /// `ConsumerGroupMemberMetadataKey`, v5: a member's subscription.
     ConsumerMember {
-        /// The group.
+        /// The group id.
         group_id: String,
-        /// The member.
+        /// The member id.
         member_id: String,
     },
     /// `ConsumerGroupTargetAssignmentMetadataKey`, v6: the epoch of the target assignment.
     TargetAssignment {
-        /// The group.
+        /// The group id.
         group_id: String,
     },
     /// `ConsumerGroupTargetAssignmentMemberKey`, v7: a member's target assignment.
     TargetMember {
-        /// The group.
+        /// The group id.
         group_id: String,
-        /// The member.
+        /// The member id.
         member_id: String,
     },
     /// `ConsumerGroupCurrentMemberAssignmentKey`, v8: a member's current assignment.
     CurrentAssignment {
-        /// The group.
+        /// The group id.
         group_id: String,
-        /// The member.
+        /// The member id.
         member_id: String,
     },
     /// `ConsumerGroupRegularExpressionKey`, v16: the topics that a regular expression matches.
     RegularExpression {
-        /// The group.
+        /// The group id.
         group_id: String,
-        /// The pattern.
+        /// The regular expression with which members subscribe to topics.
         pattern: String,
     },
     /// A key of an unknown kind. Replay skips its record.

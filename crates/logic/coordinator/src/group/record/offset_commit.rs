@@ -10,20 +10,20 @@ use crate::encoding::{Reader, RecordError, Writer};
 pub struct CommittedOffset {
     /// The next offset to read.
     pub offset: Offset,
-    /// Epoch of the last record read. `LeaderEpoch::NONE` if unknown.
+    /// The leader epoch of the last record that the consumer read. `LeaderEpoch::NONE` if unknown.
     pub leader_epoch: LeaderEpoch,
-    /// The client's metadata.
+    /// The metadata string that the client committed with the offset.
     pub metadata: String,
     /// When the offset was committed.
     pub commit_timestamp: TimestampMs,
     /// When the offset expires, if an old client set a retention time (OffsetCommit v2 to v4).
     pub expire_timestamp: Option<TimestampMs>,
-    /// The topic's id, if a newer Kafka wrote it (v4, tag 0). We don't write it.
+    /// The topic's id, if a newer Kafka wrote it (v4, tag 0). Klamm doesn't write it.
     pub topic_id: Option<TopicId>,
 }
 
 impl CommittedOffset {
-    /// Reads a value, v0 to v4.
+    /// Decodes the record's value, v0 to v4.
     ///
     /// # Errors
     /// The value has an unknown version, or is malformed.
@@ -68,7 +68,7 @@ impl CommittedOffset {
         })
     }
 
-    /// Writes the value.
+    /// Encodes the record's value.
     #[must_use]
     pub fn encode(&self) -> Bytes {
         match self.expire_timestamp {

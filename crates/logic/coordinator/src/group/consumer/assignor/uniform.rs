@@ -36,10 +36,10 @@ pub(super) fn assign(
 struct Plan<'a> {
     subscribers: &'a [Subscriber<'a>],
     partitions: &'a BTreeMap<TopicId, i32>,
-    /// The partitions of each subscriber.
+    /// The partitions assigned to each member so far, by the member's index in `subscribers`.
     assigned: Vec<BTreeSet<Key>>,
     free: BTreeSet<Key>,
-    /// The subscribers of each topic.
+    /// The members that subscribe to each topic, as indexes into `subscribers`.
     readers: BTreeMap<TopicId, Vec<usize>>,
 }
 
@@ -66,7 +66,7 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// The subscriber's previous partitions that it may keep.
+    /// The previous partitions of the member at index `at` that it still subscribes to, and that are still unassigned.
     fn still_valid(&self, at: usize) -> Vec<Key> {
         let subscriber = &self.subscribers[at];
         let has = subscriber.has.into_iter().flatten();

@@ -9,11 +9,11 @@ use crate::{CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
 /// Heartbeat (key 12).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HeartbeatRequest {
-    /// The group.
+    /// The group id.
     pub group_id: String,
-    /// The generation.
+    /// The generation id from the member's last JoinGroup response.
     pub generation_id: i32,
-    /// The member.
+    /// The member id.
     pub member_id: String,
     /// `group.instance.id` of a static member.
     pub group_instance_id: Option<String>,
@@ -80,8 +80,7 @@ impl GroupShard {
     }
 
     /// Renews a member's session without rescheduling the group's timer. So a heartbeat costs two map look-ups,
-    /// whatever the group's size. The timer then fires early once per session timeout, and is rescheduled at that
-    /// point.
+    /// whatever the group's size. The group's timer still fires at the old deadline, and is rescheduled then.
     pub(in crate::group::shard) fn restart_session(&mut self, now: TimestampMs, group_id: &str, member_id: &str) {
         let armed_at = self.armed_at(group_id);
         let member = self

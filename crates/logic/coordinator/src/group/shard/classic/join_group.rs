@@ -29,7 +29,7 @@ pub struct JoinGroupRequest {
     /// The request's version. Since v4 a new member must join again with its assigned id (KIP-394). Since v9 the leader
     /// can be told to skip the assignment (KIP-814).
     pub api_version: i16,
-    /// The group.
+    /// The group id.
     pub group_id: String,
     /// The member id. Empty for a new member.
     pub member_id: String,
@@ -54,18 +54,18 @@ pub struct JoinGroupRequest {
 /// A member, as the group's leader sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JoinGroupMember {
-    /// The member.
+    /// The member id.
     pub member_id: String,
     /// `group.instance.id` of a static member.
     pub group_instance_id: Option<String>,
-    /// Its metadata for the chosen protocol.
+    /// The member's metadata for the chosen protocol.
     pub metadata: Bytes,
 }
 
 /// The response to JoinGroup. Before v7 a missing protocol name is sent as an empty one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JoinGroupResponse {
-    /// The error.
+    /// The error code, or NONE on success.
     pub error: ErrorCode,
     /// The group's generation, or -1 if there is an error.
     pub generation_id: i32,
@@ -199,8 +199,8 @@ impl GroupShard {
     }
 }
 
-/// Removes a consumer group without members, so that the classic protocol can use its id. The client retries and
-/// finds no group.
+/// Removes a consumer group without members, so that the classic protocol can use its id. The JoinGroup gets
+/// COORDINATOR_LOAD_IN_PROGRESS, so the client retries and creates a classic group.
 fn remove_empty_consumer_group(group: &ConsumerGroup, token: ReplyToken, request: &JoinGroupRequest) -> GroupEffects {
     let mut draft = Draft::new(Cow::Borrowed(group));
     draft.remove_group();
@@ -235,7 +235,7 @@ fn join_new(group: &mut ClassicGroup, turn: &mut Turn, token: ReplyToken, reques
             JoinGroupResponse::error(ErrorCode::InconsistentGroupProtocol, ""),
         );
     } else if fresh.is_empty() || group.members.contains_key(fresh) || group.pending.contains_key(fresh) {
-        // The generated id must be unused. Otherwise two members would share one id.
+        // Refuses the join if the generated member id is empty or already in use. Members must not share an id.
         turn.effects
             .reply(token, JoinGroupResponse::error(ErrorCode::UnknownServerError, ""));
     } else if let Some(instance_id) = &request.group_instance_id {
@@ -286,7 +286,8 @@ fn join_known(group: &mut ClassicGroup, turn: &mut Turn, token: ReplyToken, requ
             add(group, turn, token, request.member_id.clone(), request);
             return;
         }
-        // Only dynamic members get a pending member id, so a request with an instance id can't have one.
+        // Refuses a static member that uses an id from a MEMBER_ID_REQUIRED response. Only dynamic members get such
+        // ids.
         Err(ErrorCode::UnknownServerError)
     } else {
         group.validate_member(member_id, request.group_instance_id.as_deref())

@@ -20,7 +20,7 @@ pub struct LeavingMember {
 /// error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeaveGroupRequest {
-    /// The group.
+    /// The group id.
     pub group_id: String,
     /// The members to remove.
     pub members: Vec<LeavingMember>,

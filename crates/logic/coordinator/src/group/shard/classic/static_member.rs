@@ -51,7 +51,7 @@ impl ClassicGroup {
         else {
             return false;
         };
-        // A client that still runs under the old id learns at once that it was replaced.
+        // A waiting JoinGroup or SyncGroup of the old member id gets FENCED_INSTANCE_ID at once.
         if let Some(fenced) = member.awaiting_join.take() {
             turn.effects.reply(
                 fenced,

@@ -14,7 +14,7 @@ use crate::{CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
 /// The leader's assignment for one member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberAssignment {
-    /// The member.
+    /// The member id.
     pub member_id: String,
     /// The assignment's bytes, which the coordinator passes on without parsing.
     pub assignment: Bytes,
@@ -23,11 +23,11 @@ pub struct MemberAssignment {
 /// SyncGroup (key 14).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SyncGroupRequest {
-    /// The group.
+    /// The group id.
     pub group_id: String,
     /// The generation from the response to JoinGroup.
     pub generation_id: i32,
-    /// The member.
+    /// The member id.
     pub member_id: String,
     /// `group.instance.id` of a static member.
     pub group_instance_id: Option<String>,
@@ -42,7 +42,7 @@ pub struct SyncGroupRequest {
 /// The response to SyncGroup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SyncGroupResponse {
-    /// The error.
+    /// The error code, or NONE on success.
     pub error: ErrorCode,
     /// The group's protocol type, sent since v5.
     pub protocol_type: Option<String>,

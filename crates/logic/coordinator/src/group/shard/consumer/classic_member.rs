@@ -186,8 +186,9 @@ impl GroupShard {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
         // A member must join again if there is a newer target assignment, or if one is due. A member that must revoke
-        // partitions is exempt, because this response tells it which ones. No new target is due during the assignment
-        // interval. A join would change nothing then, and the member would join in a loop.
+        // partitions is exempt, because this response tells it which ones. No new target is due until
+        // `group.consumer.assignment.interval.ms` has passed. Before that, a join would change nothing, and the member
+        // would join in a loop.
         let overrides = cluster.overrides(&request.group_id);
         let behind = member.current.epoch < group.target_epoch.epoch || self.is_to_be_assigned(group, now, overrides);
         if behind && member.current.state != MemberState::Unrevoked {

@@ -50,7 +50,7 @@ impl<'a> Draft<'a> {
         self.group.to_mut().set_current(member_id, current);
     }
 
-    /// Writes the record of a member's current assignment, but leaves the previous assignment in the draft.
+    /// Writes the record of a member's current assignment, without updating the working copy of the group.
     pub(super) fn record_current(&mut self, member_id: &str, current: &CurrentAssignment) {
         let key = RecordKey::encode_current_assignment(&self.group.id, member_id);
         self.put(key, current.encode());
@@ -166,7 +166,7 @@ impl<'a> Draft<'a> {
         self.group.to_mut().target_epoch = epoch;
     }
 
-    /// Stamps the unchanged target assignment with the group's current epoch.
+    /// Keeps the target assignment, and sets its epoch to the group's current epoch.
     pub(super) fn keep_targets(&mut self, now: TimestampMs) {
         self.set_targets(BTreeMap::new(), now);
     }

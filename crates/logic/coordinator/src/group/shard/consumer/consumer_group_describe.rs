@@ -10,31 +10,31 @@ use crate::{ConsumerGroupState, CoordinatorResponse, GroupEffects, ReplyToken};
 /// ConsumerGroupDescribe (key 69) for one group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConsumerGroupDescribeRequest {
-    /// The group.
+    /// The group id.
     pub group_id: String,
 }
 
 /// A member of a consumer group, as administrators see it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DescribedConsumer {
-    /// The member.
+    /// The member id.
     pub member_id: String,
-    /// Its subscription.
+    /// The member's subscribed topics and client details, such as its client id and rack.
     pub subscription: MemberSubscription,
-    /// Its epoch.
+    /// The member epoch.
     pub epoch: i32,
-    /// The partitions that it may read.
+    /// The partitions that are currently assigned to the member.
     pub assigned: Assignment,
-    /// Its target assignment.
+    /// The member's target assignment.
     pub target: Assignment,
 }
 
 /// The response to ConsumerGroupDescribe for one group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConsumerGroupDescribeResponse {
-    /// The group.
+    /// The group id.
     pub group_id: String,
-    /// The error.
+    /// The error code, or NONE on success.
     pub error: ErrorCode,
     /// The reason for the error.
     pub message: Option<String>,
@@ -46,7 +46,7 @@ pub struct ConsumerGroupDescribeResponse {
     pub target_epoch: i32,
     /// The assignor in use.
     pub assignor: String,
-    /// Its members, ordered by id.
+    /// The group's members, ordered by member id.
     pub members: Vec<DescribedConsumer>,
 }
 

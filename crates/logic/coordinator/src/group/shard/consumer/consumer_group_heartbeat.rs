@@ -24,11 +24,11 @@ use crate::{CoordinatorRecord, CoordinatorResponse, GroupEffects, GroupState, Re
 pub struct ConsumerGroupHeartbeatRequest {
     /// The request's version: from v1 the client chooses its member id.
     pub api_version: i16,
-    /// The group.
+    /// The group id.
     pub group_id: String,
     /// The member id. Before v1, a new member sends an empty one.
     pub member_id: String,
-    /// The id for a member that joins without one.
+    /// A newly generated member id, used if `member_id` is empty.
     pub fresh_member_id: String,
     /// The member epoch. 0 means join, -1 means leave, and -2 means that a static member leaves temporarily.
     pub member_epoch: i32,
@@ -40,7 +40,7 @@ pub struct ConsumerGroupHeartbeatRequest {
     pub rebalance_timeout_ms: i32,
     /// The subscribed topics.
     pub topics: Option<Vec<TopicName>>,
-    /// A regular expression for subscribed topics. An empty one removes it.
+    /// A regular expression for subscribed topics. An empty string ends the subscription by regular expression.
     pub pattern: Option<String>,
     /// The assignor that the member prefers.
     pub assignor: Option<String>,
@@ -57,11 +57,11 @@ pub struct ConsumerGroupHeartbeatRequest {
 /// The response to ConsumerGroupHeartbeat.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConsumerGroupHeartbeatResponse {
-    /// The error.
+    /// The error code, or NONE on success.
     pub error: ErrorCode,
     /// The reason for the error.
     pub message: Option<String>,
-    /// The member. `None` if there is an error.
+    /// The member id. `None` if there is an error.
     pub member_id: Option<String>,
     /// The member's epoch. 0 if there is an error.
     pub member_epoch: i32,
@@ -108,7 +108,8 @@ struct Outcome {
     upgraded: bool,
     /// The request's epoch if the member leaves: -1 or -2.
     leaves: Option<i32>,
-    /// `None` if the assignment is unchanged. `Some(Some(epoch))` if the member must revoke partitions in that epoch.
+    /// `Some(Some(epoch))` if the member must revoke partitions in that epoch. `Some(None)` if the assignment has
+    /// changed with nothing to revoke, and `None` if it is unchanged.
     revokes_in: Option<Option<i32>>,
     rebalance_timeout_ms: i32,
 }
@@ -182,7 +183,8 @@ impl GroupShard {
             bump |= self.assignor_of(&draft.group) != assignor;
         }
         if bump || !self.has_seen(&request.group_id, cluster) {
-            // As in Kafka, this member's permissions decide which topics the expressions match for the whole group.
+            // As in Kafka, this member's permissions decide which topics the regular expressions match for the whole
+            // group.
             let changed = draft.resolve_patterns(cluster, request.topic_filter.as_deref(), now);
             let message = "SubscribedTopicRegex is not a valid regular expression.";
             bump |= changed.map_err(|error| (error, message.to_owned()))?;
@@ -237,8 +239,9 @@ impl GroupShard {
             if bump {
                 draft.bump_epoch(hash);
             } else if unknown {
-                // The hash was cleared when members were removed or the group was converted. That change already set
-                // the group's epoch, so only the new hash is stored.
+                // The hash of the subscribed topics' metadata was cleared when members were removed or the group was
+                // converted from a classic group. That change already set the group's epoch, so only the new hash is
+                // stored.
                 let epoch = draft.group.epoch.epoch;
                 draft.set_epoch(GroupEpoch {
                     epoch,
@@ -419,8 +422,8 @@ pub(super) struct Step {
     pub(super) current: CurrentAssignment,
 }
 
-/// Moves the member one step towards its target assignment. It adds the record without changing the draft's group,
-/// because any change would copy the whole group.
+/// Moves the member one step towards its target assignment. The new assignment is only written as a record. Also
+/// applying it to `draft` would copy the whole group.
 fn reconcile(
     draft: &mut Draft<'_>,
     member_id: &str,
