@@ -4,7 +4,8 @@ use std::error::Error;
 use std::path::Path;
 
 fn main() -> Result<(), Box<dyn Error>> {
-    // Read at run time, because checkouts with a common target directory also share this compiled program.
+    // `CARGO_MANIFEST_DIR` is read at run time, because checkouts with a common target directory share this compiled
+    // build script.
     let protos = Path::new(&std::env::var_os("CARGO_MANIFEST_DIR").ok_or("cargo names the crate's folder")?)
         .join("../../../proto");
     let files = ["metadata_records.proto", "controller.proto"];

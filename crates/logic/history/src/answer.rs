@@ -5,7 +5,7 @@
 pub(crate) enum Answer {
     /// No response yet.
     None,
-    /// Acknowledged at this offset.
+    /// The broker acknowledged the record at this offset.
     AckedAt(u64),
     /// Acknowledged without an offset. The record was a duplicate, and the broker no longer knew its original offset.
     Acked,

@@ -9,7 +9,7 @@ use crate::transactions::TransactionEvent;
 pub struct Entry {
     /// Microseconds since the start of the run.
     pub us: u64,
-    /// The event.
+    /// The client operation or fault that happened at that time.
     #[serde(flatten)]
     pub event: Event,
 }
@@ -33,7 +33,7 @@ pub enum ReaderKind {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CommitOutcome {
-    /// Acknowledged.
+    /// The coordinator acknowledged the offset commit.
     Acked,
     /// Not acknowledged. The offset may or may not be committed.
     NotAcked,
@@ -72,11 +72,11 @@ pub enum Event {
         /// The kind of each consumer. Other events refer to a consumer by its index in this list.
         readers: Vec<ReaderKind>,
     },
-    /// Records are being sent.
+    /// A producer is sending these records.
     Sent(Records),
     /// Records were acknowledged.
     Acked {
-        /// The records.
+        /// The producer, partition and sequence range of the records.
         records: Records,
         /// The offset of the first record. It is missing if the broker acknowledged a duplicate.
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -84,37 +84,37 @@ pub enum Event {
     },
     /// Records were refused. They aren't in the log.
     Refused {
-        /// The records.
+        /// The producer, partition and sequence range of the records.
         records: Records,
-        /// The error.
+        /// The error message that the producer got.
         error: String,
     },
     /// The producer gave up on records. They may be in the log.
     Unknown {
-        /// The records.
+        /// The producer, partition and sequence range of the records.
         records: Records,
-        /// The error.
+        /// The error message that the producer got.
         error: String,
     },
     /// A member of a group was assigned a partition.
     Assigned {
-        /// The reader.
+        /// The consumer, as an index into `readers` of the `Begin` event.
         reader: u16,
         /// The partition.
         partition: u32,
     },
     /// A reader received records.
     Read {
-        /// The reader.
+        /// The consumer, as an index into `readers` of the `Begin` event.
         reader: u16,
         /// The offset of the first record.
         offset: u64,
-        /// The records.
+        /// The producer, partition and sequence range of the records.
         records: Records,
     },
     /// A reader received a record that no producer of this run has sent, or that is damaged.
     Foreign {
-        /// The reader.
+        /// The consumer, as an index into `readers` of the `Begin` event.
         reader: u16,
         /// The partition.
         partition: u32,
@@ -125,7 +125,7 @@ pub enum Event {
     },
     /// A broker refused a reader's position as out of range. librdkafka doesn't say for which partition.
     OutOfRange {
-        /// The reader.
+        /// The consumer, as an index into `readers` of the `Begin` event.
         reader: u16,
         /// The broker's error.
         error: String,
@@ -138,9 +138,9 @@ pub enum Event {
         partition: u32,
         /// The offset.
         offset: u64,
-        /// The time of the request.
+        /// When the request was sent, in microseconds since the start of the run.
         began_us: u64,
-        /// The outcome.
+        /// Whether the commit was acknowledged.
         outcome: CommitOutcome,
     },
     /// A group's committed offset was fetched.
@@ -149,9 +149,9 @@ pub enum Event {
         group: u16,
         /// The partition.
         partition: u32,
-        /// The offset, if there is one.
+        /// The committed offset, or `None` if the group has none for this partition.
         offset: Option<u64>,
-        /// The time of the request.
+        /// When the request was sent, in microseconds since the start of the run.
         asked_us: u64,
     },
     /// The log end offset of a partition after the last record was sent.
@@ -167,20 +167,20 @@ pub enum Event {
     FaultBegan {
         /// The number of the fault, from 0.
         fault: u32,
-        /// The fault and its target.
+        /// A description of the injected fault and its target.
         name: String,
-        /// The kinds of the fault, by their names on the command line. Overlapping faults have several.
+        /// The kinds of fault that were injected, as named on the command line. There are several if faults overlap.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         kinds: Vec<String>,
     },
     /// A fault was undone: the process runs again, or the connection works again.
     FaultEnded {
-        /// The number of the fault.
+        /// The fault's number from its `FaultBegan` event.
         fault: u32,
     },
     /// After a fault, all replicas were in sync again.
     Whole {
-        /// The number of the fault.
+        /// The fault's number from its `FaultBegan` event.
         fault: u32,
     },
     /// An expected event didn't happen in time.
@@ -188,9 +188,9 @@ pub enum Event {
         /// A description of the event that didn't happen.
         what: String,
     },
-    /// A client's message that doesn't report the outcome of an operation.
+    /// A free-form message for people who read the history, such as a client's warning. The checks ignore it.
     Note {
-        /// The message.
+        /// The text of the note.
         text: String,
     },
 }

@@ -27,7 +27,7 @@ pub enum MalformedHistory {
     /// An event has a partition, client or group that the `Begin` event didn't declare.
     #[error("the history refers to an unknown {what} {number}")]
     Unknown {
-        /// Whether it is a partition, a client or a group.
+        /// The kind of the undeclared item: a partition, a client or a group.
         what: &'static str,
         /// The number of that partition, client or group.
         number: u64,
@@ -35,13 +35,13 @@ pub enum MalformedHistory {
     /// A record was sent out of sequence, or a response refers to a record that wasn't sent or was already answered.
     #[error("record {what}: producer {producer}, partition {partition}, sequence {sequence}")]
     Record {
-        /// The error.
+        /// What is wrong with the record, for example "answered twice".
         what: &'static str,
         /// The producer.
         producer: u16,
         /// The partition.
         partition: u32,
-        /// The sequence.
+        /// The number of records that the producer sent to this partition before this one.
         sequence: u64,
     },
     /// An event has too many records, or the run has too many partitions and clients.
@@ -68,7 +68,7 @@ impl Ledger {
         Self::default()
     }
 
-    /// The totals so far.
+    /// The counts of sent, acknowledged and read records, and of other operations, so far.
     pub fn totals(&self) -> &Totals {
         &self.totals
     }

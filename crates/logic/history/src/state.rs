@@ -20,7 +20,7 @@ const FOREIGN: u64 = u64::MAX - 1;
 /// The number of bits for the sequence in a packed [`Seen`]. The remaining bits hold the producer.
 pub(crate) const SEQUENCE_BITS: u32 = 48;
 
-/// One partition.
+/// The records that were produced to one partition and read from it during a test run.
 #[derive(Debug, Default)]
 pub(crate) struct Partition {
     /// The record at each offset, as a packed [`Seen`]. The first read sets it, and the final reader overwrites it.
@@ -92,7 +92,7 @@ pub(crate) struct Position {
     pub(crate) floor: u64,
 }
 
-/// A reader.
+/// The state of one consumer in the recorded history: its kind, and its position in each partition.
 #[derive(Debug)]
 pub(crate) struct Reader {
     pub(crate) kind: ReaderKind,
@@ -105,6 +105,6 @@ pub(crate) struct GroupPartition {
     /// The acknowledged commits, each as its time and the highest offset committed up to that time. Neither value ever
     /// decreases along the list.
     pub(crate) commits: Vec<(u64, u64)>,
-    /// The offsets that a member has read.
+    /// The offsets that any member of the group has read.
     pub(crate) read: Bits,
 }

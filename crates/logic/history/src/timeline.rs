@@ -17,7 +17,7 @@ const NOTABLE_US: u64 = 200_000;
 /// The limit for the number of stored gaps between acknowledgements.
 const GAPS_MAX: usize = 100_000;
 
-/// The operations in one interval.
+/// The record counts and latencies in one time interval of a test run.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Bucket {
     /// Acknowledged records.
@@ -44,7 +44,7 @@ pub struct Gap {
 }
 
 impl Gap {
-    /// The length of the gap.
+    /// The length of the gap in microseconds.
     pub fn us(&self) -> u64 {
         self.to_us.saturating_sub(self.from_us)
     }
@@ -53,15 +53,15 @@ impl Gap {
 /// A fault, from its injection until all replicas were in sync again.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Phase {
-    /// The number of the fault.
+    /// The fault's number within the run, from 0.
     pub fault: u32,
-    /// The fault and its target.
+    /// A description of the injected fault and its target.
     pub name: String,
-    /// The kinds of the fault.
+    /// The kinds of fault that were injected, as named on the command line.
     pub kinds: Vec<String>,
-    /// The time of its injection.
+    /// When the fault was injected, in microseconds since the start of the run.
     pub began_us: u64,
-    /// The time when it was undone.
+    /// When the fault was undone, for example by restarting the process.
     pub ended_us: Option<u64>,
     /// The time when all replicas were in sync again.
     pub whole_us: Option<u64>,
@@ -185,7 +185,7 @@ impl Timeline {
         self.end_us
     }
 
-    /// The faults in order.
+    /// The injected faults, in the order in which they began.
     pub fn faults(&self) -> &[Phase] {
         &self.faults
     }

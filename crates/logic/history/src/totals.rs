@@ -24,11 +24,11 @@ pub struct Totals {
     pub read_in_groups: u64,
     /// Records that were in the log when it was read back at the end of the run.
     pub in_the_log: u64,
-    /// Acknowledged commits.
+    /// Offset commits that were acknowledged.
     pub commits: u64,
-    /// Commits without an acknowledgement.
+    /// Offset commits that weren't acknowledged.
     pub commits_not_acked: u64,
-    /// Partitions that were assigned to members.
+    /// How often a partition was assigned to a group member.
     pub assignments: u64,
     /// The number of records that were refused or that the producer gave up on, by error message.
     pub errors: BTreeMap<String, u64>,

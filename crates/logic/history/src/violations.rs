@@ -114,7 +114,7 @@ impl Property {
         (Self::Txn1..=Self::Txn7).contains(&self)
     }
 
-    /// The promise, as it is printed in reports.
+    /// The sentence that describes this guarantee in reports.
     pub fn promise(self) -> &'static str {
         match self {
             Self::Ack1 => "no acknowledged record is lost, and no record is in the log twice",

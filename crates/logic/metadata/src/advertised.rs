@@ -57,7 +57,7 @@ pub fn addresses_to_try(
 pub struct SharedAddress {
     /// `host:port`.
     pub address: String,
-    /// The other broker.
+    /// The other broker that advertises the same address.
     pub other: BrokerId,
 }
 

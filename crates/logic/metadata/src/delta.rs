@@ -26,7 +26,7 @@ pub struct ImageDelta {
     pub configs_changed: BTreeSet<ConfigResource>,
     /// Brokers that were registered, changed or unregistered.
     pub brokers_changed: BTreeSet<BrokerId>,
-    /// Whether the level of the cluster or of a feature changed.
+    /// Whether the cluster's format level, or the level of a Kafka feature, changed.
     pub features_changed: bool,
     /// Whether a client quota changed.
     pub quotas_changed: bool,
@@ -108,8 +108,8 @@ impl ImageDelta {
             }
             (Some(topic), None) => {
                 self.topics_deleted.insert(id, topic.name.clone());
-                // Deleting the topic also deleted its configuration. A new topic with the same name may therefore see a
-                // change.
+                // Deleting the topic also deleted its configuration. If the topic was recreated with the same name and
+                // a different configuration, that counts as a configuration change.
                 let resource = ConfigResource::Topic(topic.name.clone());
                 if exists(newer, &resource) && older.config(&resource) != newer.config(&resource) {
                     self.configs_changed.insert(resource);

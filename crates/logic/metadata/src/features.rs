@@ -13,7 +13,7 @@ pub const TRANSACTION_VERSION: &str = "transaction.version";
 /// One of Kafka's features.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct KafkaFeature {
-    /// The name in Kafka.
+    /// The feature's name in Kafka, such as `group.version`.
     pub name: &'static str,
     /// The lowest supported level.
     pub min: u16,
@@ -21,8 +21,8 @@ pub struct KafkaFeature {
     pub max: u16,
     /// Whether the feature's level can be changed. Otherwise it is always `max`.
     pub settable: bool,
-    /// The cluster level that the feature needs. At a lower level the feature is disabled, because nodes of an older
-    /// release may not support it.
+    /// The lowest format level of the cluster that allows this feature. Below it the feature is disabled, because nodes
+    /// of an older release may not support it.
     pub since: Level,
 }
 
@@ -49,7 +49,7 @@ pub const KAFKA_FEATURES: &[KafkaFeature] = &[
         settable: false,
         since: Level::FIRST,
     },
-    // This level is Kafka's 4.4-IV2. Klamm's own metadata records are versioned separately, unseen by clients.
+    // Level 33 is Kafka's 4.4-IV2. Klamm's own metadata records are versioned separately, unseen by clients.
     KafkaFeature {
         name: "metadata.version",
         min: 7,

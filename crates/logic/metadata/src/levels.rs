@@ -36,7 +36,7 @@ pub struct Level(pub u32);
 impl Level {
     /// The formats of release 0.1.
     pub const FIRST: Self = Self(1);
-    /// From this level on, the metadata marks full replicas and unreachable brokers.
+    /// From this level on, the metadata marks replicas in full log directories, and brokers that refuse connections.
     pub const BROKER_MARKS: Self = Self(2);
     /// From this level on, logs may hold transactions. Release 0.1 would show aborted records as committed.
     pub const TRANSACTIONS: Self = Self(2);
@@ -84,15 +84,15 @@ impl fmt::Display for Level {
 /// The version of Klamm that a node runs, with the format levels that it supports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Release {
-    /// Its version, for example `0.2.0`.
+    /// The release's version, for example `0.2.0`.
     pub name: String,
-    /// The lowest supported level.
+    /// The lowest format level that the release supports.
     pub oldest: Level,
-    /// The highest supported level.
+    /// The highest format level that the release supports.
     pub newest: Level,
 }
 
-/// Why a node can't join.
+/// Why a node can't join the cluster: its release doesn't support the format level in use.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum LevelMismatch {
     /// The cluster's level is higher than the node's release supports.
@@ -100,7 +100,7 @@ pub enum LevelMismatch {
     TooOld {
         /// The node's release.
         release: String,
-        /// The cluster's level.
+        /// The cluster's format level.
         level: Level,
     },
     /// The cluster, or another node, is at a lower level than the release supports.
@@ -109,7 +109,7 @@ pub enum LevelMismatch {
         level.next().release()
     )]
     TooNew {
-        /// The newer release.
+        /// The version of the release that is too new.
         release: String,
         /// The cluster's level, or the highest level that the other node supports.
         level: Level,

@@ -60,9 +60,9 @@ pub struct StopRisks {
 /// A partition that would have fewer in-sync replicas than `min.insync.replicas`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionRisk {
-    /// `topic-partition`.
+    /// The partition's name, in the form `topic-partition`.
     pub name: String,
-    /// The in-sync replicas that would remain.
+    /// The number of in-sync replicas that would remain without the node.
     pub left: usize,
     /// `min.insync.replicas`.
     pub min_isr: usize,
@@ -71,7 +71,7 @@ pub struct PartitionRisk {
 /// A quorum that would lose its majority.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct QuorumRisk {
-    /// The caught-up voters that would remain.
+    /// The number of caught-up voters that would remain without the node.
     pub left: usize,
     /// The number of voters that form a majority.
     pub needed: usize,

@@ -12,7 +12,7 @@ pub enum Undo {
     Assignment {
         /// The group.
         group_id: GroupId,
-        /// The generation.
+        /// The generation whose assignment wasn't stored.
         generation: i32,
     },
     /// The timers of these consumer groups must be restored. The rest of their state changes only by replay.

@@ -13,7 +13,7 @@ pub struct AddPartitions {
     pub producer: ProducerIdAndEpoch,
     /// The partitions. The caller has checked that they exist.
     pub partitions: Vec<TopicPartition>,
-    /// The request's transaction version.
+    /// The version of the transaction protocol (KIP-890) that the request uses.
     pub version: TransactionVersion,
 }
 

@@ -31,9 +31,9 @@ pub struct ListTransactions {
 pub struct TransactionListing {
     /// The transactional id.
     pub transactional_id: Arc<str>,
-    /// Its producer id.
+    /// The producer id that owns the transactional id.
     pub producer_id: ProducerId,
-    /// Its state.
+    /// The state of the current or last transaction.
     pub state: TransactionState,
 }
 

@@ -15,7 +15,7 @@ pub struct EndTransaction {
     pub producer: ProducerIdAndEpoch,
     /// True to commit the transaction, false to abort it.
     pub commit: bool,
-    /// The request's transaction version.
+    /// The version of the transaction protocol (KIP-890) that the request uses.
     pub version: TransactionVersion,
 }
 
@@ -61,8 +61,8 @@ impl EndTransaction {
     /// Answers an EndTxn for a transaction that an earlier copy of the request, or a timeout, has already ended.
     fn retry(&self, present: &TransactionMetadata, unused_id: Option<ProducerId>) -> Result<Decision, ErrorCode> {
         match (present.state, self.commit) {
-            // Transaction version 1 doesn't raise the epoch at EndTxn. So the higher epoch belongs to a newer producer
-            // instance.
+            // The stored epoch is higher than the request's. Transaction version 1 doesn't raise the epoch at EndTxn,
+            // so the stored epoch belongs to a newer producer instance.
             _ if present.version == TransactionVersion::V1 => Err(ErrorCode::ProducerFenced),
             // The abort after a timeout used up the highest producer epoch, so the producer needs a new producer id.
             (CompleteAbort, false) if present.producer.epoch > LAST_EPOCH => {

@@ -13,7 +13,7 @@ pub struct MarkerJob {
     pub transactional_id: Arc<str>,
     /// The offset of the PrepareCommit or PrepareAbort record.
     pub prepared_at: Offset,
-    /// The marker.
+    /// The commit or abort marker to write to each partition.
     pub marker: TransactionMarker,
     /// The partitions that need the marker.
     pub partitions: Vec<TopicPartition>,

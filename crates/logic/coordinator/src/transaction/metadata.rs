@@ -72,7 +72,7 @@ pub struct TransactionMetadata {
     pub next_producer_id: Option<ProducerId>,
     /// `transaction.timeout.ms`.
     pub timeout_ms: i32,
-    /// The state.
+    /// The state of the current or last transaction.
     pub state: TransactionState,
     /// The partitions of the transaction.
     pub partitions: BTreeSet<TopicPartition>,
@@ -112,7 +112,8 @@ impl TransactionMetadata {
         self.producer = ProducerIdAndEpoch::new(id.0, 0);
     }
 
-    /// The state when the coordinator aborts the transaction itself. A higher epoch fences the producer (TXCO-3).
+    /// The PrepareAbort state for a transaction that the coordinator aborts itself. It raises the producer epoch, which
+    /// fences the producer (TXCO-3).
     pub(super) fn fenced(&self, version: TransactionVersion) -> Self {
         let mut next = Self {
             state: TransactionState::PrepareAbort,

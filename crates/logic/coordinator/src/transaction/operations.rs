@@ -67,7 +67,8 @@ pub enum TransactionResponse {
     Described(Box<TransactionMetadata>),
     /// The transactional ids that pass the filters.
     Listed(Vec<TransactionListing>),
-    /// The result of an open transaction. `None` if this shard doesn't have the producer id.
+    /// The answer to `FindResult`: the outcome of a transaction that is still open in a partition's log. `None` if this
+    /// shard doesn't have the producer id.
     Found(Option<TransactionResult>),
     /// The request failed.
     Refused(ErrorCode),

@@ -42,7 +42,7 @@ impl TransactionMetadata {
         let next = self.next_producer_id;
         #[cfg(feature = "bugs")]
         let next = next.filter(|_| !bugs::is_planted(bugs::Bug::NextProducerIdNotStored));
-        // Until a transactional id changes its producer id, Kafka stores the current one as the previous one, too.
+        // Kafka stores the current producer id as the previous producer id, too, until the producer id first changes.
         let first = (feature_level > 0).then_some(self.producer.id);
         let tags = [
             id(PREVIOUS_PRODUCER_ID, self.previous_producer_id.or(first)),

@@ -47,7 +47,7 @@ pub struct TransactionShard {
     paused_until: TimestampMs,
 }
 
-/// One transactional id.
+/// The state that the shard keeps in memory for one transactional id.
 #[derive(Debug, Clone)]
 pub(super) struct Entry {
     /// The value of the last record, without the partitions whose marker is already written.
@@ -85,7 +85,7 @@ pub(super) struct Waiting {
     request: ProducerRequest,
 }
 
-/// The inputs and effects of one call.
+/// The context of one call to the shard: the time, the level of `transaction.version`, and the effects so far.
 pub(super) struct Step {
     pub(super) now: TimestampMs,
     pub(super) effects: ShardEffects<TransactionShard>,

@@ -5,7 +5,7 @@ use crate::ledger::Ledger;
 use crate::state::Seen;
 use crate::violations::Property;
 
-/// Checks a record that a reader received.
+/// Checks that a producer had sent the record before the reader received it.
 pub(crate) fn on_record(ledger: &mut Ledger, reader: u16, partition: u32, offset: u64, record: Seen) {
     let Seen::Record { producer, sequence } = record else {
         return;

@@ -25,7 +25,7 @@ impl GroupPartition {
     }
 }
 
-/// Checks an acknowledged commit.
+/// Stores an acknowledged offset commit, and checks that it isn't below a commit acknowledged before it began.
 pub(crate) fn on_commit(
     ledger: &mut Ledger,
     us: u64,
@@ -46,7 +46,7 @@ pub(crate) fn on_commit(
     Ok(())
 }
 
-/// Checks a committed offset that a broker returned.
+/// Checks that a fetched committed offset isn't below a commit that was acknowledged before the fetch began.
 pub(crate) fn on_committed(
     ledger: &mut Ledger,
     (group, partition): (u16, u32),
@@ -75,7 +75,7 @@ pub(crate) fn on_assigned(ledger: &mut Ledger, us: u64, reader: u16, partition: 
     Ok(())
 }
 
-/// Checks a member's first record after an assignment.
+/// Checks that a member doesn't start reading a newly assigned partition below the group's committed offset.
 pub(crate) fn on_record(ledger: &mut Ledger, reader: u16, partition: u32, offset: u64) {
     let Some(position) = ledger.position(reader, partition) else {
         return;

@@ -6,7 +6,7 @@ use crate::ledger::Ledger;
 use crate::state::{Partition, Seen};
 use crate::violations::{Property, Violations};
 
-/// A record in the final log.
+/// A record that was found when the log was read back at the end of the test run.
 #[derive(Debug, Clone, Copy)]
 struct LogRecord {
     partition: usize,

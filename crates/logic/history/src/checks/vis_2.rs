@@ -6,7 +6,7 @@ use crate::ledger::Ledger;
 use crate::state::Seen;
 use crate::violations::{Property, Violations};
 
-/// Checks a record that a reader received.
+/// Checks that a reader received the same record as earlier reads of this offset.
 pub(crate) fn on_record(ledger: &mut Ledger, reader: u16, partition: u32, offset: u64, record: Seen) {
     let is_final = ledger
         .readers

@@ -3,7 +3,7 @@
 use crate::state::{Partition, Seen};
 use crate::violations::{Property, Violations};
 
-/// Finds records at or above the final end that a reader received.
+/// Finds records that a reader received at or above the partition's final log end offset.
 pub(crate) fn check(number: usize, partition: &Partition, violations: &mut Violations) {
     let Some(end) = partition.end else { return };
     for offset in end..partition.seen_end().max(end) {

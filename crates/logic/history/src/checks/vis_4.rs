@@ -8,7 +8,7 @@ use crate::event::ReaderKind;
 use crate::ledger::Ledger;
 use crate::violations::Property;
 
-/// Checks the offset of a record that a reader received.
+/// Checks that a record's offset directly follows the last offset that this reader received from the partition.
 pub(crate) fn on_record(ledger: &mut Ledger, reader: u16, partition: u32, offset: u64) {
     let Some(kind) = ledger.readers.get(usize::from(reader)).map(|reader| reader.kind) else {
         return;
@@ -37,7 +37,7 @@ pub(crate) fn on_record(ledger: &mut Ledger, reader: u16, partition: u32, offset
     }
 }
 
-/// Notes that a broker refused a reader's position.
+/// Reports a violation when a broker refuses a reader's fetch offset as out of range.
 pub(crate) fn on_out_of_range(ledger: &mut Ledger, reader: u16, error: &str) {
     ledger.violations.add(Property::Vis4, || {
         format!("the position of reader {reader} was refused: {error}")

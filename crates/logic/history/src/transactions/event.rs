@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 /// The identity of a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct TransactionId {
-    /// The client.
+    /// The number of the test client that runs the transaction.
     pub client: u16,
     /// The number of earlier transactions of this client, counted over all its instances.
     pub number: u32,
@@ -48,9 +48,9 @@ impl fmt::Display for RecordId {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Decision {
-    /// Commit.
+    /// The client commits the transaction.
     Commit,
-    /// Abort.
+    /// The client aborts the transaction.
     Abort,
 }
 
@@ -60,7 +60,7 @@ pub enum Decision {
 pub enum Isolation {
     /// Only records of committed transactions.
     ReadCommitted,
-    /// All records.
+    /// All records, including those of open and aborted transactions.
     ReadUncommitted,
 }
 
@@ -84,7 +84,8 @@ pub enum TransactionEvent {
     Acked(RecordId),
     /// A copy job is adding its consumer offsets, one per partition, to a transaction that already has records.
     OffsetsSent(TransactionId, Vec<u64>),
-    /// This copy job fetched its committed offsets between two transactions. A partition without a commit has 0.
+    /// A copy job (consume, transform, produce) fetched its committed offsets between two transactions. The fields are
+    /// its client number and one offset per partition, 0 if none is committed.
     OffsetsFetched(u16, Vec<u64>),
     /// The client is ending a transaction.
     Ending(TransactionId, Decision),
@@ -92,7 +93,7 @@ pub enum TransactionEvent {
     Ended(TransactionId),
     /// The client gave up on a transaction after this error. If it has requested the commit, the outcome is unknown.
     Failed(TransactionId, String),
-    /// The client's instance died inside a transaction.
+    /// The test killed the client's current instance while this transaction was open.
     ClientKilled(TransactionId),
     /// A node is being killed. Both lists are empty if the node's roles are unknown.
     NodeKilled {
@@ -114,7 +115,7 @@ pub enum TransactionEvent {
     },
     /// A reader received a record that is damaged or not of this run. The text says where the record is.
     Foreign(String),
-    /// This copy job has reached the end of its input.
+    /// The copy job (consume, transform, produce) with this client number has reached the end of its input.
     CopiedAll(u16),
     /// The consumer that reads the log back at the end of the run received a record at this offset.
     ReadBack(Isolation, u64, RecordId),

@@ -48,7 +48,7 @@ impl Script {
         self.add(TransactionEvent::Ended(id));
     }
 
-    /// A whole transaction with one record in partition 0.
+    /// Adds a transaction that writes one record to partition 0 and ends with `decision`.
     pub(crate) fn single(&mut self, client: u16, decision: Decision) -> RecordId {
         let id = self.begin(client);
         let record = self.send(id, 0);
@@ -65,7 +65,7 @@ impl Script {
         });
     }
 
-    /// The ids of the broken properties if read_committed gets these records at the end.
+    /// The ids of the violated guarantees (such as TXN-1) if the final read with read_committed returns `committed`.
     pub(crate) fn broken(&self, committed: &[RecordId]) -> String {
         let mut script = self.clone();
         for (isolation, records) in [
@@ -80,7 +80,7 @@ impl Script {
         script.replay().1
     }
 
-    /// The totals, and the ids of the broken properties.
+    /// Checks the script's events. Returns the transaction counts, and the ids of the violated guarantees.
     pub(crate) fn replay(&self) -> (TransactionTotals, String) {
         let (mut state, mut totals, mut violations) = <(Transactions, TransactionTotals, Violations)>::default();
         for event in &self.events {

@@ -31,7 +31,7 @@ pub(crate) struct Read {
     pub(crate) record: RecordId,
 }
 
-/// The records that a final reader received.
+/// The records that a consumer received when it read the log back at the end of the run.
 #[derive(Debug, Default)]
 pub(crate) struct FinalLog {
     /// The received records, by partition and offset.
@@ -61,7 +61,8 @@ pub(crate) struct Transactions {
     /// For each record that a copy job wrote, the input record that it copied.
     pub(crate) inputs: BTreeMap<RecordId, RecordId>,
     pub(crate) reads: Vec<Read>,
-    /// The offsets that copy jobs fetched, each with the job's next transaction.
+    /// The committed offsets that copy jobs (consume, transform, produce) fetched. Each entry has the id of the job's
+    /// next transaction, and one offset per partition.
     pub(crate) fetched: Vec<(TransactionId, Vec<u64>)>,
     pub(crate) finished_jobs: BTreeSet<u16>,
     pub(crate) committed: FinalLog,

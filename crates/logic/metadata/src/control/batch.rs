@@ -127,7 +127,8 @@ pub fn decide_batch(
             Ok((decision, own_bytes, after)) => {
                 bytes = bytes.saturating_add(own_bytes);
                 if bytes > MAX_BATCH_BYTES && !batch.responses.is_empty() && !decision.records.is_empty() {
-                    // The next batch decides the request again, and charges its quota again.
+                    // The request doesn't fit into this batch, so its quota charge is refunded. The next batch decides
+                    // and charges it again.
                     take_back(&batch.image_after, &account, context);
                     break;
                 }

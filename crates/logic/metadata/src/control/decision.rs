@@ -26,7 +26,7 @@ pub struct Decision<R> {
 }
 
 impl<R> Decision<R> {
-    /// A response without records.
+    /// A decision that changes no metadata, and only sends `response`.
     pub fn unchanged(response: R) -> Self {
         Self {
             records: Vec::new(),
@@ -49,7 +49,7 @@ impl<R> Decision<R> {
 pub struct ApiError {
     /// Kafka's error code.
     pub code: ErrorCode,
-    /// The message.
+    /// The error message for the client.
     pub message: String,
 }
 
@@ -155,9 +155,9 @@ pub enum BrokerEpochError {
     Stale {
         /// The broker.
         id: BrokerId,
-        /// The registered epoch.
+        /// The broker epoch of the current registration.
         registered: BrokerEpoch,
-        /// The request's epoch.
+        /// The broker epoch in the request.
         requested: BrokerEpoch,
     },
 }

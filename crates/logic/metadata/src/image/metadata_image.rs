@@ -46,7 +46,7 @@ impl fmt::Debug for MetadataImage {
 }
 
 impl MetadataImage {
-    /// The image of an empty log.
+    /// The metadata image before any record is replayed.
     #[must_use]
     pub fn new() -> Self {
         Self {
@@ -75,7 +75,7 @@ impl MetadataImage {
         self.cluster_id.as_ref()
     }
 
-    /// The cluster's level, which decides the formats that nodes may write.
+    /// The cluster's format level. It decides which formats of records, calls and files the nodes may write.
     #[must_use]
     pub fn level(&self) -> Level {
         self.level
@@ -198,7 +198,7 @@ impl MetadataImage {
         found.name.collides_with(name).then_some(found)
     }
 
-    /// One partition.
+    /// The state of a partition; `None` if it doesn't exist.
     #[must_use]
     pub fn partition(&self, id: TopicIdPartition) -> Option<&Arc<PartitionRegistration>> {
         self.topics

@@ -27,7 +27,8 @@ pub struct PartitionRegistration {
     pub isr: Vec<BrokerId>,
     /// The eligible leader replicas (KIP-966). They have every record that consumers have seen.
     pub elr: Vec<BrokerId>,
-    /// The last members of ISR or ELR that unclean shutdowns removed.
+    /// The last known ELR (KIP-966): replicas that an unclean shutdown removed from the ISR or ELR. The list is empty
+    /// while the ISR has `min.insync.replicas` members.
     pub last_known_elr: Vec<BrokerId>,
     /// The leader; `None` if no replica can lead.
     pub leader: Option<BrokerId>,
@@ -67,7 +68,7 @@ impl PartitionRegistration {
         }
     }
 
-    /// The first replica. It leads if all replicas are available.
+    /// The preferred leader: the first replica in the assignment.
     #[must_use]
     pub fn preferred_leader(&self) -> Option<BrokerId> {
         self.replicas.first().copied()
@@ -109,7 +110,7 @@ impl PartitionRegistration {
         }
     }
 
-    /// The record for this partition.
+    /// Builds the metadata record that creates this partition with its current state.
     #[must_use]
     pub fn to_record(&self, id: TopicIdPartition) -> proto::Partition {
         proto::Partition {

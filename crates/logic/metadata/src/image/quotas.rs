@@ -44,7 +44,7 @@ impl QuotaValue {
         Self(value.to_bits())
     }
 
-    /// The value.
+    /// The quota's value as a floating-point number.
     #[must_use]
     pub fn get(self) -> f64 {
         f64::from_bits(self.0)

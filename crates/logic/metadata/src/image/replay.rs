@@ -248,7 +248,8 @@ impl MetadataImage {
     }
 
     fn apply_cluster_level(&mut self, level: Level) -> Result<(), ReplayError> {
-        // Only a level that is too new is refused. Every release must replay the records of earlier levels.
+        // Only a format level that is too new for this release is refused. Every release must replay the records of
+        // earlier levels.
         Release::current().check(level.max(Level::NEWEST))?;
         self.level = self.level.max(level);
         Ok(())

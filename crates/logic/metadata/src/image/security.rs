@@ -119,7 +119,7 @@ fn mechanism(code: i32) -> Result<ScramMechanism, ReplayError> {
 }
 
 impl UserScramCredential {
-    /// The record of a credential.
+    /// Builds the metadata record that stores a user's SCRAM credential.
     #[must_use]
     pub fn new(name: &str, mechanism: ScramMechanism, credential: ScramCredential) -> Self {
         Self {

@@ -10,9 +10,9 @@ use super::PartitionRegistration;
 /// A committed topic. It is cheap to clone, because images share their partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicImage {
-    /// The id.
+    /// The topic id.
     pub id: TopicId,
-    /// The name.
+    /// The topic name.
     pub name: TopicName,
     /// The partitions by index.
     pub partitions: Vector<Arc<PartitionRegistration>>,

@@ -22,9 +22,9 @@ pub enum ReplayError {
     /// The record's cluster id differs from the one that the cluster already has.
     #[error("the cluster id is {present}, but the record says {record}")]
     ClusterId {
-        /// The id in the image.
+        /// The cluster id in the current metadata image.
         present: String,
-        /// The id in the record.
+        /// The cluster id in the record.
         record: String,
     },
     /// A change of a broker that isn't registered.
@@ -35,9 +35,9 @@ pub enum ReplayError {
     BrokerEpoch {
         /// The broker.
         id: BrokerId,
-        /// The image's epoch.
+        /// The broker epoch in the current metadata image.
         present: BrokerEpoch,
-        /// The record's epoch.
+        /// The broker epoch in the record.
         record: BrokerEpoch,
     },
     /// A new topic with the id or name of an existing one.
@@ -55,17 +55,17 @@ pub enum ReplayError {
     /// META-2: the record's partition epoch isn't the next one, so the record was based on a different state.
     #[error("the partition epoch is {present}, but the record says {record}")]
     PartitionEpoch {
-        /// The image's epoch.
+        /// The partition epoch in the current metadata image.
         present: PartitionEpoch,
-        /// The record's epoch.
+        /// The partition epoch in the record.
         record: PartitionEpoch,
     },
     /// META-2: the record's leader epoch doesn't follow from the current one.
     #[error("the leader epoch is {present}, but the record says {record}")]
     LeaderEpoch {
-        /// The image's epoch.
+        /// The leader epoch in the current metadata image.
         present: LeaderEpoch,
-        /// The record's epoch.
+        /// The leader epoch in the record.
         record: LeaderEpoch,
     },
     /// A leader that isn't a replica.
@@ -77,9 +77,9 @@ pub enum ReplayError {
     /// The record would lower the next producer id.
     #[error("the next producer id is {present}, but the record says {record}")]
     ProducerId {
-        /// The next id in the image.
+        /// The next producer id in the current metadata image.
         present: i64,
-        /// The next id in the record.
+        /// The next producer id in the record.
         record: i64,
     },
     /// A quota entity has no parts, or a part's type is repeated or unknown.
@@ -94,7 +94,7 @@ pub enum ReplayError {
     /// A feature level out of Kafka's range.
     #[error("feature level {0} is out of range")]
     InvalidFeatureLevel(i32),
-    /// The record raises the cluster to a level that only a later release supports.
+    /// The record raises the cluster to a format level that only a later release supports.
     #[error(transparent)]
     Level(#[from] crate::levels::LevelMismatch),
 }

@@ -15,7 +15,7 @@ impl fmt::Debug for UserScramCredential {
 }
 
 impl fmt::Debug for Config {
-    /// Hides the values of broker resources, because only these can be passwords or keys.
+    /// Hides the values of broker configurations, because only those can be passwords or keys.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let is_hidden = self.resource_type() == ConfigResourceType::Broker;
         let value = self

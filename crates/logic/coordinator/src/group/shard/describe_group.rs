@@ -16,10 +16,10 @@ pub struct DescribeGroupRequest {
     pub group_id: String,
 }
 
-/// A member, as administrators see it.
+/// A group member in a DescribeGroups response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DescribedMember {
-    /// The member.
+    /// The member id.
     pub member_id: String,
     /// `group.instance.id` of a static member.
     pub group_instance_id: Option<String>,
@@ -29,7 +29,7 @@ pub struct DescribedMember {
     pub client_host: String,
     /// The member's metadata for the chosen protocol. Empty unless the group is Stable.
     pub metadata: Bytes,
-    /// Its assignment.
+    /// The member's assignment, as the group's leader encoded it.
     pub assignment: Bytes,
 }
 
@@ -46,7 +46,7 @@ pub struct DescribeGroupResponse {
     pub protocol_type: String,
     /// The protocol's name. Empty unless the group is Stable.
     pub protocol_data: String,
-    /// Its members.
+    /// The group's members.
     pub members: Vec<DescribedMember>,
 }
 
@@ -63,7 +63,7 @@ impl CoordinatorResponse for DescribeGroupResponse {
     }
 }
 
-/// Since this version an unknown group is an error (KIP-1043).
+/// From this version of DescribeGroups on, an unknown group gets `GROUP_ID_NOT_FOUND` (KIP-1043).
 const FIRST_VERSION_WITH_GROUP_ID_NOT_FOUND: i16 = 6;
 
 impl GroupShard {

@@ -12,9 +12,9 @@ use crate::{CoordinatorResponse, GroupEffects, ReplyToken};
 pub struct GroupProgress {
     /// The group.
     pub group_id: String,
-    /// The number of its members.
+    /// The number of members in the group.
     pub members: usize,
-    /// Its committed offsets, by topic.
+    /// The group's committed offsets, by topic.
     pub offsets: Vec<(TopicName, Vec<(PartitionIndex, Offset)>)>,
 }
 

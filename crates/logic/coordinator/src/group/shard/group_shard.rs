@@ -41,7 +41,7 @@ pub struct GroupShard {
     /// Groups of the consumer protocol.
     pub(crate) consumer_groups: BTreeMap<GroupId, ConsumerGroup>,
     pub(super) consumer_timers: BTreeMap<GroupId, ConsumerTimers>,
-    /// Assignments that aren't committed yet, by the offset of their record.
+    /// The classic groups whose assignment record isn't committed yet, ordered by the offset of that record.
     pub(super) uncommitted: BTreeSet<(Offset, GroupId)>,
     /// When each group's timers are checked next. A check may come before any timer has expired.
     timers: BTreeSet<(TimestampMs, GroupId)>,
@@ -51,7 +51,7 @@ pub struct GroupShard {
 }
 
 impl GroupShard {
-    /// An empty shard, to be loaded.
+    /// Creates a shard without groups. The caller then replays the partition's log into it.
     #[must_use]
     pub fn new(config: GroupConfig) -> Self {
         Self {
@@ -125,8 +125,8 @@ impl GroupShard {
         turn.effects
     }
 
-    /// Removes a group that has neither members nor offsets nor a record. Kafka keeps such a group until its next check
-    /// for expired offsets.
+    /// Removes a classic group that has no members, no offsets and no metadata record in the log. Kafka keeps such a
+    /// group until its next check for expired offsets.
     pub(super) fn remove_if_unused(&mut self, group_id: &str) {
         if self.groups.get(group_id).is_some_and(|group| self.is_unused(group)) {
             self.groups.remove(group_id);

@@ -17,7 +17,7 @@ pub struct BrokenInvariant {
     pub rule: &'static str,
     /// The group.
     pub group_id: String,
-    /// How it is violated.
+    /// A description of the violation.
     pub detail: &'static str,
 }
 

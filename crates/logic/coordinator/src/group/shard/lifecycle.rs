@@ -115,7 +115,7 @@ impl CoordinatorShard for GroupShard {
             self.uncommitted.remove(&(offset, group_id.clone()));
             let mut turn = self.turn(now);
             if let (Some(group), Some(record)) = (self.groups.get_mut(&group_id), self.metadata.get(&group_id))
-                // The offset differs if a later rebalance has made this assignment stale.
+                // Skips an assignment that a later rebalance has made stale: the group no longer waits for this record.
                 && group.assignment_at == Some(offset)
                 && group.generation == record.generation
             {

@@ -15,14 +15,14 @@ pub struct ListGroupsRequest {
     pub types: Vec<String>,
 }
 
-/// A group in the list.
+/// A group in a ListGroups response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListedGroup {
     /// The group.
     pub group_id: String,
     /// The protocol type, such as `consumer`. Empty for a group that only stores offsets.
     pub protocol_type: String,
-    /// The name of its state.
+    /// The name of the group's state, such as `Stable`.
     pub state: &'static str,
     /// `classic` or `consumer`.
     pub group_type: &'static str,

@@ -105,7 +105,8 @@ impl GroupShard {
         }
     }
 
-    /// Creates an empty classic group if a removed consumer group has left offsets. It holds them until they expire.
+    /// Creates an empty classic group for the offsets that a removed consumer group has left. The new group holds the
+    /// offsets until they expire.
     pub(super) fn materialize_if_offsets(&mut self, group_id: &str) {
         if self.active && self.has_offsets(group_id) && !self.groups.contains_key(group_id) {
             let id = self.group_id(group_id);

@@ -155,7 +155,8 @@ fn requested_registration(request: &RegisterBrokerRequest) -> Result<BrokerRegis
         // A new incarnation reports its offline and full replicas again.
         offline_replicas: Vec::new(),
         full_replicas: Vec::new(),
-        // The controller tries the broker's addresses before it unfences the broker.
+        // A new registration starts as reachable. The controller tries to connect to the broker's addresses before it
+        // unfences the broker.
         unreachable: false,
     };
     BrokerRegistration::from_record(&record).map_err(|error| invalid(error.to_string()))

@@ -14,8 +14,8 @@ use crate::control::{BrokerEpochError, ControlContext, Decision};
 use crate::image::{MetadataImage, replica_records};
 use crate::proto::{BrokerChange, MetadataRecord, PartitionId, ReplicasFullRequest, ReplicasFullResponse};
 
-/// One decision marks at most this many replicas as full, and clears the mark of at most as many. The broker reports
-/// the rest again.
+/// One decision marks at most this many replicas as being in a full log directory, and unmarks at most as many. The
+/// broker reports the rest again.
 const REPLICAS_MAX: usize = 2_000;
 
 /// Decides on a broker's report of replicas whose log directory is full, or has free space again.
@@ -40,7 +40,7 @@ pub fn replicas_full(
     let full = named(&request.full, |partition| {
         holds(partition) && !image.is_replica_full(*partition, id)
     });
-    // Replicas that the broker no longer has are included, because nothing else clears their "full" mark.
+    // Clears the "log directory full" mark even of replicas that the broker no longer hosts. Nothing else would.
     let not_full = named(&request.not_full, |partition| image.is_replica_full(*partition, id));
     let mut records = changes(image, id, &full, true, context);
     records.extend(changes(image, id, &not_full, false, context));

@@ -21,7 +21,7 @@ const CLIENT_KEYS: [(&str, Option<f64>); 4] = [
     ("request_percentage", None),
     ("controller_mutation_rate", None),
 ];
-/// The quotas of IP addresses.
+/// The quota keys of IP addresses, each with its maximum value.
 const IP_KEYS: [(&str, Option<f64>); 1] = [("connection_creation_rate", Some(INT_MAX))];
 /// `Long.MAX_VALUE`, the default of rates, as a double. Kafka compares doubles, too.
 const LONG_MAX: f64 = 9_223_372_036_854_775_808.0;
@@ -49,9 +49,9 @@ pub enum AlterClientQuotasError {
     /// A value that the quota doesn't accept.
     #[error("{key} cannot be {value}")]
     InvalidValue {
-        /// The key.
+        /// The quota's key, such as `producer_byte_rate`.
         key: String,
-        /// The value.
+        /// The refused value.
         value: String,
     },
 }

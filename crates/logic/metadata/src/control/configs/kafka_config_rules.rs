@@ -9,12 +9,13 @@ use config::{BrokerDefaults, BrokerScope, ConfigError, ConfigType, broker_keys, 
 use crate::control::{AlterConfigsError, ConfigRules};
 use crate::image::{ConfigMap, ConfigResource};
 
-/// Checks configurations like Kafka. The defaults of topics are those of this broker.
+/// Validates configurations by Kafka's rules. Topic configurations take their defaults from this broker's
+/// configuration.
 #[derive(Debug, Clone, Default)]
 pub struct KafkaConfigRules {
     broker: BrokerDefaults,
-    /// Whether broker resources refer to this broker. If so, a change is checked together with the broker's properties
-    /// file and its other values.
+    /// Whether this broker is validating a change of its own configuration. If so, the change is checked together with
+    /// the broker's properties file and its other values.
     is_for_own: bool,
 }
 

@@ -33,21 +33,22 @@ pub enum AlterPartitionError {
     /// The topic has no such partition.
     #[error("no such partition")]
     UnknownPartition,
-    /// The leader knows a newer epoch, so this controller isn't the active one.
+    /// The request has a newer leader or partition epoch than this controller knows, so this isn't the active
+    /// controller.
     #[error("the leader knows a newer epoch than this controller")]
     NotController,
     /// Another leader has been elected.
     #[error("leader epoch {requested} is fenced: the current leader epoch is {present}")]
     FencedLeaderEpoch {
-        /// The partition's current value of this epoch.
+        /// The partition's current leader epoch.
         present: LeaderEpoch,
         /// The epoch in the request.
         requested: LeaderEpoch,
     },
-    /// Another change of the partition came first.
+    /// The request's partition epoch is stale, because the partition has changed since the leader read its state.
     #[error("partition epoch {requested} is stale: the current partition epoch is {present}")]
     InvalidUpdateVersion {
-        /// The partition's current value of this epoch.
+        /// The current partition epoch.
         present: PartitionEpoch,
         /// The epoch in the request.
         requested: PartitionEpoch,
@@ -58,7 +59,7 @@ pub enum AlterPartitionError {
     /// A proposed member is fenced, shutting down, not registered or restarted, or its log directory is full.
     #[error("broker {0} isn't eligible for the ISR")]
     IneligibleReplica(BrokerId),
-    /// The change was made, and it also made another replica the leader.
+    /// The ISR change was accepted, but it also moved the leadership to another replica.
     #[error("another leader was elected")]
     NewLeaderElected,
 }

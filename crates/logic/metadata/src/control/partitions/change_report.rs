@@ -15,8 +15,8 @@ use crate::record::partition_from;
 
 /// The limit for the number of partitions that a report lists by name.
 const NAMED: usize = 5;
-/// The same limit for a report of unclean elections. It is high, because each of these partitions may have lost
-/// records.
+/// The most partitions that a report of unclean elections lists by name. The limit is high, because each of these
+/// partitions may have lost records.
 const NAMED_UNCLEAN: usize = 1_000;
 
 /// What has happened to a partition. If several kinds apply, the one listed first here is reported.
@@ -41,9 +41,9 @@ pub struct ChangeReport {
     pub kind: ChangeKind,
     /// The event that caused the request.
     pub reason: String,
-    /// The number of partitions.
+    /// The number of changed partitions, including those that `first` doesn't list.
     pub partitions: usize,
-    /// The first partitions, each with its old and new values.
+    /// Descriptions of the first few changed partitions, such as their old and new leader and ISR.
     pub first: Vec<String>,
 }
 

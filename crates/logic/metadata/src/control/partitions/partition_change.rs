@@ -26,15 +26,15 @@ use crate::record::uuid_bytes;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Liveness<'a> {
     image: &'a MetadataImage,
-    /// This broker isn't active after the decision.
+    /// A broker that the decision makes inactive, so that it can't be elected.
     leaving: Option<BrokerId>,
-    /// This broker is active after the decision.
+    /// A broker that the decision makes active, so that it can be elected.
     coming: Option<BrokerId>,
-    /// This broker's replica of the partition is offline after the decision.
+    /// A broker whose replica of the partition goes offline with the decision.
     offline: Option<BrokerId>,
-    /// This broker is reachable after the decision.
+    /// A broker that the decision marks as reachable: its inter-broker address accepts connections again.
     reachable: Option<BrokerId>,
-    /// Whether this broker's replica of the partition is full after the decision.
+    /// A broker, and whether the log directory of its replica counts as full after the decision.
     full: Option<(BrokerId, bool)>,
 }
 
@@ -135,7 +135,7 @@ pub(crate) enum Election {
 }
 
 enum Elected {
-    /// The leader stays, or there is still none.
+    /// The election changes nothing: the partition keeps its leader, or stays without one.
     Same,
     FromIsr(BrokerId),
     FromElr(BrokerId),
@@ -226,7 +226,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         self
     }
 
-    /// Raises the partition epoch even without another change, because a proposal for the current epoch was refused.
+    /// Raises the partition epoch even if nothing else changes. A delayed copy of a refused AlterPartition request then
+    /// has a stale epoch (ISR-4).
     pub(crate) fn refused(mut self) -> Self {
         self.refused = true;
         self

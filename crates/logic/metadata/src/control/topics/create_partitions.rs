@@ -27,7 +27,7 @@ pub enum CreatePartitionsError {
     /// The request has an assignment list, but the list is empty.
     #[error("Attempted to add partitions, but only 0 assignment(s) were specified.")]
     NoAssignments,
-    /// The requested number isn't higher than the current one.
+    /// The requested partition count isn't higher than the topic's current one.
     #[error("the topic currently has {present} partition(s); {wanted} would not be an increase")]
     NoIncrease {
         /// The current number of partitions.
@@ -43,16 +43,16 @@ pub enum CreatePartitionsError {
         /// The number of assignments.
         assignments: usize,
     },
-    /// An invalid assignment.
+    /// A manual replica assignment is invalid.
     #[error(transparent)]
     Assignment(#[from] AssignmentError),
-    /// Not enough brokers.
+    /// The new replicas can't be placed, because too few brokers are registered or none is active.
     #[error(transparent)]
     Placement(#[from] PlacementError),
     /// The client has exceeded its `controller_mutation_rate` quota.
     #[error(transparent)]
     QuotaUsedUp(#[from] QuotaUsedUp),
-    /// Too many partitions.
+    /// The new partitions exceed the limit for one request, or the cluster's limit on replicas.
     #[error(transparent)]
     Budget(#[from] BudgetError),
 }

@@ -30,7 +30,7 @@ pub enum CreateTopicError {
     /// The topic has the name of the metadata log, `__cluster_metadata`, which is reserved.
     #[error("Creation of internal topic {CLUSTER_METADATA_TOPIC} is prohibited.")]
     ClusterMetadata,
-    /// The request contradicts itself.
+    /// The request has a manual assignment, but also sets the number of partitions or the replication factor.
     #[error("{0}")]
     InvalidRequest(&'static str),
     /// The request has neither a valid number of partitions nor a manual assignment.
@@ -45,7 +45,7 @@ pub enum CreateTopicError {
     /// The indexes of a manual assignment aren't 0, 1, 2 and so on.
     #[error("partitions should be a consecutive 0-based integer sequence")]
     NotConsecutive,
-    /// Not enough brokers.
+    /// The replicas can't be placed, for example because too few brokers are registered.
     #[error(transparent)]
     Placement(#[from] PlacementError),
     /// Too few brokers are registered, and the request asks to wait for them.
@@ -53,13 +53,13 @@ pub enum CreateTopicError {
     WaitForBrokers {
         /// The replication factor.
         wanted: usize,
-        /// Registered brokers.
+        /// The number of registered brokers.
         registered: usize,
     },
     /// No broker is active yet, and the request asks to wait for one.
     #[error("no broker is active yet")]
     WaitForActiveBroker,
-    /// Too many partitions.
+    /// The new partitions exceed the limit for one request, or the cluster's limit on replicas.
     #[error(transparent)]
     Budget(#[from] BudgetError),
     /// The client has exceeded its `controller_mutation_rate` quota.
@@ -158,7 +158,7 @@ fn requested_partitions(item: &CreateTopicItem, context: &ControlContext<'_>) ->
 #[derive(Debug, Default)]
 struct EarlierTopics {
     budget: Budget,
-    /// Names with underscores in place of dots, as in metric names.
+    /// The topics' names with each `.` replaced by `_`, to find topics whose metric names would collide.
     collision_names: BTreeSet<String>,
 }
 

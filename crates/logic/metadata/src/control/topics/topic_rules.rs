@@ -22,11 +22,11 @@ pub enum BudgetError {
     Cluster {
         /// The number of new replicas.
         wanted: usize,
-        /// The current number of replicas.
+        /// The number of replicas that the cluster already has.
         present: usize,
-        /// The limit for all brokers together.
+        /// The most replicas that the whole cluster may have.
         limit: usize,
-        /// The limit for each broker.
+        /// The limit for the average number of replicas per broker.
         per_broker: usize,
         /// The number of registered brokers.
         brokers: usize,

@@ -29,8 +29,8 @@ pub(super) fn find_member(
             }
             Some(holder) if holder == member_id => {}
             Some(holder) if joins => {
-                // A static classic member can always be replaced, because its protocol can't announce a temporary
-                // leave.
+                // A static member must have left temporarily before it can be replaced. A member of the classic
+                // protocol can't announce such a leave, so it can always be replaced.
                 let gone =
                     |member: &ConsumerMember| member.current.epoch == AWAY || member.subscription.classic.is_some();
                 if !draft.group.members.get(&holder).is_some_and(gone) {

@@ -8,7 +8,7 @@ use crate::encoding::MAX_STRING_BYTES;
 use crate::group::consumer::{AWAY, AssignorKind};
 use crate::group::record::{Assignment, MemberSubscription};
 
-/// The member's subscription after the request. Absent fields stay as they were.
+/// The member's topic subscription after this heartbeat. Fields that the heartbeat omits keep their values.
 pub(super) fn updated(
     mut subscription: MemberSubscription,
     request: &ConsumerGroupHeartbeatRequest,

@@ -12,7 +12,7 @@ use crate::group::record::MemberState;
 use crate::group::shard::GroupShard;
 
 impl GroupShard {
-    /// Removes the members whose timers have run out. The records fit into one batch.
+    /// Removes the members whose session or rebalance timeout has expired. The returned records fit into one batch.
     pub(in crate::group::shard) fn tick_consumer_group(
         &mut self,
         now: TimestampMs,
@@ -89,7 +89,7 @@ impl GroupShard {
         }
     }
 
-    /// The group's own session timeout, or else the broker's.
+    /// The session timeout from the group's configuration, or else the broker's default.
     pub(super) fn consumer_session_timeout_ms(&self, group_id: &str, cluster: &dyn ClusterView) -> i32 {
         let own = cluster.overrides(group_id).session_timeout_ms;
         own.unwrap_or(self.config.consumer_session_timeout_ms)

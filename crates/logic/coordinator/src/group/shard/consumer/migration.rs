@@ -43,7 +43,7 @@ impl GroupShard {
         });
         draft.set_epoch(GroupEpoch {
             epoch: classic.generation,
-            // The current heartbeat computes the hash afterwards.
+            // A placeholder. The heartbeat that causes this conversion computes the real hash afterwards.
             metadata_hash: 0,
         });
         let mut taken = BTreeSet::new();
@@ -153,7 +153,8 @@ impl GroupShard {
                 effects.reply(token, SyncGroupResponse::error(ErrorCode::RebalanceInProgress));
             }
             timers.restart_session(member_id, now.plus_ms(i64::from(member.session_timeout_ms.max(0))));
-            // Restarts the session in the classic group, too, because that group remains if the append is refused.
+            // Restarts the member's session in the classic group, too. The classic group stays in use if the
+            // conversion's records can't be appended.
             member.restart_session(now);
         }
     }

@@ -21,7 +21,7 @@ pub struct OffsetToCommit {
     pub offset: Offset,
     /// Epoch of the last record read. `LeaderEpoch::NONE` if unknown (KIP-320).
     pub leader_epoch: LeaderEpoch,
-    /// The client's metadata.
+    /// The free-form text that the client stores with the offset.
     pub metadata: Option<String>,
 }
 
@@ -52,7 +52,7 @@ pub struct PartitionResult {
     pub topic: TopicName,
     /// The partition.
     pub partition: PartitionIndex,
-    /// Its error.
+    /// The error code for this partition.
     pub error: ErrorCode,
 }
 

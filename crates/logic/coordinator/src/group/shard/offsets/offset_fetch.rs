@@ -11,7 +11,7 @@ use crate::{CoordinatorRecord, CoordinatorResponse, GroupEffects, ReplyToken};
 pub struct TopicPartitions {
     /// The topic.
     pub topic: TopicName,
-    /// Its partitions.
+    /// The indexes of the partitions.
     pub partitions: Vec<PartitionIndex>,
 }
 
@@ -53,7 +53,7 @@ pub struct FetchedOffset {
     pub leader_epoch: LeaderEpoch,
     /// The client's metadata for the offset. Empty without a committed offset.
     pub metadata: String,
-    /// Its error.
+    /// The error code for this partition.
     pub error: ErrorCode,
 }
 

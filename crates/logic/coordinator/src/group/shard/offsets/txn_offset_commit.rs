@@ -7,7 +7,8 @@ use super::offset_commit::Committer;
 use crate::group::shard::GroupShard;
 use crate::{ClusterView, CoordinatorResponse, GroupEffects, OffsetCommitRequest, OffsetCommitResponse, ReplyToken};
 
-/// Since this version producers know `GROUP_ID_NOT_FOUND` and `STALE_MEMBER_EPOCH` (KIP-1319).
+/// From this version of TxnOffsetCommit on, producers understand `GROUP_ID_NOT_FOUND` and `STALE_MEMBER_EPOCH`
+/// (KIP-1319).
 const FIRST_VERSION_WITH_EXACT_ERRORS: i16 = 6;
 
 /// The response to TxnOffsetCommit.
