@@ -43,7 +43,7 @@ impl Acks {
     }
 }
 
-/// A produced batch and the circumstances of its request.
+/// A produced batch, with the request fields and times that decide whether the leader appends it.
 #[derive(Debug, Clone, Copy)]
 pub struct ProduceAttempt<'a> {
     /// The batch's header. The caller has checked size, format and CRC.
@@ -52,7 +52,7 @@ pub struct ProduceAttempt<'a> {
     pub acks: Acks,
     /// The leader epoch in the client's metadata, if the request names it.
     pub leader_epoch: Option<LeaderEpoch>,
-    /// The wall clock.
+    /// The leader's current wall-clock time.
     pub now: TimestampMs,
     /// When this partition last refused a batch with a retriable error.
     pub refused_at: Option<TimestampMs>,
@@ -97,8 +97,8 @@ pub enum AdmissionRefusal {
 }
 
 /// For this long after an election or a refusal, a producer's batches may arrive out of order (ADM-4). A connection may
-/// stall that long between two batches that were sent together. Clients wait 30 s or more for an unresponsive leader. A
-/// window that long would cover this case too, but could delay later batches for just as long.
+/// stall that long between two batches that were sent together. This doesn't cover a batch sent to an unresponsive
+/// leader, which clients retry after 30 s or more. A 30 s window could delay later batches for 30 s.
 const UNSETTLED_MS: i64 = 5_000;
 
 /// Checks the request's leader epoch (ADM-1) and the size of the ISR (ADM-2).
@@ -148,7 +148,7 @@ pub fn admit(
 ) -> Result<Admission, AdmissionRefusal> {
     check_leader(leader, attempt)?;
     let header = attempt.header;
-    // If the clock was set back, `since` returns 0, so the event counts as recent.
+    // If the clock was set back, `since` returns 0, so the election or refusal counts as recent.
     let is_recent = |then: TimestampMs| attempt.now.since(then) < UNSETTLED_MS;
     // Shortly after a refusal or an election, the retry of an earlier batch may be in flight. If it isn't, refusing
     // this batch only causes one extra retry.

@@ -54,7 +54,7 @@ impl<S: BuildHasher + Clone> LastOffsets<S> {
         true
     }
 
-    /// Whether the table has a later record of the key.
+    /// Whether the table has an offset above `offset` for this key, so that a later record replaces this one.
     #[must_use]
     pub fn is_superseded(&self, key: &[u8], offset: Offset) -> bool {
         self.last.get(&self.hash(key)).is_some_and(|last| *last > offset)
@@ -66,7 +66,7 @@ impl<S: BuildHasher + Clone> LastOffsets<S> {
         self.last.len()
     }
 
-    /// Whether there is no key.
+    /// Whether the table is empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.last.is_empty()
@@ -77,7 +77,7 @@ impl<S: BuildHasher + Clone> LastOffsets<S> {
     }
 }
 
-/// One pass over a log.
+/// The parameters of one compaction pass over a log.
 #[derive(Debug)]
 pub struct CompactionPass<S> {
     /// The last offset of each key below `end`.
@@ -90,12 +90,12 @@ pub struct CompactionPass<S> {
     pub delete_retention_ms: i64,
 }
 
-/// The result for one batch.
+/// What compaction does with one batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Compacted {
     /// The batch is unchanged.
     Kept,
-    /// The batch is replaced by this one.
+    /// The batch is replaced by a new batch with these bytes.
     Rewritten(Bytes),
     /// The batch is deleted.
     Gone,

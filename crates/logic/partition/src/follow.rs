@@ -19,7 +19,7 @@ use crate::epoch_check::EpochMismatch;
 /// A replica's request to receive the leader's batches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct FollowRequest {
-    /// The replica.
+    /// The broker id of the follower that sends the request.
     pub replica: BrokerId,
     /// The replica's broker epoch.
     pub broker_epoch: BrokerEpoch,
@@ -35,7 +35,7 @@ pub struct FollowRequest {
     pub last_epoch: LeaderEpoch,
 }
 
-/// The leader's answer to a follow request.
+/// The leader's answer to a follower's request to replicate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FollowAnswer {
     /// The logs agree. The leader starts sending batches at this offset.
@@ -46,13 +46,13 @@ pub enum FollowAnswer {
     RestartAtLogStart(Offset),
 }
 
-/// The reason for refusing a follow request.
+/// The reason why the leader refuses a follower's request to replicate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum FollowRefusal {
     /// The replica's leader epoch isn't the leader's.
     #[error(transparent)]
     Epoch(#[from] EpochMismatch),
-    /// The broker has no replica of this partition.
+    /// The broker that sent the request has no replica of this partition.
     #[error("broker {0} is not a replica")]
     NotReplica(BrokerId),
     /// The leader has already answered a newer request of that broker.
@@ -64,7 +64,7 @@ pub enum FollowRefusal {
 pub trait EpochLookup {
     /// The offset of the oldest record that the log still has.
     fn log_start_offset(&self) -> Offset;
-    /// Offset of the next record.
+    /// The offset that the next appended record will get.
     fn log_end_offset(&self) -> Offset;
     /// The largest epoch in the log that isn't above `epoch`, with its end offset. `None` if all epochs are above it.
     fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> Option<EpochEnd>;
@@ -122,7 +122,7 @@ pub fn truncation_target(log: &dyn EpochLookup, leader: EpochEnd) -> Offset {
 pub(crate) mod tests {
     use super::*;
 
-    /// Epochs as (epoch, start offset), and an end.
+    /// A log for tests: its start and end offsets, and the start offset of each leader epoch.
     #[derive(Debug, Clone)]
     pub(crate) struct Epochs {
         pub(crate) start: i64,

@@ -49,7 +49,8 @@ impl FollowerState {
         }
     }
 
-    /// Checks a push before its batches are written (FOL-3, FOL-4).
+    /// Checks that batches from the leader belong to the current replication session (FOL-3) and start at the log end
+    /// offset (FOL-4).
     ///
     /// # Errors
     /// See [`PushRefusal`].
@@ -77,7 +78,8 @@ impl FollowerState {
         }
     }
 
-    /// Applies the leader's high watermark, capped at the log end offset. Returns whether the local one advanced.
+    /// Applies the leader's high watermark, capped at the log end offset. Returns whether this follower's high
+    /// watermark advanced.
     pub fn on_high_watermark(&mut self, leader: Offset, log_end: Offset) -> bool {
         let reached = leader.min(log_end);
         let rises = reached > self.high_watermark;

@@ -13,12 +13,12 @@ use types::BrokerId;
 /// The ISR, with or without a pending proposal.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Isr {
-    /// No proposal is pending.
+    /// No ISR change is waiting for the controller.
     Committed {
         /// The members, including the leader.
         members: Vec<BrokerId>,
     },
-    /// The outcome of a proposal isn't known yet.
+    /// The leader has proposed an ISR change to the controller, and doesn't know the outcome yet.
     Pending {
         /// The members of the committed ISR.
         committed: Vec<BrokerId>,
@@ -30,9 +30,9 @@ pub enum Isr {
 /// The direction of an ISR change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum IsrChange {
-    /// Members have left.
+    /// Replicas have left the ISR.
     Shrink,
-    /// A replica has joined.
+    /// A replica has joined the ISR.
     Expansion,
 }
 
@@ -46,14 +46,14 @@ impl Isr {
         }
     }
 
-    /// Whether a proposal is pending.
+    /// Whether the leader is waiting for the outcome of an ISR change that it proposed.
     #[must_use]
     pub fn is_pending(&self) -> bool {
         matches!(self, Self::Pending { .. })
     }
 
-    /// The pending change, if the newly committed ISR `next` includes it. The whole lists aren't compared, because the
-    /// controller may complete a reassignment in the same record.
+    /// Returns the direction of the proposed ISR change, if the newly committed ISR `next` includes that change. `next`
+    /// may differ from the proposed ISR, because the controller may complete a reassignment in the same record.
     #[must_use]
     pub fn accepted_change(&self, next: &[BrokerId]) -> Option<IsrChange> {
         let Self::Pending { committed, proposed } = self else {

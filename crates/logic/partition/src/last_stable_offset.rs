@@ -12,7 +12,7 @@ use types::Offset;
 
 use crate::producer_state::{CompletedTransaction, ProducerEntry, ProducerStates};
 
-/// Whether the LSO can be derived from the snapshot at `offset` and the batches after it (LSO-2).
+/// Whether the LSO can be derived from the producer snapshot at `offset` and the batches after it (LSO-2).
 #[must_use]
 pub fn is_snapshot_usable(entries: &[ProducerEntry], offset: Offset, high_watermark: Offset) -> bool {
     #[cfg(feature = "bugs")]

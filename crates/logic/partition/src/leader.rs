@@ -49,7 +49,7 @@ pub struct IsrProposal {
 /// The replica's state when it becomes the leader.
 #[derive(Debug, Clone)]
 pub struct LeadershipStart {
-    /// This broker.
+    /// This broker's id.
     pub local: BrokerId,
     /// This broker's epoch.
     pub local_epoch: BrokerEpoch,
@@ -57,13 +57,14 @@ pub struct LeadershipStart {
     pub leader_epoch: LeaderEpoch,
     /// The partition epoch at the election.
     pub partition_epoch: PartitionEpoch,
-    /// All replicas.
+    /// The ids of all brokers with a replica of the partition.
     pub replicas: Vec<BrokerId>,
     /// The committed ISR.
     pub isr: Vec<BrokerId>,
     /// Log end offset, at which the new epoch starts.
     pub log_end_offset: Offset,
-    /// The end offset that the leader counts for itself: the log end, or the synced end with `flush.messages=1`.
+    /// The leader's own end offset for computing the high watermark. It is the log end offset, or the end of the
+    /// fsynced records with `flush.messages=1`.
     pub acknowledgeable_end: Offset,
     /// The high watermark that this replica knows.
     pub high_watermark: Offset,
@@ -73,10 +74,10 @@ pub struct LeadershipStart {
     pub lag_time_max_ms: i64,
 }
 
-/// A follower's acknowledgement.
+/// A follower's report to the leader of how far it has replicated the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct FollowerAck {
-    /// The follower.
+    /// The broker id of the follower.
     pub replica: BrokerId,
     /// The replication session that the acknowledgement belongs to.
     pub follow_id: FollowId,
@@ -84,14 +85,15 @@ pub struct FollowerAck {
     pub end: Offset,
 }
 
-/// A follower's progress.
+/// One follower's replication progress, as the leader tracks it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct ReplicaProgress {
     /// The broker epoch in the follower's last request to replicate; [`BrokerEpoch::NONE`] before the first.
     pub broker_epoch: BrokerEpoch,
     /// The follower's current replication session. Acknowledgements of other sessions are ignored.
     pub follow: Option<FollowId>,
-    /// The highest session id seen in this broker epoch. A request with a lower id arrived late and is refused.
+    /// The highest replication session id that the follower has sent in its current broker epoch. A request with a
+    /// lower id arrived late and is refused.
     newest_follow: Option<FollowId>,
     /// Acknowledged end offset; `None` until the replica follows this leader.
     pub end: Option<Offset>,
@@ -182,7 +184,7 @@ impl LeaderState {
     pub fn high_watermark(&self) -> Offset {
         self.high_watermark
     }
-    /// Followers' progress.
+    /// The broker id and replication progress of each follower.
     pub fn remotes(&self) -> impl Iterator<Item = (BrokerId, &ReplicaProgress)> {
         self.remotes.iter().map(|(id, progress)| (*id, progress))
     }
@@ -253,7 +255,7 @@ impl LeaderState {
         remote.newest_follow = Some(request.follow_id);
         let answer = reconcile(log, request);
         let FollowAnswer::Append(_) = answer else {
-            // No acknowledgement counts before the logs agree (FOL-1).
+            // Ignore this follower's acknowledgements until its log is known to match the leader's (FOL-1).
             remote.follow = None;
             remote.end = None;
             return Ok((answer, LeaderEffects::default()));
@@ -302,8 +304,8 @@ impl LeaderState {
 
     /// Applies a committed change of replicas or ISR within this leader epoch. An outdated change is ignored.
     ///
-    /// Only a committed change ends a pending proposal (ISR-1). So the controller commits a change even when it refuses
-    /// a proposal.
+    /// A pending ISR proposal ends only with a new partition epoch (ISR-1). So the controller commits a new partition
+    /// epoch even when it refuses a proposal.
     ///
     /// Replicas that caught up while the proposal was pending are proposed now. On an idle partition, no later
     /// acknowledgement would trigger their proposal. A replica that has just left the ISR is not proposed. Either it
@@ -425,7 +427,8 @@ impl LeaderState {
         })
     }
 
-    /// Advances the high watermark as far as HW-1 to HW-4 allow.
+    /// Advances the high watermark to the lowest acknowledged end offset in the maximal ISR, unless the committed ISR
+    /// is below min ISR (HW-1 to HW-4).
     fn advance(&mut self) -> LeaderEffects {
         let may_rise = !self.is_under_min_isr();
         #[cfg(feature = "bugs")]

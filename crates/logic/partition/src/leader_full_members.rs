@@ -20,7 +20,7 @@ impl LeaderState {
             let Some(remote) = self.remotes.get(id) else {
                 return false;
             };
-            // A replica that hasn't acknowledged anything yet is assumed to end where this leader epoch starts.
+            // If a replica hasn't acknowledged anything yet, assume that its log ends where this leader epoch starts.
             remote.end.unwrap_or(self.epoch_start) < self.log_end && is_full(*id)
         };
         let members = self.isr.committed();

@@ -30,7 +30,7 @@ impl Redirects {
         is_near: &dyn Fn(BrokerId) -> bool,
         now: TimestampMs,
     ) -> Option<BrokerId> {
-        // The consumer isn't redirected, so that the leader itself reports the offset as out of range.
+        // Don't redirect a consumer whose offset is outside the log. The leader itself reports it as out of range.
         if !view.contains(fetch_offset) {
             return None;
         }

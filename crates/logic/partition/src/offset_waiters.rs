@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 
 use types::Offset;
 
-/// With at least this many waiters, the waiters of timed-out requests are removed from time to time.
+/// Once this many requests are waiting, timed-out ones are removed. The removal runs once per this many inserts.
 const SWEEP_AT: usize = 1_024;
 
-/// The waiters of one leader epoch.
+/// The requests that wait for the high watermark in one leader epoch.
 #[derive(Debug)]
 pub struct OffsetWaiters<W> {
     by_offset: BTreeMap<(Offset, u64), W>,
@@ -29,7 +29,7 @@ impl<W> OffsetWaiters<W> {
     /// Adds a waiter for a high watermark of at least `end`. Waiters for which `gave_up` returns true may be removed.
     pub fn insert(&mut self, end: Offset, waiter: W, gave_up: impl Fn(&W) -> bool) {
         if self.by_offset.len() >= SWEEP_AT && self.next.is_multiple_of(SWEEP_AT as u64) {
-            // While the high watermark doesn't advance, requests that have timed out would accumulate.
+            // Remove timed-out requests. Otherwise they would accumulate while the high watermark doesn't advance.
             self.by_offset.retain(|_, waiter| !gave_up(waiter));
         }
         self.by_offset.insert((end, self.next), waiter);

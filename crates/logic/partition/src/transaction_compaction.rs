@@ -27,7 +27,7 @@ pub struct TransactionCompaction {
     /// Identifies the last batch or marker of each transactional producer by its timestamp. The producer state doesn't
     /// have the offsets of markers.
     last_written: BTreeSet<(ProducerId, ProducerEpoch, TimestampMs)>,
-    /// Producers with a batch since their last marker.
+    /// The producers of which this pass has read a transactional batch since their last marker.
     with_batches: BTreeSet<ProducerId>,
     all_in_sync: bool,
 }

@@ -34,7 +34,7 @@ struct Verification {
 pub struct TransactionGuards {
     waiting: BTreeMap<ProducerIdAndEpoch, Verification>,
     next: u64,
-    /// Guards with a lower number were removed by [`Self::clear`].
+    /// The lowest guard number that can still be valid. [`Self::clear`] has removed all guards below it.
     first_valid: u64,
 }
 
@@ -67,8 +67,8 @@ impl TransactionGuards {
             }
         }
         if self.waiting.len() >= MAX_PRODUCERS {
-            // Producers that the coordinator refuses could otherwise fill the memory. So all verifications are dropped,
-            // and valid producers retry.
+            // Drop all pending verifications at the limit. Otherwise producers that the coordinator refuses could fill
+            // the memory. Valid producers will retry.
             self.clear();
         }
         let guard = VerificationGuard(self.next);
@@ -88,7 +88,8 @@ impl TransactionGuards {
     /// Checks a transactional batch that [`ProducerStates::check`] has accepted as new.
     ///
     /// # Errors
-    /// The batch violates TXGUARD-1, TXGUARD-2 or TXGUARD-3.
+    /// The batch has neither an open transaction nor a valid guard (TXGUARD-1, TXGUARD-2), or would overtake an earlier
+    /// batch of its producer (TXGUARD-3).
     pub fn check(
         &self,
         producers: &ProducerStates,

@@ -25,7 +25,8 @@ use crate::follow::EpochLookup;
 use crate::follower::FollowerState;
 use crate::leader::LeaderState;
 
-/// What the broker's metadata says about this replica. Most reads don't need these facts, so they are fetched lazily.
+/// What the broker's metadata says about this replica. Most reads don't need these facts, so they are looked up only on
+/// demand.
 pub trait ReplicaStanding {
     /// Whether the controller may have fenced this broker and elected another leader by now (LEASE-1).
     fn is_lease_over(&self) -> bool;
@@ -75,12 +76,12 @@ pub struct ReadView {
     pub leader_epoch: LeaderEpoch,
     /// The offset of the oldest record that the log still has.
     pub log_start_offset: Offset,
-    /// The limit for `read_committed` consumers. The constructors set it to the high watermark, which is correct for a
-    /// log without transactions.
+    /// `read_committed` consumers read only below this offset. The constructors set it to the high watermark, which is
+    /// correct for a log without transactions.
     pub last_stable_offset: Offset,
-    /// The limit for all consumers.
+    /// No consumer may read at or above this offset.
     pub high_watermark: Offset,
-    /// Offset of the next record.
+    /// The offset that the next appended record will get.
     pub log_end_offset: Offset,
 }
 
@@ -124,7 +125,7 @@ pub enum ReadRefusal {
 }
 
 impl ReadView {
-    /// The view of a leader.
+    /// Takes the current offsets and leader epoch of a leader replica.
     #[must_use]
     pub fn of_leader(leader: &LeaderState, log: &dyn EpochLookup) -> Self {
         Self {
@@ -139,7 +140,7 @@ impl ReadView {
         }
     }
 
-    /// The view of a follower.
+    /// Takes the current offsets and leader epoch of a follower replica.
     #[must_use]
     pub fn of_follower(follower: &FollowerState, log: &dyn EpochLookup) -> Self {
         Self {

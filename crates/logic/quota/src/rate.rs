@@ -84,7 +84,7 @@ impl Rate {
         wait_ms
     }
 
-    /// The sum of all windows.
+    /// The total amount used in all windows.
     #[must_use]
     pub fn used(&mut self, windows: Windows, now: TimestampMs) -> f64 {
         self.forget_old(windows, now);

@@ -8,8 +8,8 @@ use crate::Windows;
 /// A bucket that is unused for this time is forgotten, even if its tokens are negative. Kafka also uses an hour.
 const REMEMBERED_MS: i64 = 3_600_000;
 
-/// A bucket that fills at the quota's rate. Its capacity is the quota of all windows together. A single large request
-/// may take more tokens than the bucket has.
+/// A bucket that fills at the quota's rate. Its capacity is that rate times the total length of all quota windows. A
+/// single large request may take more tokens than the bucket has.
 #[derive(Debug, Clone, Default)]
 pub struct TokenBucket {
     tokens: f64,

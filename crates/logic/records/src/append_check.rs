@@ -24,11 +24,11 @@ pub struct AppendRules {
     pub timestamp_before_max_ms: i64,
     /// `message.timestamp.after.max.ms`; `i64::MAX` means no limit.
     pub timestamp_after_max_ms: i64,
-    /// The leader's clock.
+    /// The current time on the leader's clock.
     pub now: TimestampMs,
 }
 
-/// Rules that need the decoded records.
+/// The topic's rules that can be checked only by decoding the batch's records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RecordRules {
     /// Whether `cleanup.policy` contains `compact`.
@@ -110,7 +110,7 @@ impl Batch {
         }
         rules.check_timestamp(header.base_timestamp)?;
         if header.understates_timestamps() {
-            // The caller has to check the records with `check_timestamps`.
+            // The header's MaxTimestamp may be too low, so the caller must check each record with `check_timestamps`.
             return Ok(());
         }
         rules.check_timestamp(header.max_timestamp)

@@ -101,7 +101,7 @@ impl Attributes {
         Compression::from_id((self.0 & COMPRESSION_MASK) as u8)
     }
 
-    /// The meaning of the timestamps.
+    /// Whether the batch's timestamps are create times or log append times.
     #[must_use]
     pub fn timestamp_type(self) -> TimestampType {
         if self.0 & TIMESTAMP_TYPE == 0 {

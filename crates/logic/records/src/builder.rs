@@ -10,7 +10,7 @@ use crate::{
     MAGIC_V2, NO_SEQUENCE, NO_TIMESTAMP, Record, RecordHeader, TimestampType, compress,
 };
 
-/// A record without an offset.
+/// A record to add to a batch. The builder assigns its offset.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct NewRecord {
     /// The timestamp; -1 means none.

@@ -77,7 +77,7 @@ pub enum BatchError {
     MessageTooLarge {
         /// The size of the whole batch.
         size_bytes: usize,
-        /// The topic's limit.
+        /// The topic's `max.message.bytes`.
         max_message_bytes: usize,
     },
     /// A timestamp is further from the broker's time than `message.timestamp.before.max.ms` or `.after.max.ms` allows.
@@ -119,7 +119,7 @@ pub enum BatchError {
     /// The decompressed records exceed the size limit. `MESSAGE_TOO_LARGE`.
     #[error("the batch exceeds {max_bytes} bytes when decompressed")]
     DecompressedTooLarge {
-        /// The limit.
+        /// The maximum size of the decompressed records, in bytes.
         max_bytes: usize,
     },
     /// Larger than `segment.bytes`, so no segment can hold the batch. `RECORD_LIST_TOO_LARGE`.

@@ -21,7 +21,7 @@ pub const LOG_OVERHEAD_BYTES: usize = 12;
 pub const MAGIC_V2: i8 = 2;
 /// The sequence of a batch without a producer id.
 pub const NO_SEQUENCE: i32 = -1;
-/// The timestamp of a record without one.
+/// The value that means that a record has no timestamp.
 pub const NO_TIMESTAMP: TimestampMs = TimestampMs(-1);
 
 pub(crate) const LEADER_EPOCH_AT: usize = 12;
@@ -202,7 +202,7 @@ impl BatchHeader {
         self.producer_id.0 > ProducerId::NONE.0
     }
 
-    /// The meaning of the timestamps.
+    /// Whether the batch's timestamps are create times or log append times.
     #[must_use]
     pub fn timestamp_type(&self) -> TimestampType {
         self.attributes.timestamp_type()

@@ -131,7 +131,7 @@ fn check_headers(body: &mut Reader) -> Result<(), &'static str> {
         .varint()
         .and_then(|count| usize::try_from(count).ok())
         .ok_or("bad header count")?;
-    // Each header takes at least two bytes, so a higher count can't be right.
+    // Each header takes at least two bytes, so a header count above half the remaining bytes is invalid.
     if count > body.left() / 2 {
         return Err("more headers than bytes");
     }

@@ -28,7 +28,7 @@ impl Mechanism {
         Self::ALL.into_iter().find(|mechanism| mechanism.name() == name)
     }
 
-    /// The name in settings and in SaslHandshake.
+    /// The mechanism's name, as configurations and SaslHandshake requests spell it.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {

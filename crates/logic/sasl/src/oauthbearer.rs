@@ -14,7 +14,7 @@ pub const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
 pub struct Bearer {
     /// The user that the client wants to act as. It must be the token's subject.
     pub authorization_id: Option<String>,
-    /// The token.
+    /// The bearer token with which the client logs in.
     pub token: Secret,
 }
 

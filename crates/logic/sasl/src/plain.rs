@@ -3,7 +3,7 @@
 use crate::error::utf8;
 use crate::{SaslError, Secret};
 
-/// The client's message.
+/// Builds the message with which a client logs in with PLAIN.
 #[must_use]
 pub fn message(user: &str, password: &Secret) -> Vec<u8> {
     format!("\0{user}\0{}", password.expose()).into_bytes()

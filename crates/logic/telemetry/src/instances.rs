@@ -27,10 +27,10 @@ const LAST_CODEC: i8 = 4;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TelemetryError(pub ErrorCode);
 
-/// A push request without its payload.
+/// A PushTelemetry request without its metrics payload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Push {
-    /// The client.
+    /// The client instance id in the request.
     pub instance_id: ClientInstanceId,
     /// The subscription id that the client last received.
     pub subscription_id: i32,
@@ -52,7 +52,8 @@ struct Instance {
     last_request: Option<TimestampMs>,
     last_push: Option<TimestampMs>,
     terminating: bool,
-    /// Set if the last push had a wrong subscription or codec. The client can then fetch its subscription at once.
+    /// Set if the last push had an unknown subscription id or an unsupported codec. The client may then send
+    /// GetTelemetrySubscriptions without waiting for its push interval.
     must_resubscribe: bool,
     samples: Arc<[Sample]>,
     /// Estimated memory of the samples.
@@ -62,7 +63,7 @@ struct Instance {
 /// A client and its latest metrics.
 #[derive(Debug, Clone)]
 pub struct ClientSamples {
-    /// The client's id.
+    /// The client instance id (KIP-714).
     pub instance: ClientInstanceId,
     /// The client's name, software and address.
     pub client: ClientDescription,
@@ -70,7 +71,7 @@ pub struct ClientSamples {
     pub samples: Arc<[Sample]>,
 }
 
-/// The clients of one broker, and the subscriptions of the cluster.
+/// The clients that push telemetry to this broker, and the cluster's client metrics subscriptions.
 #[derive(Debug, Default)]
 pub struct ClientInstances {
     subscriptions: Vec<ClientMetricsSubscription>,
@@ -110,7 +111,7 @@ impl ClientInstances {
     /// Checks PushTelemetry. If the push is accepted, the caller stores its metrics with [`ClientInstances::keep`].
     ///
     /// # Errors
-    /// INVALID_REQUEST after a terminating push or without a client id, THROTTLING_QUOTA_EXCEEDED,
+    /// INVALID_REQUEST after a terminating push or without a client instance id, THROTTLING_QUOTA_EXCEEDED,
     /// UNKNOWN_SUBSCRIPTION_ID, UNSUPPORTED_COMPRESSION_TYPE, and TELEMETRY_TOO_LARGE above `max_bytes`.
     pub fn push(
         &mut self,
@@ -183,8 +184,8 @@ impl ClientInstances {
         });
         instance.last_seen = now;
         if instance.version != version {
-            // The next push fails with UNKNOWN_SUBSCRIPTION_ID. The client must be able to fetch its new subscription
-            // at once.
+            // The cluster's metrics subscriptions have changed, so the next push may fail with UNKNOWN_SUBSCRIPTION_ID.
+            // Reset the throttling, so that the client can fetch its new subscription at once.
             instance.subscription = subscription();
             instance.version = version;
             (instance.last_request, instance.last_push) = (None, None);

@@ -29,7 +29,7 @@ pub struct Sample {
     pub name: String,
     /// The names and values of the labels, sorted by name, without duplicates.
     pub labels: Vec<(String, String)>,
-    /// The value.
+    /// The value that the client reported for the metric.
     pub value: f64,
 }
 
@@ -84,7 +84,7 @@ pub fn samples(payload: &[u8]) -> Result<Vec<Sample>, DecodeError> {
 
 type Labels = BTreeMap<String, String>;
 
-/// The samples of a push that is being read.
+/// Collects the metric samples while one PushTelemetry payload is decoded.
 struct PushSamples {
     samples: BTreeMap<(String, Vec<(String, String)>), f64>,
     points_left: usize,

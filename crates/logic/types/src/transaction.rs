@@ -5,9 +5,9 @@ use crate::{ProducerEpoch, ProducerId};
 /// A producer id with its epoch. Together they identify one instance of a producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ProducerIdAndEpoch {
-    /// Its id.
+    /// The producer id.
     pub id: ProducerId,
-    /// Its epoch.
+    /// The producer epoch.
     pub epoch: ProducerEpoch,
 }
 

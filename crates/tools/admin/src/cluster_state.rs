@@ -28,7 +28,7 @@ const METADATA_TOPIC: &str = "__cluster_metadata";
 const VERSION_WITH_STATES: i16 = 6;
 /// FindCoordinator's key type for transactional ids.
 const TRANSACTION_KEY: i8 = 1;
-/// The pause between two checks.
+/// The pause between two requests while waiting for the cluster to reach a state.
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// Requests the cluster's state. Each request opens a new connection, because nodes stop and restart during a run.
@@ -305,7 +305,7 @@ fn wait_while(
     Ok(())
 }
 
-/// The first problem that any of these servers reports.
+/// The first reason why the cluster isn't healthy yet, according to any of these bootstrap servers.
 fn first_problem_of_any(servers: &[ClusterState], topics: &[&str], brokers: usize) -> Option<String> {
     servers.iter().find_map(|server| match server.metadata(topics) {
         Ok(metadata) => first_problem(&metadata, brokers),
@@ -313,7 +313,7 @@ fn first_problem_of_any(servers: &[ClusterState], topics: &[&str], brokers: usiz
     })
 }
 
-/// The first problem in a Metadata response.
+/// Describes the first missing broker, unknown topic, leaderless partition or incomplete ISR in a Metadata response.
 fn first_problem(metadata: &MetadataResponse, brokers: usize) -> Option<String> {
     if metadata.brokers.len() < brokers {
         return Some(format!(

@@ -15,7 +15,7 @@ use crate::output::note;
 pub(crate) const VARIABLE: &str = "KLAMM_COMMAND_CONFIG";
 const BOOTSTRAP_SERVERS: &str = "bootstrap.servers";
 
-/// The properties that have an effect on a connection.
+/// The TLS and SASL settings and the bootstrap servers from a `--command-config` file.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct CommandConfig {
     pub(crate) connector: Connector,

@@ -97,7 +97,7 @@ impl Connection {
         relay::create(&self.connector(), self.on_refusal, config, context)
     }
 
-    /// Whether bootstrap servers were given.
+    /// Whether `--bootstrap-server` or `KLAMM_BOOTSTRAP` names the bootstrap servers.
     pub fn is_given(&self) -> bool {
         self.bootstrap_server.is_some() || std::env::var_os(BOOTSTRAP_VARIABLE).is_some()
     }
@@ -110,7 +110,7 @@ impl Connection {
             .collect()
     }
 
-    /// The addresses in the form that librdkafka expects.
+    /// The bootstrap servers' addresses in the form that librdkafka expects.
     pub fn bootstrap(&self) -> String {
         let given = self
             .bootstrap_server
@@ -178,7 +178,7 @@ impl Connection {
 fn addresses(bootstrap: &str) -> Vec<String> {
     let with_port = |address: &str| {
         let port = address.rsplit_once(':').map(|(_, port)| port);
-        // "::1" has colons, but no port.
+        // An IPv6 address such as "::1" has colons but no port, so its port counts only after a closing bracket.
         let has_port = port.is_some_and(|port| port.parse::<u16>().is_ok())
             && (address.matches(':').count() == 1 || address.contains("]:"));
         match (has_port, address.contains(':') && !address.starts_with('[')) {

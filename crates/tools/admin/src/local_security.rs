@@ -59,7 +59,7 @@ impl LocalSecurity {
         self.folder.join("ca.pem")
     }
 
-    /// The security settings of all nodes.
+    /// The path of the properties file with the security settings of all nodes.
     pub fn node_properties(&self) -> PathBuf {
         self.folder.join("node.properties")
     }
@@ -80,7 +80,7 @@ impl LocalSecurity {
         connection.with_command_config(Some(&self.client_properties(user)))
     }
 
-    /// The properties of a Java client.
+    /// The text of a properties file with which a Java client logs in as `user` over SASL_SSL.
     pub fn client_settings(&self, bootstrap: &str, user: &str, password: &str) -> String {
         format!(
             "bootstrap.servers={bootstrap}\nsecurity.protocol=SASL_SSL\nsasl.mechanism={MECHANISM}\nsasl.jaas.config={}\n{}",

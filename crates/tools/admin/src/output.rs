@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use crate::explain::explain;
 
-/// The format of a result.
+/// The format in which a command prints its result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum OutputFormat {
     /// For people.

@@ -13,10 +13,11 @@ const EVERY_ON_TERMINAL: Duration = Duration::from_millis(250);
 /// The width of the bar in characters.
 const WIDTH: usize = 24;
 
-/// Prints the progress.
+/// Shows a long command's progress on standard error.
 #[derive(Debug)]
 pub struct Progress {
-    /// The line on a terminal. It is hidden if standard error isn't a terminal, or if `TERM` is unset or `dumb`.
+    /// The progress line that is updated in place on a terminal. It is hidden if standard error isn't a terminal, or if
+    /// `TERM` is unset or `dumb`.
     line: ProgressBar,
     began: Instant,
     last: Option<(Instant, u64)>,

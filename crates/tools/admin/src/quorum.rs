@@ -17,7 +17,7 @@ use crate::error_advice::accepted;
 /// Kafka's name of the metadata log.
 const METADATA_TOPIC: &str = "__cluster_metadata";
 
-/// Leader, voters and observers.
+/// The metadata quorum's leader, voters and observers.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct QuorumDescription {
@@ -45,7 +45,7 @@ pub struct QuorumReplica {
     pub address: Option<String>,
     /// The log end offset of its metadata log.
     pub log_end_offset: i64,
-    /// The number of entries that it lags behind the leader.
+    /// The number of metadata log entries by which this replica lags behind the leader.
     pub lag: Option<i64>,
     /// The time since its last fetch from the leader.
     pub last_fetch_ms_ago: Option<i64>,
@@ -77,7 +77,7 @@ pub enum QuorumRole {
 }
 
 impl QuorumRole {
-    /// The name in tables and JSON.
+    /// The role's name in table and JSON output.
     pub fn name(self) -> &'static str {
         match self {
             Self::Leader => "leader",

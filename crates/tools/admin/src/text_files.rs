@@ -21,7 +21,7 @@ pub fn read_properties_text(path: &Path) -> Result<String> {
     read(path, decode_properties)
 }
 
-/// Reads a JSON file. An error contains the line, so that the user can correct the file.
+/// Reads a JSON file. A parse error names the line number, so that the user can correct the file.
 pub fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T> {
     parse_json(&read_text(path)?).with_context(|| path.display().to_string())
 }

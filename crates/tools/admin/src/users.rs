@@ -17,7 +17,7 @@ use crate::error_advice::accepted;
 /// Kafka's default number of iterations.
 pub const DEFAULT_ITERATIONS: u32 = *ITERATIONS.start();
 
-/// The mechanisms of a user, each with its number of iterations.
+/// The SCRAM mechanisms for which a user has a credential, each with its number of iterations.
 pub type Credentials = BTreeMap<ScramMechanism, u32>;
 
 /// A change of a user's credential for one mechanism.
@@ -27,7 +27,7 @@ pub enum Change {
     Set {
         /// The password.
         password: Secret,
-        /// The number of iterations.
+        /// The number of iterations with which the password is hashed.
         iterations: u32,
     },
     /// Deletes the credential.

@@ -78,7 +78,7 @@ struct Measured {
     latency_ms: Option<Percentiles>,
 }
 
-/// A client.
+/// One of the benchmark's clients: its connection and the Produce request that it sends repeatedly.
 struct LoadClient {
     client: Client,
     request: ProduceRequest,

@@ -56,7 +56,7 @@ struct Consumed {
     topic: String,
     partitions: u32,
     interrupted: bool,
-    /// The size of keys and values.
+    /// The total size of the consumed keys and values, in bytes.
     bytes: u64,
     #[serde(flatten)]
     throughput: Throughput,

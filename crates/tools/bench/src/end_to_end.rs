@@ -147,7 +147,8 @@ impl EndToEnd {
                 Some(Ok(message)) if message.payload().is_some_and(|payload| payload.starts_with(number)) => {
                     return Ok(true);
                 }
-                // A record of another client, the end of a partition, or an error from which librdkafka recovers.
+                // Keep polling after any other record, the end of a partition, or an error from which librdkafka
+                // recovers.
                 Some(_) => {}
                 None if session.stop.requested() => return Ok(false),
                 None => {}

@@ -18,7 +18,7 @@ use super::{ProducerEntry, ProducerStates};
 /// The first transaction version whose coordinator raises the epoch with every transaction (KIP-890).
 const EPOCH_BUMP_TRANSACTION_VERSION: i16 = 2;
 
-/// The result for a batch that isn't refused.
+/// The result of the epoch and sequence check for a batch that isn't refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SequenceCheck {
     /// The batch is the producer's next one.
@@ -159,7 +159,8 @@ impl ProducerStates {
             return Ok(());
         };
         check_epoch(entry, header.producer_epoch)?;
-        // The highest epoch is exempt, because the coordinator can't raise it for the marker.
+        // At producer epoch `i16::MAX`, a marker may have its transaction's epoch, because the coordinator can't raise
+        // the epoch any further.
         let same_epoch = header.producer_epoch == entry.producer_epoch && header.producer_epoch.0 != i16::MAX;
         #[cfg(feature = "bugs")]
         let same_epoch = same_epoch && !bugs::is_planted(bugs::Bug::EqualEpochMarker);
@@ -167,8 +168,8 @@ impl ProducerStates {
             && same_epoch
             && entry.current_txn_first_offset.is_some()
         {
-            // With version 2, a marker has a higher epoch than its transaction. So this marker belongs to the previous
-            // transaction, and must not end the current one.
+            // With transaction version 2, a marker has a higher epoch than its transaction. This marker has the open
+            // transaction's epoch, so it belongs to the previous transaction, and must not end the current one.
             return Err(invalid_epoch(entry, header.producer_epoch));
         }
         if marker.coordinator_epoch < entry.coordinator_epoch {

@@ -10,7 +10,7 @@ pub const BATCHES_RETAINED: usize = 5;
 /// An appended batch of a producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BatchMetadata {
-    /// The last record's sequence; -1 for a coordinator's batch, which has none.
+    /// The last record's sequence; -1 for a batch that a group coordinator wrote, which has no sequence.
     pub last_sequence: i32,
     /// The last record's offset.
     pub last_offset: Offset,
@@ -73,7 +73,7 @@ impl BatchMetadata {
 }
 
 impl ProducerEntry {
-    /// A producer without batches.
+    /// Creates the state of a producer that has no batches in this partition yet.
     #[must_use]
     pub fn new(producer_id: ProducerId) -> Self {
         Self {
@@ -87,7 +87,7 @@ impl ProducerEntry {
         }
     }
 
-    /// The kept batches of this epoch, oldest first.
+    /// The most recent batches of the current producer epoch, at most five, oldest first.
     pub fn batches(&self) -> impl Iterator<Item = &BatchMetadata> {
         self.earlier
             .iter()
@@ -95,7 +95,7 @@ impl ProducerEntry {
             .chain(self.last_batch())
     }
 
-    /// The last batch of this epoch.
+    /// The last batch of the current producer epoch.
     #[must_use]
     pub fn last_batch(&self) -> Option<&BatchMetadata> {
         (self.last.last_offset >= Offset::ZERO).then_some(&self.last)

@@ -37,12 +37,12 @@ struct Known {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProducerStates {
     producers: BTreeMap<ProducerId, Known>,
-    /// Producers without an open transaction, by the time of their last batch. The first one expires or is removed
-    /// first.
+    /// Producers without an open transaction, by the time of their last batch. The one that has been idle for longest
+    /// comes first, and is removed first.
     idle: BTreeSet<(TimestampMs, ProducerId)>,
     /// Open transactions, by first offset.
     open: BTreeMap<Offset, ProducerId>,
-    /// Producers with ids below this one may have written here and been forgotten since (PID-5).
+    /// A producer with a lower id may have written to this partition, even if no state exists for it (PID-5).
     forgotten_below: ProducerId,
     max_producers: usize,
 }
@@ -215,7 +215,7 @@ impl ProducerStates {
         expired
     }
 
-    /// Changes one producer, and updates `idle` and `open`.
+    /// Applies `change` to one producer's state, and updates the indexes of idle producers and open transactions.
     fn change(&mut self, producer_id: ProducerId, now: TimestampMs, change: impl FnOnce(&mut ProducerEntry)) {
         let known = self.producers.entry(producer_id).or_insert_with(|| Known {
             entry: ProducerEntry::new(producer_id),
@@ -242,7 +242,7 @@ impl ProducerStates {
     fn evict(&mut self, newest: ProducerId) {
         while self.producers.len() > self.max_producers {
             match self.idle.first() {
-                // The producer that has just written stays, even if the clock was set back.
+                // Never remove the producer that has just written. It can look the oldest if the clock was set back.
                 Some(&(seen, producer_id)) if producer_id != newest => self.forget(seen, producer_id),
                 Some(_) => match self.idle.iter().nth(1).copied() {
                     Some((seen, producer_id)) => self.forget(seen, producer_id),

@@ -25,18 +25,18 @@ pub enum ScramMechanism {
 /// What a server stores in place of a password.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ScramCredential {
-    /// The salt.
+    /// The salt with which the password was hashed.
     pub salt: Vec<u8>,
     /// The key with which the server checks the client's proof.
     pub stored_key: Vec<u8>,
     /// The key with which the server signs its last message.
     pub server_key: Vec<u8>,
-    /// The number of iterations.
+    /// The number of PBKDF2 iterations with which the password was hashed.
     pub iterations: u32,
 }
 
 impl ScramMechanism {
-    /// Both mechanisms.
+    /// SCRAM-SHA-256 and SCRAM-SHA-512.
     pub const ALL: [Self; 2] = [Self::Sha256, Self::Sha512];
 
     /// The mechanism with this code.
@@ -51,7 +51,7 @@ impl ScramMechanism {
         Self::ALL.into_iter().find(|mechanism| mechanism.name() == name)
     }
 
-    /// The name in settings and in SaslHandshake.
+    /// The mechanism's name, as configurations and SaslHandshake requests spell it.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {

@@ -32,7 +32,7 @@ pub struct Challenge<'a> {
 }
 
 impl<'a> ClientFirst<'a> {
-    /// Reads the message.
+    /// Parses the client's first SCRAM message.
     ///
     /// # Errors
     /// The message is malformed, or names another user to act as.

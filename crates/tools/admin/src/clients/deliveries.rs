@@ -92,7 +92,7 @@ pub fn enqueue(producer: &ThreadedProducer<Deliveries>, mut record: BaseRecord<'
             Ok(()) => return Ok(()),
             Err((KafkaError::MessageProduction(RDKafkaErrorCode::QueueFull), back)) => {
                 record = back;
-                // An error only means that the queue isn't empty yet.
+                // Wait for room in the queue. An error from `flush` only means that the queue isn't empty yet.
                 let _ = producer.flush(QUEUE_FULL_PAUSE);
             }
             Err((error, record)) => {

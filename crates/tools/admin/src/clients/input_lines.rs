@@ -36,7 +36,8 @@ impl<R: BufRead> InputLines<R> {
             if is_ended && is_first_line_of_utf16(&line, Some(0)) {
                 let next = self.input.fill_buf().context(unreadable)?.first().copied();
                 if is_first_line_of_utf16(&line, next) {
-                    // Without a byte-order mark, the suggested iconv command must name the byte order.
+                    // The error message suggests an iconv command. Without a byte-order mark, that command must name
+                    // the byte order.
                     let encoding = match line.first() {
                         Some(0xfe | 0xff) => "UTF-16",
                         _ if line.len().is_multiple_of(2) => "UTF-16LE",

@@ -19,7 +19,7 @@ const BUFFER_BYTES: usize = 64 * 1024;
 /// are handled only between flushes.
 const RECORDS_MAX: usize = 10_000;
 
-/// Records since the last flush.
+/// The consumed records that are buffered and not yet written to standard output.
 #[derive(Debug, Default)]
 pub struct Printed {
     bytes: Vec<u8>,
@@ -29,7 +29,7 @@ pub struct Printed {
 }
 
 impl Printed {
-    /// The buffer for the next record.
+    /// The output buffer, to which the caller appends the next record.
     pub fn bytes(&mut self) -> &mut Vec<u8> {
         &mut self.bytes
     }

@@ -6,14 +6,14 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 
 use crate::output::note;
 
-/// Prints the message once, however often librdkafka retries.
+/// Prints "no broker is reachable" once, however often librdkafka retries.
 #[derive(Debug, Default)]
 pub struct UnreachableNote {
     is_given: AtomicBool,
 }
 
 impl UnreachableNote {
-    /// Handles an error from librdkafka's own threads.
+    /// Prints a note the first time that librdkafka reports all brokers as down. Other errors are ignored.
     pub fn on_error(&self, error: &KafkaError, reason: &str) {
         let is_down = error.rdkafka_error_code() == Some(RDKafkaErrorCode::AllBrokersDown);
         if is_down && !self.is_given.swap(true, Ordering::Relaxed) {

@@ -145,7 +145,7 @@ pub enum ConfigOperation {
 pub struct ConfigChange {
     /// The configuration's name.
     pub key: String,
-    /// The operation.
+    /// Whether the value is set, deleted, appended or subtracted.
     pub operation: ConfigOperation,
     /// `None` for deletions.
     pub value: Option<String>,

@@ -8,7 +8,7 @@ use super::retry::retrying;
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
 
-/// The key types of FindCoordinator, with their names in messages.
+/// The key types of FindCoordinator, each with its name for error messages.
 const GROUP: (i8, &str) = (0, "group");
 const TRANSACTION: (i8, &str) = (1, "transactional id");
 

@@ -12,7 +12,7 @@ use crate::error_advice::accepted;
 #[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ListedGroup {
-    /// Its id.
+    /// The group id.
     pub group: String,
     /// `classic` or `consumer`.
     #[serde(rename = "type")]

@@ -13,7 +13,7 @@ use super::listing::ListedGroup;
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
 
-/// A member.
+/// A member of a group, with its assigned partitions.
 #[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct GroupMember {

@@ -20,7 +20,7 @@ pub enum ElectionType {
     Unclean,
 }
 
-/// The result for one partition.
+/// The result of the leader election for one partition.
 #[derive(Debug)]
 pub enum Election {
     /// The partition has a new leader.

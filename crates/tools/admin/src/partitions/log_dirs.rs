@@ -21,14 +21,14 @@ pub struct LogDir {
     pub error_code: i16,
     /// Free bytes. `None` if the broker doesn't report them.
     pub usable_bytes: Option<u64>,
-    /// The replicas in it.
+    /// The replicas in this log directory.
     pub replicas: Vec<LogDirReplica>,
 }
 
 /// A replica in a log directory.
 #[derive(Debug, Clone)]
 pub struct LogDirReplica {
-    /// The partition.
+    /// The topic name and partition number.
     pub place: TopicPartition,
     /// The size of its log in bytes.
     pub size: i64,

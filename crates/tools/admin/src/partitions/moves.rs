@@ -19,7 +19,7 @@ use crate::groups::{TopicPartition, topic_name};
 use crate::output::join_ids;
 use crate::progress::Progress;
 
-/// The pause between two checks.
+/// The pause between two checks of the running reassignments.
 const PAUSE: Duration = Duration::from_millis(200);
 /// How long to wait for metadata to show the target replicas after a reassignment has ended. A broker's metadata may
 /// lag behind the controller's.
@@ -27,7 +27,7 @@ const SETTLED_WITHIN: Duration = Duration::from_secs(10);
 /// The first version of AlterPartitionReassignments that can forbid a change of the replication factor (KIP-860).
 const VERSION_WITH_FACTOR: i16 = 1;
 
-/// The reassignments to make.
+/// The target replicas of the partitions to reassign, with the limits on concurrency and waiting time.
 #[derive(Debug)]
 pub struct Moves<'a> {
     /// The new replicas of each partition.

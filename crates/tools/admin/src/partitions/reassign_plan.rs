@@ -12,7 +12,7 @@ use crate::text_files::{parse_json, read_text};
 /// In the `log_dirs` list of a reassignment JSON file, this value lets the broker choose the log directory.
 pub const ANY_LOG_DIR: &str = "any";
 
-/// One partition of the plan.
+/// One partition of a reassignment plan, with its target replicas.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct PlannedReplicas {
     /// The topic.
@@ -39,7 +39,7 @@ fn first_version() -> i32 {
 }
 
 impl PlannedReplicas {
-    /// The partition.
+    /// The topic name and partition number.
     pub fn place(&self) -> TopicPartition {
         (self.topic.clone(), self.partition)
     }

@@ -33,7 +33,7 @@ pub struct Reassignment {
 }
 
 impl Reassignment {
-    /// The partition.
+    /// The topic name and partition number.
     pub fn place(&self) -> TopicPartition {
         (self.topic.clone(), self.partition)
     }

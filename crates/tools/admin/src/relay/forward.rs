@@ -57,7 +57,8 @@ pub(super) struct Requests {
 }
 
 impl Requests {
-    /// `has_acks` is false for a producer with acks=0, whose Produce requests get no response.
+    /// Creates the forwarding state of a new connection. `has_acks` is false for a producer with acks=0, whose Produce
+    /// requests get no response.
     pub(super) fn new(has_acks: bool) -> Self {
         Self {
             reader: FrameReader::new(FRAME_BYTES_MAX),

@@ -18,7 +18,7 @@ use crate::output::{note, report_error};
 
 /// The time limit to connect and log in. librdkafka waits just as long for its first response.
 const LOGIN_WITHIN: Duration = Duration::from_secs(10);
-/// The time limit of [`finish`].
+/// How long [`finish`] waits for relays to forward the records of acks=0 producers.
 const FINISH_WITHIN: Duration = Duration::from_secs(30);
 
 /// The runtime of the relays. It has its own threads, because a command's thread blocks in calls to librdkafka.
@@ -59,7 +59,7 @@ impl Route {
         for end in [&theirs, &ours] {
             end.set_nonblocking(true)?;
             SockRef::from(end).set_send_buffer_size(BUFFER_BYTES)?;
-            // librdkafka limits each read to the size of the socket's receive buffer.
+            // Enlarge the socket's receive buffer, because librdkafka limits each read to that size.
             SockRef::from(end).set_recv_buffer_size(BUFFER_BYTES)?;
         }
         let address = with_brackets(host_and_port);
@@ -80,7 +80,8 @@ impl Route {
         let _counted = (!self.has_acks).then(Unacknowledged::count);
         let (mut broker, mut due) = (opened.stream, opened.reauthenticate_at);
         if due.is_none() {
-            // With TLS 1.3, the refusal of a client's certificate arrives in place of the first response.
+            // Treat a forwarding error as a connection error. With TLS 1.3, the broker's refusal of a client
+            // certificate arrives only here, in place of the first response.
             return Ok(forward_bytes(&mut client, &mut broker)
                 .await
                 .map_err(ConnectError::from)?);

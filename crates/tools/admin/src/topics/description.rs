@@ -29,11 +29,11 @@ pub(super) const TOPIC_RESOURCE: i8 = 2;
 /// The DescribeConfigs source code for a configuration that is set on the topic itself.
 const DYNAMIC_TOPIC_CONFIG: i8 = 1;
 
-/// A topic.
+/// The description of a topic, with its partitions and its own configurations.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TopicDescription {
-    /// Its name.
+    /// The topic's name.
     pub topic: String,
     /// The topic's id, or `None` if the broker doesn't return it.
     pub topic_id: Option<String>,
@@ -49,11 +49,11 @@ pub struct TopicDescription {
     pub partitions: Vec<PartitionDescription>,
 }
 
-/// A partition.
+/// The description of a partition: its leader, replicas, ISR and ELR.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PartitionDescription {
-    /// Its number.
+    /// The partition's number.
     pub partition: i32,
     /// `None` if the partition has no leader, so that clients can't write or read.
     pub leader: Option<i32>,
@@ -238,7 +238,7 @@ pub async fn add_configs(cluster: &mut Cluster, topics: &mut [TopicDescription])
 }
 
 impl TopicDescription {
-    /// A topic without partitions.
+    /// Creates a topic description to which no partitions have been added yet.
     pub fn new(topic: String, topic_id: types::Uuid, internal: bool) -> Self {
         Self {
             topic,
