@@ -192,7 +192,7 @@ fn spawn_reader<'scope>(
     scope.spawn(move || {
         let mut latencies = Latencies::default();
         while !shared.ended.load(Ordering::Acquire) {
-            // The end of a partition, or an error from which librdkafka recovers.
+            // Poll again after a timeout, at the end of a partition, or after an error, from which librdkafka recovers.
             let Some(Ok(message)) = consumer.poll(POLL) else {
                 continue;
             };

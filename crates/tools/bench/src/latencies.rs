@@ -46,7 +46,7 @@ pub(super) struct Percentiles {
 }
 
 impl Latencies {
-    /// Counts one operation.
+    /// Adds the latency of one operation to the histogram.
     #[expect(clippy::expect_used, reason = "the histogram grows to any value")]
     pub(super) fn add(&mut self, took: Duration) {
         let us = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
@@ -63,12 +63,12 @@ impl Latencies {
         self.max_us = self.max_us.max(other.max_us);
     }
 
-    /// The number of operations.
+    /// The number of latencies in the histogram.
     pub(super) fn count(&self) -> u64 {
         self.histogram.len()
     }
 
-    /// The percentiles, or `None` without operations.
+    /// The percentiles, or `None` if the histogram is empty.
     pub(super) fn percentiles(&self) -> Option<Percentiles> {
         if self.histogram.is_empty() {
             return None;
@@ -99,7 +99,7 @@ impl Percentiles {
     }
 }
 
-/// The table that a benchmark prints.
+/// Formats a benchmark's result as a table: the number of records, their rate and the latency percentiles.
 pub(super) fn latency_table(records: u64, per_second: f64, percentiles: Option<&Percentiles>) -> String {
     let header = [["records", "records/s"].as_slice(), &Percentiles::HEADINGS].concat();
     let row = [thousands(records), thousands(per_second.round() as u64)];

@@ -64,7 +64,7 @@ struct Measured {
     partitions: u32,
     record_bytes: u32,
     one_at_a_time: bool,
-    /// The requested rate.
+    /// The requested number of records per second.
     rate: Option<u64>,
     every_ms: f64,
     idempotence: bool,
@@ -72,7 +72,7 @@ struct Measured {
     records: u64,
     failed: u64,
     seconds: f64,
-    /// The achieved rate.
+    /// The rate that the benchmark achieved, which can be below the requested one.
     records_per_second: f64,
     /// The time from a record's planned sending time to its acknowledgement.
     latency_ms: Option<Percentiles>,

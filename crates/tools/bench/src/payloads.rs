@@ -4,7 +4,7 @@
 use rand::rngs::SmallRng;
 use rand::{Rng as _, SeedableRng as _};
 
-/// The number of different values, if they fit into [`POOL_BYTES`].
+/// The number of different record values in the pool. It is lower if they would exceed [`POOL_BYTES`].
 const POOL: usize = 8_192;
 /// The size limit of the pool of record values, so that it fits into the processor's cache.
 const POOL_BYTES: usize = 4 << 20;
@@ -44,7 +44,7 @@ pub(super) struct Payloads {
 }
 
 impl Payloads {
-    /// Generates values of this size.
+    /// Generates a pool of record values, each of `bytes` bytes.
     pub(super) fn new(bytes: usize) -> Self {
         let count = (POOL_BYTES / bytes.max(1)).clamp(1, POOL);
         let mut random = SmallRng::seed_from_u64(SEED);
@@ -54,7 +54,7 @@ impl Payloads {
         }
     }
 
-    /// The next value.
+    /// The next record value from the pool.
     pub(super) fn next(&mut self) -> &[u8] {
         let at = self.next;
         self.next = (at + 1) % self.pool.len();

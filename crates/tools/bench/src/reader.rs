@@ -27,11 +27,11 @@ const SETTINGS: [(&str, &str); 7] = [
     ("fetch.queue.backoff.ms", "2"),
 ];
 
-/// The first offset to read.
+/// Where the consumer starts to read each partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Begin {
     Beginning,
-    /// The current end offsets.
+    /// At the current end offset, so that only new records are read.
     Ends,
 }
 

@@ -32,7 +32,7 @@ pub(super) const SETTINGS: [(&str, &str); 3] = [
     ("queue.buffering.max.kbytes", "262144"),
 ];
 
-/// A producer.
+/// A benchmark's librdkafka producer, which writes to one topic and collects the delivery reports.
 pub(super) struct Sender {
     client: ThreadedProducer<Deliveries>,
     deliveries: Arc<State>,
@@ -91,7 +91,7 @@ struct Deliveries {
 
 impl ClientContext for Deliveries {
     fn log(&self, _level: RDKafkaLogLevel, _facility: &str, _message: &str) {
-        // Errors of the client are ignored, because each failed record gets a delivery report with its error.
+        // librdkafka's log lines are dropped, because each failed record gets a delivery report with its error.
     }
 
     fn error(&self, error: KafkaError, reason: &str) {

@@ -18,7 +18,7 @@ const PREFIX: &str = "klamm-bench";
 const IN_SYNC_WITHIN: Duration = Duration::from_secs(120);
 /// How long to wait for all brokers to learn of a new topic. Apache Kafka can answer CreateTopics before they do.
 const KNOWN_WITHIN: Duration = Duration::from_secs(3);
-/// The pause between two checks.
+/// The pause between two checks of whether the topic exists.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// The default replication factor, if there are enough brokers.
 const REPLICAS: usize = 3;
@@ -49,7 +49,7 @@ pub(super) struct Target {
     pub(super) output: Output,
 }
 
-/// A running benchmark.
+/// The state of a running benchmark: its topic, connection, stop signal and progress display.
 pub(super) struct Session {
     pub(super) topic: Topic,
     pub(super) stop: StopSignal,
@@ -123,7 +123,7 @@ impl Target {
     }
 }
 
-/// The number of partitions of a topic that may have been created a moment ago.
+/// Returns the topic's number of partitions. Retries briefly if the topic is unknown, because it may be new.
 fn find(state: &ClusterState, name: &str, stop: &StopSignal) -> Result<u32> {
     let deadline = Instant::now() + KNOWN_WITHIN;
     loop {

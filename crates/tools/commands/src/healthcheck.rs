@@ -30,7 +30,7 @@ pub struct HealthcheckArgs {
     /// Also connect to this listener as a client, with its TLS and SASL
     #[arg(short = 'b', long, value_name = "HOST:PORT")]
     bootstrap_server: Option<String>,
-    /// Properties of that client [default: $KLAMM_COMMAND_CONFIG]
+    /// Client properties for --bootstrap-server [default: $KLAMM_COMMAND_CONFIG]
     #[arg(long, value_name = "FILE", requires = "bootstrap_server")]
     command_config: Option<PathBuf>,
 }

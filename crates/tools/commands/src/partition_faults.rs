@@ -15,7 +15,7 @@ use types::ErrorCode;
 use wire::messages::DescribeLogDirsRequest;
 
 const MIN_ISR: &str = "min.insync.replicas";
-/// The most faults that one message names.
+/// The maximum number of partition faults that one error message lists.
 const NAMED: usize = 5;
 
 /// The state of a topic and of its leaders, from which failed reads and writes are explained.

@@ -23,13 +23,13 @@ use crate::partition_faults::{TopicHealth, explain_failed_write};
 /// Which acknowledgement a record waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Acks {
-    /// None: a lost record isn't noticed.
+    /// No acknowledgement: a lost record isn't noticed.
     #[value(name = "0")]
     None,
-    /// From the leader.
+    /// An acknowledgement from the leader.
     #[value(name = "1")]
     Leader,
-    /// From all in-sync replicas.
+    /// An acknowledgement from all in-sync replicas.
     #[value(name = "all", alias = "-1")]
     All,
 }
@@ -107,7 +107,8 @@ impl ProduceArgs {
             )
         })?;
         sent.map_err(|error| {
-            // librdkafka refuses records for an unknown partition before they are sent.
+            // If librdkafka refused a record without sending it, as for an unknown partition, look for the cause in the
+            // topic's state.
             let is_refusal = error.chain().any(|cause| cause.is::<KafkaError>());
             let cause = is_refusal.then(|| runtime.block_on(self.explain_failure()));
             anyhow!(

@@ -70,7 +70,7 @@ impl RecordFormat {
         Ok(Self { parts })
     }
 
-    /// The value alone, or key and value.
+    /// The format that prints only a record's value, or with `with_key` its key, a tab and its value.
     pub(super) fn plain(with_key: bool) -> Self {
         let parts = if with_key {
             vec![Part::Key, Part::Text("\t".to_owned()), Part::Value]

@@ -44,7 +44,7 @@ struct Rule {
 enum Partitions {
     /// These partitions, or all if the set is empty.
     Listed(BTreeSet<i32>),
-    /// From the first number (inclusive) to the second (exclusive).
+    /// The partitions from the first number (inclusive) to the second (exclusive).
     Range(i32, i32),
 }
 

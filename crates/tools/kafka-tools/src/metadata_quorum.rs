@@ -82,7 +82,7 @@ fn leader(quorum: &PartitionData) -> Result<&ReplicaState> {
         .context("no controller is active")
 }
 
-/// The timestamp, if it is known.
+/// Returns `None` for a negative timestamp, which means "unknown" in the protocol.
 fn known(timestamp: i64) -> Option<i64> {
     Some(timestamp).filter(|timestamp| *timestamp >= 0)
 }

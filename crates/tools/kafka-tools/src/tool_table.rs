@@ -212,7 +212,8 @@ pub(super) const LIKE_ARGPARSE: [&str; 3] = [
 const SHARE_GROUPS: &str = "Klamm has no share groups yet";
 const JAVA_CLIENT: &str = "it is a client in Java, so run it from Apache Kafka's distribution";
 
-/// Kafka's unsupported scripts, each with the reason. The crate `klamm` has those that format, start and stop a node.
+/// The scripts of Kafka that Klamm doesn't support, each with the reason. The scripts that format, start and stop a
+/// node are implemented in the crate `klamm`.
 pub(super) const UNSERVED: &[(&str, &str)] = &[
     ("connect-distributed", JAVA_CLIENT),
     ("connect-mirror-maker", JAVA_CLIENT),

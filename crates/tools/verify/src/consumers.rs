@@ -28,7 +28,7 @@ const END_WITHIN: Duration = Duration::from_secs(60);
 pub(super) struct Consumers {
     stop: Arc<AtomicBool>,
     threads: Vec<JoinHandle<()>>,
-    /// The next offset, by consumer and partition.
+    /// The next offset to read, by consumer and partition.
     positions: Vec<Arc<Vec<AtomicU64>>>,
 }
 
@@ -69,7 +69,7 @@ impl Consumers {
         })
     }
 
-    /// Describes a partition that a consumer hasn't read up to its end.
+    /// A message that names a consumer and a partition that it hasn't read up to `ends`. `None` if all have caught up.
     pub(super) fn behind(&self, ends: &[u64]) -> Option<String> {
         self.positions.iter().enumerate().find_map(|(reader, positions)| {
             let positions = positions.iter().map(|position| position.load(Ordering::Relaxed));
@@ -118,7 +118,7 @@ pub(super) fn join<T>(what: &str, threads: Vec<JoinHandle<T>>, on_late: impl Fn(
     Ok(ended)
 }
 
-/// Disables librdkafka's log.
+/// A client context that discards librdkafka's log lines.
 #[derive(Debug)]
 pub(super) struct Quiet;
 

@@ -86,7 +86,7 @@ impl GroupMembers {
         self.stay.store(true, Ordering::Relaxed);
     }
 
-    /// Describes a partition in which a group hasn't committed the end offset.
+    /// A message that names a group and a partition whose end offset it hasn't committed. `None` if all have caught up.
     pub(super) fn behind(&self, ends: &[u64]) -> Option<String> {
         self.committed.iter().enumerate().find_map(|(group, committed)| {
             let committed = committed.iter().map(|offset| offset.load(Ordering::Relaxed));
@@ -208,7 +208,7 @@ impl ConsumerContext for Member {
     }
 }
 
-/// A group and a member of it.
+/// The settings of one group member: the run's plan, the member's group, and its reader number in the history.
 struct Identity {
     plan: Plan,
     recorder: Recorder,

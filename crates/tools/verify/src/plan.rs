@@ -161,7 +161,7 @@ impl Plan {
         format!("klamm-verify-{:x}-{group}", self.run)
     }
 
-    /// The time limit for the responses to all sent records.
+    /// How long to wait for the delivery reports of all sent records.
     pub(super) fn answers_within(&self) -> Duration {
         DELIVERY_TIMEOUT + Duration::from_secs(10)
     }

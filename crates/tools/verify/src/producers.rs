@@ -24,7 +24,7 @@ use super::recorder::Recorder;
 const IN_FLIGHT: usize = 1_000;
 /// The limit of one producer's unacknowledged records in all partitions. It is just below librdkafka's queue size.
 const IN_FLIGHT_OF_ALL: usize = 90_000;
-/// The pause between two rounds of bursts.
+/// The pause between two rounds of a producer's send loop. Each round sends bursts of records.
 const PAUSE: Duration = Duration::from_millis(4);
 /// A delayed producer makes up for at most this much lost sending time, so that it doesn't send a flood of records.
 const BACKLOG: Duration = Duration::from_millis(100);
@@ -237,7 +237,7 @@ struct Sending {
     recorder: Recorder,
     client: ThreadedProducer<Context>,
     answers: Arc<Answers>,
-    /// The next sequence, by partition.
+    /// The sequence number of this producer's next record, by partition.
     next: Vec<u64>,
     random: SmallRng,
     value: Vec<u8>,

@@ -51,13 +51,14 @@ impl Counters {
         }
     }
 
-    /// The current counters of all clients.
+    /// The number of acknowledged records of each producer, then the number of consumed records of each consumer or
+    /// group.
     pub(super) fn progress(&self) -> Vec<u64> {
         let clients = self.acked_by.iter().chain(&self.read_by);
         clients.map(|count| count.load(Ordering::Relaxed)).collect()
     }
 
-    /// Describes a client without progress since `before`.
+    /// A message that names a client whose record count hasn't grown since `before`, an earlier result of `progress`.
     pub(super) fn idle_since(&self, before: &[u64]) -> Option<String> {
         let now = self.progress();
         let idle = now.iter().zip(before).position(|(now, before)| now <= before)?;

@@ -23,7 +23,7 @@ use super::transactions::{self, Workload};
 /// The time limit for consumers and groups to reach the end of the partitions. It starts when the last record was
 /// sent and all replicas are in sync.
 const CATCH_UP_WITHIN: Duration = Duration::from_secs(90);
-/// The pause between two checks.
+/// The pause between two checks of whether the run should end, or whether the consumers have caught up.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The conditions that end a run. The run ends as soon as one is met.
@@ -31,7 +31,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 pub(super) struct EndConditions {
     pub(super) duration: Option<Duration>,
     pub(super) records: Option<u64>,
-    /// The number of faults.
+    /// The run ends after this number of injected faults.
     pub(super) faults: Option<u32>,
 }
 
@@ -168,7 +168,7 @@ impl Run<'_> {
             .map(|duration| part(elapsed.as_secs_f64(), duration.as_secs_f64()));
         let acked = counters.acked.load(Ordering::Relaxed) as f64;
         let by_records = enough.records.map(|records| part(acked, records as f64));
-        // Progress by faults stays below 100 %, because the injector itself ends the run when the last fault is over.
+        // The fraction of completed faults is capped at 99 %, because the injector ends the run after the last fault.
         let faults = counters.faults.load(Ordering::Relaxed) as f64;
         let by_faults = enough.faults.map(|all| part(faults, f64::from(all)).min(0.99));
         [by_time, by_records, by_faults]
@@ -207,7 +207,7 @@ impl Run<'_> {
     }
 }
 
-/// Refuses a plan with too many readers.
+/// Refuses a plan with more consumers and group members than a `u16` can number.
 pub(super) fn check_plan(plan: &Plan) -> Result<()> {
     let readers = u32::from(plan.consumers) + u32::from(plan.groups) * u32::from(plan.members) + 1;
     if readers > u32::from(u16::MAX) {

@@ -83,7 +83,7 @@ pub(super) struct LatencySummary {
 pub(super) struct KindSummary {
     pub(super) kind: String,
     pub(super) faults: usize,
-    /// The longest time until all replicas were in sync.
+    /// The longest time, over these faults, from the end of a fault until all replicas were in sync.
     pub(super) whole_after_s: Option<f64>,
     /// The median, over these faults, of each fault's longest time without an acknowledgement.
     pub(super) median_gap_ms: f64,
@@ -102,7 +102,8 @@ pub(super) struct FaultSummary {
     pub(super) lasted_s: Option<f64>,
     /// The time between the end of the fault and all replicas being in sync.
     pub(super) whole_after_s: Option<f64>,
-    /// The longest time without an acknowledgement that overlaps the fault, and its partition.
+    /// The longest period without an acknowledgement that overlaps the fault. `gap_partition` is the affected
+    /// partition.
     pub(super) gap_ms: f64,
     pub(super) gap_partition: Option<u32>,
 }

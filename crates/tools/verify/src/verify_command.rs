@@ -34,8 +34,8 @@ use super::transactions::check_support;
 const DURATION: Duration = Duration::from_secs(60);
 /// The default number of nodes in a test cluster.
 const OWN_NODES: u16 = 3;
-/// These settings delay acknowledgements until records are synced. The topic config is for the run's topic. The broker
-/// config is for `__consumer_offsets`, which can only be configured there.
+/// These settings delay acknowledgements until records are synced to disk. `TOPIC_FLUSH` is set on the run's topic.
+/// `BROKER_FLUSH` is set on the brokers, because `__consumer_offsets` can only be configured there.
 const TOPIC_FLUSH: &str = "flush.messages";
 const BROKER_FLUSH: &str = "log.flush.interval.messages=1";
 
@@ -148,7 +148,7 @@ struct ChaosArgs {
 }
 
 impl ChaosArgs {
-    /// The disks, clocks and binaries that the nodes need for these faults.
+    /// The options for the test cluster's nodes. The chosen faults decide whether they need own disks or fake clocks.
     fn node_options(&self, trail: Trail, security: Option<&LocalSecurity>) -> NodeOptions {
         let any = |kinds: &[FaultKind]| self.chaos.iter().any(|kind| kinds.contains(kind));
         NodeOptions {

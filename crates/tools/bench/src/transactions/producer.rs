@@ -34,9 +34,9 @@ const PRODUCE_V2_FROM: i16 = 12;
 const OFFSET_COMMIT_V2_FROM: i16 = 5;
 const END_V2_FROM: i16 = 5;
 
-/// What all producers of a run share.
+/// The topic, record batches and settings that all producers of a run share.
 pub(super) struct Load {
-    /// The group's name, and the prefix of the transactional ids.
+    /// The name of the consumer group whose offsets are committed. It is also the prefix of the transactional ids.
     pub(super) name: StrBytes,
     pub(super) topic: TopicName,
     /// The address of each partition's leader.

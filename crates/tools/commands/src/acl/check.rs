@@ -82,7 +82,8 @@ impl CheckArgs {
     }
 }
 
-/// Runs the authorizer on the ACLs. It assumes the default settings, because brokers don't reveal their own.
+/// Runs the authorizer on the ACLs. It assumes no super users and `allow.everyone.if.no.acl.found=false`, because
+/// brokers don't reveal these settings.
 fn decide(acls: &[Acl], user: &str, host: Option<IpAddr>, action: Action<'_>) -> Answer {
     let authorizer = StandardAuthorizer::new(Vec::new(), false);
     let principal = Principal { name: user.to_owned() };

@@ -52,12 +52,12 @@ impl Resources {
     }
 }
 
-/// The name without `User:`.
+/// Removes the prefix `User:` from a principal, if it has one.
 pub(super) fn user_name(user: &str) -> &str {
     user.strip_prefix("User:").unwrap_or(user)
 }
 
-/// The name with `User:`.
+/// Turns a user name into a principal, by adding the prefix `User:` if it is missing.
 pub(super) fn principal(user: &str) -> String {
     format!("User:{}", user_name(user))
 }

@@ -11,7 +11,7 @@ use super::description::{ClusterDescription, LogDirState, NodeDescription, Parti
 /// The most partitions that one problem names. The JSON output lists all of them separately.
 const NAMED: usize = 5;
 
-/// A problem and its next step.
+/// A problem of the cluster, and what the operator should do about it.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Care {
@@ -21,7 +21,7 @@ pub(super) struct Care {
     pub(super) next: String,
 }
 
-/// The kind of a problem, for programs.
+/// The kind of a problem, as a machine-readable value in the JSON output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) enum CareKind {
@@ -129,7 +129,7 @@ impl Advisor<'_> {
         )
     }
 
-    /// Names the nodes that have lagging replicas and aren't running.
+    /// Formats the advice to start the nodes that are down and have out-of-sync replicas. `None` if there are none.
     fn start_lagging_nodes(&self) -> Option<String> {
         let alive: BTreeSet<i32> = self
             .cluster

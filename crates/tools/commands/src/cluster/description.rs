@@ -180,8 +180,8 @@ impl ClusterDescription {
         }
         self.nodes.sort_unstable_by_key(|node| node.id);
         let (voters, others): (Vec<_>, Vec<_>) = quorum.replicas.into_iter().partition(|replica| replica.role.votes());
-        // Only controllers have an address in the quorum, so this leaves out brokers. It also leaves out a node with a
-        // wiped disk whose old directory is still a voter.
+        // List the controllers that are observers. Brokers are left out, because they have no address in the quorum. A
+        // node with a wiped disk is also left out while its old directory id is still a voter.
         let observers = others
             .iter()
             .filter(|other| other.address.is_some() && voters.iter().all(|voter| voter.node != other.node));

@@ -34,9 +34,9 @@ pub struct SafeToStopArgs {
 struct Verdict {
     node: i32,
     safe: bool,
-    /// Partitions that would fall under their min ISR.
+    /// Partitions that would fall under their min ISR if the node stopped.
     partitions: Vec<AtRisk>,
-    /// The voters of the metadata quorum, if it would lose its majority.
+    /// The voters of the metadata quorum. It is set only if stopping the node would leave them without a majority.
     quorum: Option<Majority>,
 }
 
@@ -89,7 +89,7 @@ impl SafeToStopArgs {
     }
 }
 
-/// The state of the cluster, read once for all nodes.
+/// The cluster's nodes, topics and metadata quorum. They are requested once and used to check every node.
 struct State {
     nodes: BTreeSet<i32>,
     topics: Vec<(TopicDescription, usize)>,

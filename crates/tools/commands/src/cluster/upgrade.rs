@@ -24,7 +24,7 @@ pub enum UpgradeCommand {
 /// `klamm cluster upgrade finish`.
 #[derive(Debug, Args)]
 pub struct FinishArgs {
-    /// Don't ask
+    /// Don't ask for confirmation
     #[arg(short, long)]
     yes: bool,
     #[command(flatten)]

@@ -26,7 +26,7 @@ pub struct VersionsArgs {
     output: Output,
 }
 
-/// The state of an upgrade.
+/// The progress of a rolling upgrade: the formats that the cluster writes, and those that its nodes support.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Versions {

@@ -41,7 +41,7 @@ pub(super) struct Subject {
 }
 
 impl Subject {
-    /// The named resource, if there is one.
+    /// The resource that the command line selects. `None` if neither a name nor `--default` is given.
     pub(super) fn resource(&self) -> Result<Option<ConfigResource>> {
         match (self.kind, &self.name, self.default) {
             (ResourceType::Broker, None, true) => Ok(Some(ConfigResource::new(self.kind, ""))),

@@ -74,7 +74,7 @@ fn own_source(kind: ResourceType) -> &'static str {
     }
 }
 
-/// The names of all resources of a type, including those that don't exist but still have configurations.
+/// The names of all resources of a type. That includes groups that don't exist but still have configurations.
 async fn names(connection: &Connection, kind: ResourceType) -> Result<(Brokers, Vec<String>)> {
     let (mut brokers, metadata) = Brokers::of(connection).await?;
     let names: BTreeSet<String> = match kind {

@@ -15,7 +15,7 @@ pub enum GroupCommand {
     List(ListArgs),
     /// Show members, committed offsets and lag.
     Describe(DescribeArgs),
-    /// Commit other offsets for a group without members.
+    /// Change the committed offsets of a group without members.
     ResetOffsets(ResetOffsetsArgs),
     /// Delete groups without members, with their offsets.
     Delete(DeleteArgs),

@@ -33,22 +33,22 @@ pub struct ResetOffsetsArgs {
     /// All topics with committed offsets of the group
     #[arg(long, conflicts_with = "topics")]
     all_topics: bool,
-    /// To the oldest record
+    /// Reset to the oldest record
     #[arg(long, group = "target")]
     to_earliest: bool,
-    /// After the last record
+    /// Reset to the end, after the last record
     #[arg(long, group = "target")]
     to_latest: bool,
-    /// To this offset, or the nearest existing one
+    /// Reset to this offset, or the nearest existing one
     #[arg(long, group = "target", value_name = "OFFSET")]
     to_offset: Option<i64>,
-    /// Forward by this many records, or back if negative
+    /// Move the offsets forward by this many records, or back if negative
     #[arg(long, group = "target", value_name = "RECORDS", allow_negative_numbers = true)]
     shift_by: Option<i64>,
-    /// To the first record at or after this time, in milliseconds since 1970
+    /// Reset to the first record at or after this time, in milliseconds since 1970
     #[arg(long, group = "target", value_name = "MS")]
     to_timestamp: Option<i64>,
-    /// To the first record that is younger than this, as in 90s, 10m, 2h
+    /// Reset to the first record that is younger than this, as in 90s, 10m, 2h
     #[arg(long, group = "target", value_name = "TIME", value_parser = parse_duration)]
     by_duration: Option<Duration>,
     /// Commit the new offsets [default: only show them]
@@ -77,7 +77,8 @@ struct ResetPartition {
     after: i64,
 }
 
-/// The offset found for a partition. An error must not count as "no offset", or the group would skip records.
+/// The offset that ListOffsets returned for a partition. A failed lookup is an error. Treating it as "no offset" would
+/// make the group skip records.
 fn found(offsets: &FoundOffsets, place: &TopicPartition) -> Result<Option<i64>> {
     match offsets.get(place) {
         Some(Ok(offset)) => Ok(*offset),

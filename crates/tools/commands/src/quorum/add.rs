@@ -23,10 +23,10 @@ const WAIT_MIN_MS: i32 = 1_000;
 pub struct AddArgs {
     /// The id of a node with the controller role that follows the quorum as an observer
     node: i32,
-    /// The id of its directory, if it has several
+    /// The node's directory id, if the quorum lists several for this node
     #[arg(long, value_name = "ID")]
     directory_id: Option<String>,
-    /// The address of its controller, if it isn't an observer yet; needs --directory-id
+    /// The node's controller address, if the node isn't an observer yet; needs --directory-id
     #[arg(long, value_name = "HOST:PORT", requires = "directory_id")]
     controller_address: Option<String>,
     #[command(flatten)]

@@ -14,7 +14,7 @@ use wire::messages::RemoveRaftVoterRequest;
 pub struct RemoveArgs {
     /// The voter's node id; it may be down, and it may be the leader
     node: i32,
-    /// The id of its directory, if it has several
+    /// The voter's directory id, if the quorum lists several for this node
     #[arg(long, value_name = "ID")]
     directory_id: Option<String>,
     #[command(flatten)]

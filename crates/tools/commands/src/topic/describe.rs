@@ -51,7 +51,8 @@ impl DescribeArgs {
             }
             topics.retain(|topic| !topic.partitions.is_empty());
         }
-        // Dead brokers count as leaders and as in sync until a controller fences them.
+        // Warn if no controller is active, because the filters may then miss partitions. Dead brokers count as leaders
+        // and as in sync until a controller fences them.
         let is_current =
             !filtered || !matches!(describe_quorum(&mut cluster).await, Err(error) if is_leaderless(&error));
         if !is_current {

@@ -38,7 +38,7 @@ pub struct Common {
 pub struct PasswordArgs {
     /// The user's name, without "User:"
     name: String,
-    /// Only SCRAM-SHA-256 or SCRAM-SHA-512 [default: both for a new user, else those that the user has]
+    /// SCRAM-SHA-256 or SCRAM-SHA-512 [default: both for a new user, else the user's current mechanisms]
     #[arg(long, value_parser = parse_mechanism)]
     mechanism: Option<ScramMechanism>,
     /// Iterations of the hash function, 4096 to 16384 [default: as before, or 4096]

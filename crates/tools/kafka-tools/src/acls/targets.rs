@@ -86,7 +86,7 @@ pub(super) fn patterns(options: &Options) -> Result<Vec<Pattern>> {
     Ok(patterns.collect())
 }
 
-/// The resources to change, each with its entries. Without a principal there are no entries.
+/// The resource patterns to change, each with its ACL entries. A command line without a principal gives no entries.
 pub(super) fn targets(options: &Options) -> Result<Vec<(Pattern, BTreeSet<Entry>)>> {
     let mut targets = Vec::new();
     for pattern in patterns(options)? {
@@ -156,7 +156,8 @@ impl Pattern {
         }
     }
 
-    /// The filter for this entry, or for all entries.
+    /// The ACL filter that matches `entry` on this resource pattern. Without `entry`, it matches all the pattern's
+    /// ACLs.
     pub(super) fn filter(&self, entry: Option<&Entry>) -> AclFilter {
         AclFilter {
             resource_type: Some(self.kind),

@@ -36,7 +36,8 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// The API versions of a broker, the newest one that Kafka's client can use, and the APIs that the broker lacks.
+/// Formats a broker's version range for each API, with the newest version that Kafka's client can use. APIs that the
+/// broker lacks are listed, too.
 fn versions(ranges: &[ApiRange]) -> String {
     let mut texts: BTreeMap<i16, String> = BTreeMap::new();
     for range in ranges {

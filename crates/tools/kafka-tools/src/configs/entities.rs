@@ -163,7 +163,7 @@ impl Entities {
         self.types.first().copied().unwrap_or(EntityType::Topics)
     }
 
-    /// The first name, if there is one.
+    /// The first entity name on the command line, if there is one.
     pub(super) fn name(&self) -> Option<&str> {
         self.names.first().map(String::as_str)
     }

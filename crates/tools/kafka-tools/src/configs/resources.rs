@@ -87,7 +87,8 @@ pub(super) async fn describe(kind: EntityType, name: Option<&str>, all: bool, co
     Ok(())
 }
 
-/// Groups or client metrics that exist or have configurations. `None`: the cluster can't list them.
+/// The names of the groups or client metrics subscriptions that exist or have configurations. `None` if the cluster
+/// can't list the groups that have configurations.
 async fn configured(kind: ResourceType, brokers: &mut Brokers) -> Result<Option<BTreeSet<String>>> {
     let configured = config_resources(brokers, kind).await?;
     if kind != ResourceType::Group {

@@ -312,7 +312,7 @@ pub(crate) async fn partitions_of(
     patience: Duration,
     connection: &Connection,
 ) -> Result<Option<Vec<i32>>> {
-    /// Pause between two requests.
+    /// The pause between two checks of whether the topic exists.
     const PAUSE: Duration = Duration::from_millis(300);
     let began = Instant::now();
     let mut cluster = connection.connect().await?;

@@ -20,7 +20,7 @@ pub(super) struct LineReader {
     null_marker: Option<String>,
 }
 
-/// The parts of a line.
+/// The headers, key and value of a record, parsed from one input line.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct LineRecord<'a> {
     pub(super) headers: Vec<(&'a str, Option<&'a str>)>,
@@ -69,7 +69,7 @@ impl LineReader {
         Ok(reader)
     }
 
-    /// Parses a line.
+    /// Parses an input line into a record's headers, key and value.
     pub(super) fn read<'a>(&self, line: &'a str, number: u64) -> Result<LineRecord<'a>> {
         let (headers, rest) = self.part(
             self.parse_headers,
@@ -97,7 +97,7 @@ impl LineReader {
         self.null_marker.as_deref() == Some(text)
     }
 
-    /// The text before the separator, and the rest.
+    /// Splits `text` into the part before `separator` and the rest. If `wanted` is false, all of `text` is the rest.
     fn part<'a>(
         &self,
         wanted: bool,
@@ -172,7 +172,7 @@ impl LineWriter {
         })
     }
 
-    /// Appends the record.
+    /// Formats the record as text and appends it to `out`.
     pub(super) fn write<M: Message>(&self, record: &M, out: &mut Vec<u8>) {
         let mut parts: Vec<Vec<u8>> = Vec::new();
         let literal = self.null_literal.as_bytes();

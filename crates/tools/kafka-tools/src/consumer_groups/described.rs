@@ -31,7 +31,7 @@ pub(super) struct DescribedGroup {
     pub(super) target_epoch: Option<i32>,
 }
 
-/// A member.
+/// A member of a consumer group, with either group protocol.
 #[derive(Debug, Default)]
 pub(super) struct Member {
     pub(super) id: String,

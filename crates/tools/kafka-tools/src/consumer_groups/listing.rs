@@ -70,7 +70,7 @@ pub(super) async fn selected_groups(options: &Options, brokers: &mut Brokers) ->
     Ok(names)
 }
 
-/// Parses a list of known words, ignoring case.
+/// Parses a comma-separated option value. Each word must be in `known`, ignoring case.
 fn parse_words(text: Option<&str>, known: &[&'static str], what: &str, valid: &str) -> Result<Vec<&'static str>> {
     let Some(text) = text.filter(|text| !text.is_empty()) else {
         return Ok(Vec::new());

@@ -24,7 +24,7 @@ use crate::toolkit::options::{Options, UsageError};
 
 type Offsets = BTreeMap<TopicPartition, i64>;
 
-/// The options, and the state of the cluster.
+/// The inputs of an offset reset: the command line's options, the brokers, and each partition's leader.
 struct Reset<'a> {
     options: &'a Options,
     brokers: Brokers,

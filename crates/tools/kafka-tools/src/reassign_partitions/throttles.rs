@@ -62,7 +62,7 @@ struct Move {
     destinations: BTreeSet<i32>,
 }
 
-/// Throttles running moves and those in the plan.
+/// Sets the replication throttles for the running reassignments and for those in the plan.
 pub(super) async fn set(
     state: &mut ClusterState,
     moving: &[Reassignment],

@@ -14,7 +14,7 @@ use super::options::{OptionSpec, Options, UsageError, value};
 /// The default request timeout of Kafka's admin client.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The addresses of brokers.
+/// The option `--bootstrap-server`, which gives the addresses of brokers.
 pub(crate) const BOOTSTRAP_SERVER: OptionSpec = value(
     "bootstrap-server",
     "server to connect to",
@@ -28,7 +28,7 @@ pub(crate) const BOOTSTRAP_CONTROLLER: OptionSpec = value(
     "Not supported: brokers forward requests to the controllers.",
 );
 
-/// The client's properties.
+/// The option `--command-config`, which names a file of client properties.
 pub(crate) const COMMAND_CONFIG: OptionSpec = value(
     "command-config",
     "property file",

@@ -77,7 +77,7 @@ impl OptionSpec {
     }
 }
 
-/// Options of every tool.
+/// The options that every tool accepts.
 const COMMON: [OptionSpec; 2] = [
     flag("help", "Print usage information.").or("h"),
     flag("version", "Display Kafka version."),

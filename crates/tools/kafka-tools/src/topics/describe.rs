@@ -77,7 +77,7 @@ pub(super) async fn describe(options: &Options, connection: &Connection) -> Resu
                 bail!("TopicId '{id}' does not exist as expected");
             }
             let mut topics = described(&mut cluster, &found).await?;
-            // With --topic-id, Kafka's tool uses a request without the ELR.
+            // Hide the eligible leader replicas. With --topic-id, Kafka's tool uses a request that doesn't return them.
             for partition in topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
                 partition.elr = None;
                 partition.last_known_elr = None;
@@ -112,7 +112,7 @@ pub(super) async fn describe(options: &Options, connection: &Connection) -> Resu
 }
 
 async fn described(cluster: &mut admin::connection::Cluster, names: &[String]) -> Result<Vec<TopicDescription>> {
-    // A request without names returns all topics.
+    // Send no request for an empty list, because a request without names would return all topics.
     if names.is_empty() {
         return Ok(Vec::new());
     }

@@ -103,7 +103,7 @@ fn missing(name: &str) -> anyhow::Error {
     UsageError::of(format!("Missing required argument --{name}"))
 }
 
-/// A time or an offset. The protocol's -1 is printed as `None`.
+/// Formats a time or an offset. The protocol's -1 is printed as `None`.
 pub(super) fn or_none(value: i64) -> String {
     if value < 0 {
         "None".to_owned()

@@ -8,7 +8,7 @@ use chrono::{DateTime, Utc};
 
 use crate::toolkit::json_text::{Object, object};
 
-/// An event at the current time.
+/// Starts the JSON object of an event, with the current timestamp and the event's name.
 pub(super) fn event(name: &str) -> Object {
     object("timestamp", DateTime::<Utc>::from(SystemTime::now()).timestamp_millis()).with("name", name)
 }

@@ -115,7 +115,7 @@ impl<T: Send + Sync> Sender<T> {
     }
 }
 
-/// Waits until `sent` records no longer exceed the rate `per_second`. A negative rate means no limit.
+/// Waits until the average send rate since `began` is at most `per_second`. A negative rate means no limit.
 pub(super) fn throttle(began: Instant, sent: u64, per_second: f64, is_stopped: impl Fn() -> bool) {
     while per_second >= 0.0 && sent as f64 > began.elapsed().as_secs_f64() * per_second && !is_stopped() {
         park_timeout(PAUSE);

@@ -20,8 +20,8 @@ pub(super) struct Transactions {
 }
 
 impl Transactions {
-    /// Transactions are enabled by either transaction option, or by the property `transactional.id`. That property is
-    /// removed from `properties`.
+    /// Returns `None` unless `--transactional-id`, `--transaction-duration-ms` or the property `transactional.id` is
+    /// given. That property is removed from `properties`.
     pub(super) fn of(options: &Options, properties: &mut JavaProperties) -> Result<Option<Self>> {
         let duration = options.number("transaction-duration-ms")?;
         ensure!(

@@ -59,7 +59,7 @@ pub(crate) struct CommandNodes {
 }
 
 impl CommandNodes {
-    /// The brokers with these ids.
+    /// Controls the brokers with these ids through the user's shell commands.
     pub(crate) fn new(commands: Commands, ids: Vec<i32>) -> Self {
         Self { commands, ids }
     }

@@ -209,7 +209,7 @@ pub(crate) struct Step {
     pub(crate) node: i32,
 }
 
-/// A fault.
+/// A planned fault: the timed actions that inject it and undo it, and the nodes that it affects.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Fault {
     /// A readable description of the fault and its target.
@@ -225,10 +225,10 @@ pub(crate) struct Fault {
 #[derive(Debug, Clone)]
 pub(crate) struct Roles {
     pub(crate) nodes: Vec<i32>,
-    /// The leader of the chosen partition.
+    /// The leader of the partition that the schedule chose for this fault.
     pub(crate) leader: Option<i32>,
     pub(crate) controller: Option<i32>,
-    /// The coordinator of the chosen group or transactional id.
+    /// The coordinator of the group or transactional id that was chosen for this fault.
     pub(crate) coordinator: Option<i32>,
     /// Nodes with a separate disk for the metadata log.
     pub(crate) metadata_disks: Vec<i32>,

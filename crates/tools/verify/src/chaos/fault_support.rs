@@ -20,7 +20,7 @@ pub(crate) struct FaultSupport {
     can: bool,
     /// The description of the fault.
     about: String,
-    /// The reason why it isn't supported.
+    /// Why this machine can't inject this kind of fault.
     #[serde(skip_serializing_if = "Option::is_none")]
     lacking: Option<String>,
 }

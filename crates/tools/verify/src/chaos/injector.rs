@@ -37,7 +37,7 @@ pub(crate) struct Injector {
     pub(crate) faults: Option<u32>,
 }
 
-/// The running injector.
+/// A handle to the running thread that injects faults.
 #[derive(Debug)]
 pub(crate) struct Injecting {
     stop: Arc<AtomicBool>,
@@ -127,7 +127,8 @@ impl Injector {
                 self.recorder.record(placement.kill_of(step.node));
             }
             match self.nodes.act(step.action, step.node) {
-                // After a stop request, undoing may fail because the action to undo was skipped.
+                // Ignore a failed undo step after a stop request, because the step that it undoes may have been
+                // skipped.
                 Err(_) if early && undoes => {}
                 Err(error) if outcome.is_ok() => outcome = Err(error),
                 Ok(()) | Err(_) => {}
@@ -194,7 +195,7 @@ impl Injector {
     }
 }
 
-/// Waits for this time. Returns true early if a stop is requested.
+/// Sleeps for `time`. Returns true at once if `stop` is set during the wait.
 fn wait(time: Duration, stop: &AtomicBool) -> bool {
     let until = deadline_in(time);
     loop {

@@ -21,10 +21,10 @@ use super::fault::Cut;
 const CLIENT_PORT: u16 = 9092;
 const CONTROLLER_PORT: u16 = 9093;
 const HTTP_PORT: u16 = 9644;
-/// The last byte of this process's address.
+/// The last byte of this process's IP address in the private network.
 const OWN_HOST: u8 = 254;
 
-/// The namespaces. They are removed when this is dropped.
+/// The network namespaces of the test cluster's nodes and of their bridge. They are removed when this is dropped.
 #[derive(Debug)]
 pub(crate) struct Network {
     /// The prefix of all namespace and link names.

@@ -19,7 +19,7 @@ const KILLS_AGAIN: u32 = 10;
 /// The jump of a clock in seconds.
 const CLOCK_JUMP: i64 = 3_600;
 
-/// The target of a fault.
+/// How the node that a fault affects is selected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Target {
     Leader,
@@ -31,12 +31,12 @@ enum Target {
     All,
 }
 
-/// Chooses faults.
+/// A seeded random generator of the faults of a run.
 #[derive(Debug)]
 pub(crate) struct Schedule {
     random: StdRng,
     kinds: Vec<FaultKind>,
-    /// The kinds that haven't occurred in this round.
+    /// The kinds of faults that must still be chosen before any kind is repeated.
     remaining: Vec<FaultKind>,
     overlap: bool,
     last: Vec<i32>,
@@ -44,7 +44,7 @@ pub(crate) struct Schedule {
     upgraded: BTreeSet<i32>,
 }
 
-/// A fault of one kind, without its final name.
+/// The steps and the description of one kind of fault, from which a `Fault` is built.
 struct Draft {
     words: String,
     steps: Vec<Step>,

@@ -25,7 +25,7 @@ pub(super) enum Scale {
 /// A curve with one value for each bucket. Buckets without data have no value.
 #[derive(Debug)]
 pub(super) struct Curve {
-    /// The class in the style sheet.
+    /// The CSS class of the curve.
     pub(super) class: &'static str,
     pub(super) name: &'static str,
     pub(super) values: Vec<Option<f64>>,

@@ -41,7 +41,7 @@ impl Frame {
         LEFT + part * (WIDTH - LEFT - RIGHT)
     }
 
-    /// The lower edge of the plot area.
+    /// The y coordinate of the plot area's lower edge.
     pub(super) fn base(&self) -> f64 {
         TOP + self.height
     }

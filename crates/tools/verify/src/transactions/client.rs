@@ -20,9 +20,9 @@ use crate::recorder::Recorder;
 
 /// The most records in a writer's transaction.
 const RECORDS_MAX: u32 = 6;
-/// The most records that a transaction reads.
+/// The maximum number of records that a client consumes for one transaction.
 const READS_MAX: usize = 1_000;
-/// The longest time for which a transaction reads, in milliseconds. It sets the pace of the load.
+/// The longest time that a client spends consuming for one transaction, in milliseconds. It sets the transaction rate.
 const READ_MS_MAX: u64 = 300;
 /// The pause after an error.
 const BACKOFF: Duration = Duration::from_millis(100);
@@ -57,7 +57,7 @@ pub(super) struct Client {
     reader: Reader,
     random: SmallRng,
     begun: u32,
-    /// The transaction that an error would interrupt.
+    /// The open transaction, if any. It is kept so that the history can name it after an error.
     current: Option<TransactionId>,
     zombie: Option<(Instance, TransactionId)>,
 }
@@ -160,8 +160,8 @@ impl Client {
         Ok(Exit::Replaced)
     }
 
-    /// Opens a writer's transaction and writes records. The writer then reads, to test that it gets no uncommitted
-    /// records.
+    /// Begins a transaction and produces new records. The client then consumes while the transaction is open, to test
+    /// that it receives no uncommitted records.
     fn write(&mut self, instance: &mut Instance) -> Result<TransactionId> {
         let id = self.begin(instance)?;
         for _ in 0..self.random.random_range(1..=RECORDS_MAX) {
@@ -172,7 +172,7 @@ impl Client {
         Ok(id)
     }
 
-    /// Opens a copy job's transaction, unless there is no input.
+    /// Consumes input records, begins a transaction and produces a copy of each. Returns `None` if there is no input.
     fn copy(&mut self, instance: &mut Instance) -> Result<Option<TransactionId>> {
         let inputs = self.read(self.next_id());
         if inputs.is_empty() {

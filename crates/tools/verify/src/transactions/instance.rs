@@ -135,7 +135,7 @@ impl Instance {
     }
 }
 
-/// Records acknowledgements.
+/// The librdkafka context of a transactional producer. It writes acknowledgements to the history.
 struct Deliveries {
     recorder: Recorder,
     failed: Arc<AtomicBool>,

@@ -18,7 +18,7 @@ pub(crate) struct Placement {
 }
 
 impl Placement {
-    /// Requests the current roles.
+    /// Asks the cluster for the current transaction coordinators and partition leaders.
     pub(crate) fn of(plan: &Plan, state: &ClusterState) -> Self {
         if !plan.transactions {
             return Self::default();
@@ -31,8 +31,8 @@ impl Placement {
         }
     }
 
-    /// The transaction coordinator that this fault may target. The clients take turns. Every second fault gets `None`,
-    /// so that it can target a group coordinator instead.
+    /// The transaction coordinator that fault number `fault` may target. Odd numbers get the coordinator of each client
+    /// in turn. Even numbers get `None`, so that those faults can target a group coordinator instead.
     pub(crate) fn coordinator(&self, fault: u32) -> Option<i32> {
         let client = (fault as usize / 2).checked_rem(self.coordinators.len())?;
         self.coordinators.get(client)?.filter(|_| fault % 2 == 1)

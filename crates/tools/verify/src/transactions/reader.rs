@@ -1,4 +1,4 @@
-//! A consumer of the first partitions of the transactions' topic.
+//! A consumer of the topic that the transactional clients write. It reads a fixed range of partitions, starting at 0.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -109,7 +109,7 @@ impl Reader {
         None
     }
 
-    /// The partitions whose last record hasn't arrived.
+    /// The partitions whose final `END` record this reader hasn't received yet.
     pub(super) fn unfinished(&self) -> Vec<u32> {
         self.unfinished.iter().copied().collect()
     }
