@@ -233,21 +233,21 @@ impl Writer {
 }
 
 fn log_changes(report: &ChangeReport) {
-    let (partitions, reason, first) = (report.partitions, &report.reason, report.first.join("; "));
+    let (partition_count, reason, first_changes) = (report.partitions, &report.reason, report.first.join("; "));
     match report.kind {
         ChangeKind::UncleanElection => {
             tracing::warn!(
-                partitions,
+                partition_count,
                 reason,
-                first,
+                first_changes,
                 effect = "records may be lost",
                 "unclean election"
             );
         }
-        ChangeKind::LeaderLost => tracing::info!(partitions, reason, first, "partitions have no leader"),
-        ChangeKind::LeaderElected => tracing::info!(partitions, reason, first, "elected leaders"),
-        ChangeKind::IsrShrank => tracing::info!(partitions, reason, first, "shrank the ISR"),
-        ChangeKind::IsrExpanded => tracing::info!(partitions, reason, first, "expanded the ISR"),
+        ChangeKind::LeaderLost => tracing::info!(partition_count, reason, first_changes, "partitions have no leader"),
+        ChangeKind::LeaderElected => tracing::info!(partition_count, reason, first_changes, "elected leaders"),
+        ChangeKind::IsrShrank => tracing::info!(partition_count, reason, first_changes, "shrank the ISR"),
+        ChangeKind::IsrExpanded => tracing::info!(partition_count, reason, first_changes, "expanded the ISR"),
     }
 }
 
