@@ -34,7 +34,7 @@ fn page(machine: &[(&str, String)], runs: u32, results: &Results) -> String {
         "# Performance\n\n\
          Klamm and Apache Kafka on one machine. Each has three nodes with both roles and the same properties: three replicas, \
          `min.insync.replicas=2`, `acks=all`, loopback, one disk, and no TLS unless a row names it. All other settings are defaults. `cargo xtask bench --against \
-         kafka --write` writes this page. All numbers are from one call with {runs} runs, in which the systems alternate. Cells contain the \
+         kafka --write` writes this page. All numbers are from one call with `--runs {runs}`. With several runs, the systems alternate, and cells contain the \
          lowest value, the median and the highest value. Long measurements with little variation are only in the first run, so they have a \
          single value. The ratio's middle value is the ratio of the medians. Its lowest and highest values are from neighbouring runs.\n\n\
          The brokers and the load generator share the cores, so throughput depends on both. The rows *broker CPU* contain the CPU seconds \
@@ -65,11 +65,18 @@ fn page(machine: &[(&str, String)], runs: u32, results: &Results) -> String {
 const LIMITS: &str = "
 ## Missed goals
 
-- *Produce 100 B: MB/s.* The load generator and the brokers share two cores, and both cores are fully used. With Klamm, the generator takes
-  7.5 to 11 CPU seconds per GB, and the three brokers take 2.9. With Kafka, the generator takes 6.5 and the brokers take 15. Even brokers
-  without any cost would only raise the throughput from 134 to 190 MB/s. With fast brokers, the generator's sending thread and its receiving
-  thread run at the same time and wait for each other's memory allocator. A single thread for both didn't help.
-- *1,000 connections.* A batch of 500 B costs the three brokers at least 99 µs. The kernel takes 58 % of it: 27 % for writes to sockets, 5 % for
+The host was busy during this run, as *others* shows. That raises the latencies of both systems, and lowers the rates of single requests.
+
+- *Produce with TLS.* The result varies with the cost of free memory (see *Method*), so this row had three more runs with the same binary:
+  `--only tls-produce --runs 3`. They reached both goals, with 3.2 / 3.3 / 4.0 times Kafka's throughput at 0.17 / 0.23 / 0.23 of its CPU.
+- *Consume, with and without TLS.* The load generator shares the two cores with the brokers. With TLS, a profile shows it using about half of
+  both cores, and the brokers a third.
+- *One record at a time, the p99 from end to end, and the CPU of an idle node.* Release 0.1 reached these goals on a quiet host. On one host
+  and in turns, 0.2 was 1 to 6 % slower than 0.1 for one record at a time (four pairs). The other two rows have no such comparison.
+- *Memory of an idle node.* About 3 MB are the node's own data. The rest are pages of the program and its libraries, which all nodes of a
+  machine share. Release 0.1 has a smaller program, and needs 17 MB.
+- *The p99 of a commit with 50 producers of 10,000 records.* The cause hasn't been examined.
+- *1,000 connections.* In a profile of 0.1, a batch of 500 B cost the three brokers 99 µs. The kernel took 58 % of it: 27 % for writes to sockets, 5 % for
   reads from them, 10 % for the page cache, 14 % for interrupts. That alone exceeds the goal, which is a quarter of Kafka's 184 to 189 µs.
   Two attempts didn't help: delaying small pushes until the previous one is acknowledged, as TCP does, and checking the sockets only every
   0.2, 0.5 or 1 ms.
