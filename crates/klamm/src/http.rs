@@ -169,8 +169,8 @@ impl NodeHealth {
     }
 }
 
-/// Lists the partitions for which this broker has a replica that isn't in the ISR. A replica that a reassignment is
-/// still adding doesn't count: otherwise one reassignment could make all brokers unready.
+/// Counts this broker's replicas that aren't in their ISR, and names the first `NAMED` of them. A replica that a
+/// reassignment is still adding doesn't count: otherwise one reassignment could make all brokers unready.
 fn out_of_sync(image: &MetadataImage, local: BrokerId) -> Option<String> {
     let mut lagging = image.partitions_of(local).filter_map(|id| {
         let topic = image.topic_by_id(id.topic_id)?;

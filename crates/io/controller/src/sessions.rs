@@ -17,7 +17,8 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use types::{BrokerEpoch, BrokerId, MetadataOffset};
 
-/// After a live broker was fenced for a refused connection, only a session timeout fences it for this long (SESS-2).
+/// Minimum time between two early fencings of a broker with the same broker epoch (SESS-2). The controller fences a
+/// broker early, before its session times out, when the broker's port refuses connections.
 const EARLY_PATH_PAUSE: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone)]

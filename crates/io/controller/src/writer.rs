@@ -55,7 +55,7 @@ pub(crate) struct WriteRequest {
 pub(crate) struct WriterHandle(mpsc::Sender<WriteRequest>);
 
 impl WriterHandle {
-    /// Maximum number of controller requests that can wait for the writer.
+    /// Size of the writer's request queue. `submit` waits while the queue is full.
     const DEPTH: usize = 4096;
 
     pub(crate) fn channel() -> (Self, mpsc::Receiver<WriteRequest>) {

@@ -182,7 +182,8 @@ impl DirectoryHealth {
         if first {
             self.changed();
         }
-        // Sync the directory only after calling the `on_change` callback, because the sync may hang.
+        // Sync the removal of the incarnation file last. The sync may hang on the failed disk, and must not delay the
+        // `on_change` callback above. If the sync fails, the file may come back, so call the callback again.
         if is_removed && !self.sync_names() {
             self.changed();
         }

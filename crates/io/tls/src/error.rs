@@ -5,7 +5,8 @@ use std::io;
 
 use rustls::AlertDescription;
 
-/// A TLS setting, a keystore or a truststore can't be used. The message names the configuration key and the file.
+/// A TLS setting, a keystore or a truststore can't be used, or a certificate can't be created. The message names the
+/// configuration key and the file, if there are any.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct TlsError(String);

@@ -52,8 +52,8 @@ struct Instance {
     last_request: Option<TimestampMs>,
     last_push: Option<TimestampMs>,
     terminating: bool,
-    /// Set if the last push had an unknown subscription id or an unsupported codec. The client may then send
-    /// GetTelemetrySubscriptions without waiting for its push interval.
+    /// Set if the last refused push had an unknown subscription id or an unsupported codec. The client may then send
+    /// one GetTelemetrySubscriptions without waiting for its push interval.
     must_resubscribe: bool,
     samples: Arc<[Sample]>,
     /// Estimated memory of the samples.

@@ -313,7 +313,8 @@ fn first_problem_of_any(servers: &[ClusterState], topics: &[&str], brokers: usiz
     })
 }
 
-/// Describes the first missing broker, unknown topic, leaderless partition or incomplete ISR in a Metadata response.
+/// Describes the first problem in a Metadata response: too few brokers, an unknown topic, a leaderless partition or an
+/// incomplete ISR.
 fn first_problem(metadata: &MetadataResponse, brokers: usize) -> Option<String> {
     if metadata.brokers.len() < brokers {
         return Some(format!(

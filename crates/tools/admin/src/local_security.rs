@@ -134,8 +134,8 @@ fn jaas(user: &str, password: &str) -> String {
     )
 }
 
-/// The properties for a keystore or truststore. Java reads them as Latin-1, so other characters in the path are
-/// escaped.
+/// Returns the `ssl.<kind>.type` and `ssl.<kind>.location` lines of a properties file. `kind` is `keystore` or
+/// `truststore`. Java reads the file as Latin-1, so the path is escaped to printable ASCII.
 fn store(kind: &str, path: &Path) -> String {
     let escaped = |unit: u16| match u8::try_from(unit) {
         Ok(byte @ b' '..=b'~') if byte != b'\\' => char::from(byte).to_string(),

@@ -166,7 +166,8 @@ fn type_of(name: &str) -> MetricType {
     }
 }
 
-/// The labels of one metric value: those that identify the client, in the order of [`OWN_LABELS`], and those it sent.
+/// The Prometheus labels of one metric value that a client pushed. `who` has the values of the [`OWN_LABELS`], in the
+/// same order. The broker adds these labels to identify the client. `sample` has the labels that the client sent.
 #[derive(Debug)]
 struct Labels<'a> {
     who: [&'a String; 4],

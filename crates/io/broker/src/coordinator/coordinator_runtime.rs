@@ -75,8 +75,8 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
         self.ask_to_write(partition, request, Write::Records).await
     }
 
-    /// Like [`Self::ask`], but `write` can put the records into a producer's transaction, or append a transaction
-    /// marker.
+    /// Sends a request to the shard of one partition and waits for its response. `write` selects what the shard appends
+    /// to its log: plain records, records in a producer's transaction, or a transaction marker.
     pub(super) async fn ask_to_write(
         &self,
         partition: PartitionIndex,

@@ -33,7 +33,7 @@ const SLICE: Duration = Duration::from_millis(100);
 /// The rate of a throttle that isn't set.
 const UNLIMITED: u64 = u64::MAX;
 
-/// A bandwidth limit for replication as a leader, replication as a follower, or moves between data directories.
+/// A bandwidth limit for leader replication, follower replication, moves between data directories, or the log cleaner.
 #[derive(Debug)]
 pub(crate) struct Throttle {
     /// The configuration key of the rate, in bytes per second.

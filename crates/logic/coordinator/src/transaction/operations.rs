@@ -61,7 +61,8 @@ pub enum TransactionResponse {
     Done(ProducerIdAndEpoch),
     /// The result of a verification: the requested partitions that aren't in the transaction.
     Missing(Vec<TopicPartition>),
-    /// Nothing was done. The caller repeats the request with an unused producer id.
+    /// The operation needs a new producer id, and wasn't applied. The broker allocates an id and repeats the request
+    /// with that id in `unused_producer_id`.
     NeedsProducerId,
     /// The state of a transactional id, with the partitions that lack a marker.
     Described(Box<TransactionMetadata>),

@@ -11,7 +11,8 @@ use super::nodes::Nodes;
 /// The placeholder in the user's commands that is replaced by the broker's id.
 const PLACEHOLDER: &str = "{node}";
 
-/// The user's commands. `{node}` is replaced by the broker's id.
+/// Shell commands from the command line that kill, stop, start, pause or resume a broker during a chaos test. `{node}`
+/// in a command is replaced by the broker's id.
 #[derive(Debug, Clone, Default, clap::Args)]
 pub(crate) struct Commands {
     /// Command that kills a broker at once, like SIGKILL; {node} is the broker's id

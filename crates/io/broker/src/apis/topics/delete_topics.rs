@@ -21,7 +21,8 @@ use crate::context::{ApiRequest, BrokerContext};
 
 const FIRST_VERSION_WITH_IDS: i16 = 6;
 const FIRST_VERSION_WITH_DELETION_DISABLED: i16 = 3;
-/// From this version on, clients know THROTTLING_QUOTA_EXCEEDED.
+/// The first DeleteTopics version that is refused with THROTTLING_QUOTA_EXCEEDED when the client exceeds its controller
+/// mutation quota. Older versions don't have this error code, so they are only throttled.
 const STRICT_SINCE: i16 = 5;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {

@@ -38,7 +38,8 @@ pub(crate) const JOINS_MAX: usize = 8;
 type Outcome = proto::join_response::Outcome;
 
 impl Node {
-    /// Advances the admission of `member` by one step, and returns the response to its join request.
+    /// Handles a node's request to join the metadata quorum. The leader first adds the node as a learner. With
+    /// `wants_vote`, a repeated request makes the node a voter once it has caught up.
     pub(crate) async fn admit(&self, member: Member, wants_vote: bool) -> proto::JoinResponse {
         let step = async {
             let _place = self.joins.try_acquire().map_err(|_| MembershipError::InProgress)?;
