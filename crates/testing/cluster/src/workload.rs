@@ -1,6 +1,9 @@
 //! Idempotent producers with `acks=all` that keep sending during faults.
 //!
 //! A record's value is a [`::history::Identity`], which contains the producer, the partition and the sequence.
+//!
+//! The producers of `klamm verify` send one request at a time, to be safe with any cluster. These keep librdkafka's
+//! five requests in flight, so that the tests also cover retries of several batches at once.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
