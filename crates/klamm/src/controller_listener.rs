@@ -31,8 +31,7 @@ impl ControllerListener {
                         Ok(slot) => drop(tokio::spawn(Arc::clone(&self).serve(tcp, address, slot))),
                         Err(limit) => tracing::warn!(
                             peer_address = %address,
-                            limit_config_key = limit,
-                            "refused a connection to the controller: a connection limit is reached"
+                            limit, "refused a connection to the controller: too many connections"
                         ),
                     }
                 }

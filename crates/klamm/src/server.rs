@@ -129,7 +129,7 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
             fault = node.fault() => bail!(fault),
             () = stop.received() => {}
         }
-        tracing::info!("received a stop signal, shutting down the node");
+        tracing::info!("received a stop signal, shutting down");
         tokio::select! {
             stopped = node.stop() => Ok(stopped?),
             () = stop.repeated() => bail!("a second Ctrl-C interrupted the clean shutdown"),

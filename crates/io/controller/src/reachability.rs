@@ -153,7 +153,7 @@ impl Controller {
             tracing::warn!(
                 %broker,
                 address = text,
-                "an address that a broker advertises refuses connections from this controller"
+                "this controller can't connect to a broker's advertised address"
             );
         }
     }
@@ -168,7 +168,7 @@ impl Controller {
             unreachable,
         };
         if let Err(failure) = self.submit(Request::BrokerReachability(request)).await {
-            tracing::info!(broker = %broker.id, error = ?failure, "failed to write the broker's reachability to the metadata log");
+            tracing::info!(broker = %broker.id, error = ?failure, unreachable, "failed to record whether the broker is reachable");
         }
     }
 }

@@ -153,7 +153,8 @@ impl Controller {
                     if self.active_term().is_none() {
                         return Duration::ZERO;
                     }
-                    tracing::warn!(lagging_brokers = ?laggards, metadata_offset = %offset, "answered a request before all brokers had applied the change");
+                    tracing::warn!(lagging_brokers = ?laggards, metadata_offset = %offset, effect = "the request is answered anyway",
+                "timed out waiting for brokers to apply a metadata change");
                     return Duration::ZERO;
                 }
             }

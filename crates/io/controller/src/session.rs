@@ -71,7 +71,7 @@ impl Controller {
         while self.active_term() == Some(term) && self.is_silent(broker, epoch) {
             if self.sessions.early_path_open(broker, epoch) && self.port_refuses(broker).await {
                 if self.is_silent(broker, epoch) {
-                    tracing::info!(%broker, "fencing the broker: its stream is closed and its port refuses connections");
+                    tracing::info!(%broker, "fencing the broker: its port refuses connections");
                     self.sessions.note_fenced_early(broker, epoch);
                     self.fence(broker, epoch, term).await;
                 }
@@ -354,7 +354,7 @@ impl Controller {
             let (full, not_full) = (heartbeat.full_replicas.len(), heartbeat.not_full_replicas.len());
             tracing::info!(
                 %broker, replicas_on_full_disks = full, replicas_with_space_again = not_full,
-                "the broker reported a change in which of its replicas are on full disks"
+                "a broker's disk has become full or has space again"
             );
             let request = ReplicasFullRequest {
                 broker_id: broker.0,

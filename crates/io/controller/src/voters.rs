@@ -129,7 +129,7 @@ impl Controller {
                 ..ChangeVotersReply::default()
             },
             Err(error) => {
-                tracing::warn!(node_id = %node, is_removal = call.remove, %error, "refused to change the voters");
+                tracing::warn!(node_id = %node, is_removal = call.remove, %error, "refused to add or remove a voter");
                 answer(code(&error), &error.to_string())
             }
         }

@@ -101,8 +101,8 @@ impl Waiting {
     async fn answer_by_outcome(self, quorum: MetadataQuorum, term: u64, decided_on: MetadataOffset) {
         let fate = quorum.write_outcome(term, decided_on, &self.decision.records).await;
         tracing::info!(
-            raft_term = term, metadata_offset_before_write = %decided_on, commit_outcome = ?fate,
-            "this controller lost the quorum's leadership while it was committing metadata records"
+            raft_term = term, metadata_offset = %decided_on, write_outcome = ?fate,
+            "lost the quorum's leadership during a metadata write"
         );
         self.answer(match fate {
             Some(WriteOutcome::Written(_)) => Ok(()),
@@ -233,21 +233,21 @@ impl Writer {
 }
 
 fn log_changes(report: &ChangeReport) {
-    let (partition_count, reason, first_changes) = (report.partitions, &report.reason, report.first.join("; "));
+    let (partition_count, reason, examples) = (report.partitions, &report.reason, report.first.join("; "));
     match report.kind {
         ChangeKind::UncleanElection => {
             tracing::warn!(
                 partition_count,
                 reason,
-                first_changes,
+                examples,
                 effect = "records may be lost",
                 "unclean election"
             );
         }
-        ChangeKind::LeaderLost => tracing::info!(partition_count, reason, first_changes, "partitions have no leader"),
-        ChangeKind::LeaderElected => tracing::info!(partition_count, reason, first_changes, "elected leaders"),
-        ChangeKind::IsrShrank => tracing::info!(partition_count, reason, first_changes, "shrank the ISR"),
-        ChangeKind::IsrExpanded => tracing::info!(partition_count, reason, first_changes, "expanded the ISR"),
+        ChangeKind::LeaderLost => tracing::info!(partition_count, reason, examples, "partitions have no leader"),
+        ChangeKind::LeaderElected => tracing::info!(partition_count, reason, examples, "elected leaders"),
+        ChangeKind::IsrShrank => tracing::info!(partition_count, reason, examples, "shrank the ISR"),
+        ChangeKind::IsrExpanded => tracing::info!(partition_count, reason, examples, "expanded the ISR"),
     }
 }
 

@@ -117,7 +117,7 @@ impl NodeSecurity {
         let tls = settings.tls.as_ref().map(tls::Server::new).transpose()?;
         if let Some(server) = &tls {
             for warning in server.warnings() {
-                tracing::warn!(listener = %name, "{warning}");
+                tracing::warn!(listener = %name, problem = %warning, "the listener's TLS setup needs attention");
             }
             self.metrics.set_certificate_expiry(name, server.expires_at());
             self.stores.entry(name.to_owned()).or_default().server = Some(Arc::clone(server));

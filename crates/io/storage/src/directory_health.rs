@@ -212,28 +212,28 @@ impl DirectoryHealth {
 
     fn remove_mark(&self) -> bool {
         if let Err(error) = Incarnation::remove(&*self.file_system, &self.path) {
-            tracing::warn!(
-                path = %self.path.display(),
-                %error,
-                effect = "the next startup may not notice lost writes",
-                "can't remove klamm.incarnation from the failed data directory"
-            );
+            self.warn_of_wrong_mark(&error);
             return false;
         }
         self.mark.store(MARK_GONE, Ordering::Release);
         true
     }
 
+    fn warn_of_wrong_mark(&self, error: &dyn std::fmt::Display) {
+        tracing::warn!(
+            path = %self.path.display(),
+            %error,
+            effect = "after a restart, replicas that lost records may count as in sync",
+            hint = "delete klamm.incarnation in this directory before the restart",
+            "failed to mark the next startup as unclean"
+        );
+    }
+
     /// Syncs the removal of the incarnation file. Otherwise a remount in the same boot could bring the file back.
     fn sync_names(&self) -> bool {
         let synced = self.file_system.sync_dir(&self.path);
         if let Err(error) = &synced {
-            tracing::warn!(
-                path = %self.path.display(),
-                %error,
-                effect = "the next startup may not notice lost writes",
-                "can't sync the removal of klamm.incarnation from the failed data directory"
-            );
+            self.warn_of_wrong_mark(error);
             self.mark.store(MARK_WRONG, Ordering::Release);
         }
         synced.is_ok()
@@ -243,7 +243,7 @@ impl DirectoryHealth {
         let first = self.status.swap(OFFLINE, Ordering::AcqRel) != OFFLINE;
         if first {
             let _ = self.reason.set(reason.to_owned());
-            tracing::error!(path = %self.path.display(), reason, "the data directory failed and is offline");
+            tracing::error!(path = %self.path.display(), reason, "the log directory failed and is offline");
         }
         first
     }
@@ -255,7 +255,7 @@ impl DirectoryHealth {
             .compare_exchange(ONLINE, FULL, Ordering::AcqRel, Ordering::Acquire)
             .is_ok()
         {
-            tracing::warn!(path = %self.path.display(), effect = "records are refused", "data directory is full");
+            tracing::warn!(path = %self.path.display(), effect = "writes are refused", "the log directory is full");
             self.changed();
         }
     }
@@ -273,7 +273,7 @@ impl DirectoryHealth {
             Err(error) if crate::room::is_full(&error) => self.note_full(),
             Err(error) => {
                 // This doesn't take the directory offline. If the disk has failed, the next write will fail, too.
-                tracing::warn!(path = %self.path.display(), %error, "can't reserve the disk space that checkpoints and indexes need when the disk is full");
+                tracing::warn!(path = %self.path.display(), %error, "failed to reserve disk space for checkpoints and indexes");
             }
         }
     }
@@ -292,7 +292,7 @@ impl DirectoryHealth {
             .compare_exchange(FULL, ONLINE, Ordering::AcqRel, Ordering::Acquire)
             .is_ok()
         {
-            tracing::info!(path = %self.path.display(), "data directory has free space again");
+            tracing::info!(path = %self.path.display(), "the log directory has free space again");
             self.changed();
         }
     }

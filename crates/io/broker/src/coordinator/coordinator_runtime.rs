@@ -167,7 +167,7 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
             tracing::error!(
                 topic = Kind::TOPIC,
                 partition = %id.partition,
-                "can't start the coordinator: this broker leads the partition but has no replica of it"
+                reason = "this broker is the partition's leader, but its log is missing", "failed to start a coordinator"
             );
             return None;
         };

@@ -53,7 +53,7 @@ impl Drop for LoadRound {
                 replayed_records = records,
                 groups_or_transactional_ids = entries,
                 took_ms,
-                "coordinator loaded"
+                "loaded the coordinator's state"
             );
         }
     }

@@ -371,7 +371,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         tracing::info!(
             topic = Kind::TOPIC,
             partition = self.partition.0,
-            "coordinator unloaded its state for this partition"
+            "unloaded the coordinator's state"
         );
     }
 }

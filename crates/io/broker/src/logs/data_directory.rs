@@ -151,7 +151,7 @@ pub(crate) fn load(
         tracing::warn!(
             path = %directory.path().display(),
             effect = "the broker assumes an unclean shutdown",
-            "this data directory was copied while it was in use"
+            "the log directory was copied while a broker was running"
         );
     }
     let mut loaded = LoadedDirectory {
@@ -270,17 +270,22 @@ fn open_place(
 ) -> Result<Option<OpenedPlace>, LogManagerError> {
     if directory.is_left(&place.partition)? {
         // The log was moving to another data directory, which may hold the newer copy (MOVE-3 of `storage`).
-        tracing::warn!(path = %place.path.display(), "not loading a log that has moved to another directory");
+        tracing::warn!(path = %place.path.display(), "ignoring a log that has moved to another log directory");
         return Ok(None);
     }
     let Some(topic_id) = place.topic_id else {
-        tracing::warn!(path = %place.path.display(), "not loading a log without a topic id");
+        tracing::warn!(path = %place.path.display(), "ignoring a partition directory without a topic id");
         return Ok(None);
     };
     let remembered = checkpoints.remembered(&place.partition, last_end, now);
     let log = match open_log(directory, place, topic_id, &remembered) {
         Err(error) if error.is_full() => {
-            tracing::warn!(path = %place.path.display(), %error, "postponing opening the log until the full disk has space");
+            tracing::warn!(
+                path = %place.path.display(),
+                %error,
+                effect = "the log is opened when the disk has space",
+                "the disk is too full to open a log"
+            );
             None
         }
         log => Some(log?),

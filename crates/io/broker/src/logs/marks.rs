@@ -65,9 +65,11 @@ impl LogManager {
             && let Err(error) = directory.remove_incarnation()
         {
             tracing::warn!(
+                path = %self.path(at).display(),
                 %error,
-                effect = "the next startup may not notice that another data directory has lost writes",
-                "failed to remove a data directory's incarnation file (boot id and broker epoch)"
+                effect = "after a restart, replicas that lost records may count as in sync",
+                hint = "delete klamm.incarnation in this directory before the restart",
+                "failed to mark the next startup as unclean"
             );
         }
     }

@@ -30,7 +30,7 @@ impl LogManager {
             ignored_log_end_offset = %left.log.log_end_offset(),
             served_path = %kept.log.directory().display(),
             served_log_end_offset = %kept.log.log_end_offset(),
-            effect = "the log that is behind is ignored",
+            effect = "the older log is ignored",
             hint = "delete the ignored log if its records aren't needed",
             "two directories hold a log of the same partition"
         );

@@ -92,7 +92,7 @@ impl LogManager {
                 path = %self.path(at).display(),
                 %error,
                 effect = "the next startup assumes an unclean shutdown",
-                "failed to write the data directory's incarnation file (boot id and broker epoch)"
+                "failed to store the broker epoch in the log directory"
             );
         }
     }

@@ -305,7 +305,7 @@ impl BrokerSession {
                 tracing::warn!(
                     address,
                     hint = "check advertised.listeners",
-                    "the active controller can't connect to an address that this broker advertises"
+                    "the active controller can't reach this broker's advertised address"
                 );
             }
         }
@@ -414,7 +414,10 @@ impl BrokerSession {
                 silent_beats = 0;
             }
             if silent_beats > UNANSWERED_BEATS {
-                tracing::info!("the controller doesn't answer heartbeats, trying the other controllers");
+                tracing::info!(
+                    effect = "the broker tries the other controllers",
+                    "the controller doesn't answer heartbeats"
+                );
                 return Ended::Retry;
             }
             if beat {

@@ -24,7 +24,7 @@ pub(crate) fn warn_of_ignored(local: BrokerId, defaults: &BrokerDefaults, image:
                     resource = %entity(resource),
                     %reason,
                     hint = "set it again or delete it",
-                    "a stored configuration value is ignored"
+                    "ignoring an invalid dynamic configuration value"
                 );
             } else if let Some(instead) = stored_without_effect(key, value, defaults).filter(|_| !is_own) {
                 let idle = idle.entry(instead).or_default();
@@ -41,7 +41,7 @@ pub(crate) fn warn_of_ignored(local: BrokerId, defaults: &BrokerDefaults, image:
             first_resource = first,
             other_resource_count = others,
             reason = instead,
-            "stored configuration has no effect"
+            "dynamic configuration keys have no effect in Klamm"
         );
     }
 }

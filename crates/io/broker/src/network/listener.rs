@@ -152,7 +152,9 @@ impl KafkaServer {
                     };
                     open.spawn(Arc::clone(&self).take(stream, accepted, listener.grpc.clone(), shutdown.clone()));
                 }
-                Err(limit) => tracing::warn!(%address, listener = %name, exceeded = limit, "a connection was refused"),
+                Err(limit) => {
+                    tracing::warn!(%address, listener = %name, limit, "refused a connection: too many connections");
+                }
             }
         }
         drop(listener.socket);

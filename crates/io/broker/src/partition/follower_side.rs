@@ -192,7 +192,7 @@ impl Partition {
         follower.check_follow(follow_id)?;
         let target = truncation_target(&LogEpochs(&state.log), end);
         if target < state.log.log_end_offset() {
-            tracing::info!(partition = %self.directory_name(), old_log_end_offset = %state.log.log_end_offset(),
+            tracing::info!(partition = %self.name(), old_log_end_offset = %state.log.log_end_offset(),
                 target_offset = %target, "truncating to the offset where this log diverges from the leader's");
         }
         let now = self.shared.clock.now();
@@ -221,7 +221,7 @@ impl Partition {
             return Err(PushError::NotFollower);
         };
         follower.check_follow(follow_id)?;
-        tracing::info!(partition = %self.directory_name(), old_log_end_offset = %state.log.log_end_offset(),
+        tracing::info!(partition = %self.name(), old_log_end_offset = %state.log.log_end_offset(),
             new_log_start_offset = %log_start, "deleting all records to start at the leader's log start offset");
         let now = self.shared.clock.now();
         let truncated = state

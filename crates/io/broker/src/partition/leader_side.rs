@@ -214,7 +214,7 @@ impl Partition {
                 Ok(CachedRead::Found(_)) => return NextPush::Nothing,
                 Err(error) => {
                     // The follower's next offset is below the log start offset by now, or the log is unreadable there.
-                    tracing::warn!(partition = %self.directory_name(), %error, "reading records for a follower failed");
+                    tracing::warn!(partition = %self.name(), %error, "reading records for a follower failed");
                     self.report_fault(&error);
                     let replica = slot.replica;
                     state.slots.retain(|slot| !slot.is_of(stream, follow_id));

@@ -396,7 +396,8 @@ impl Partition {
         }
     }
 
-    pub(super) fn directory_name(&self) -> String {
+    /// The name for log lines, such as `orders-3`.
+    pub(crate) fn name(&self) -> String {
         format!("{}-{}", self.topic, self.id.partition)
     }
 }

@@ -132,7 +132,7 @@ impl Partition {
             },
             now,
         );
-        tracing::debug!(partition = %self.directory_name(), epoch = %registration.leader_epoch,
+        tracing::debug!(partition = %self.name(), epoch = %registration.leader_epoch,
             log_end_offset = %state.log.log_end_offset(), "became leader");
         state.role = Role::Leader(leader);
         wakes.merge(state.settle(effects));

@@ -135,7 +135,7 @@ impl ReplicaManager {
         let mut due = Vec::new();
         for partition in candidates {
             if let Err(error) = partition.roll_for_cleaning() {
-                tracing::warn!(partition = %partition.id(), %error, "the active segment could not be closed for compaction");
+                tracing::warn!(partition = %partition.name(), %error, "failed to roll the segment for compaction");
                 continue;
             }
             let synced = partition.recovery_point();
@@ -148,7 +148,7 @@ impl ReplicaManager {
         if !due.is_empty()
             && let Err(error) = self.write_checkpoints(directory)
         {
-            tracing::warn!(%error, effect = "compaction is postponed", "the checkpoints could not be written");
+            tracing::warn!(%error, effect = "compaction is postponed", "failed to write the checkpoint files");
             due.clear();
         }
         due
@@ -209,7 +209,7 @@ impl Partition {
                     Ok(true) => {
                         metrics.cleaner_read_bytes.inc_by(before);
                         metrics.cleaner_written_bytes.inc_by(after);
-                        tracing::debug!(partition = %self.id(), bytes_before = before, bytes_after = after,
+                        tracing::debug!(partition = %self.name(), bytes_before = before, bytes_after = after,
                             "compacted segments");
                         Ok(Passed::Worked(0))
                     }
@@ -229,7 +229,7 @@ impl Partition {
                 // Sync the log before its cleaner checkpoint is written, so that a power cut can't restore old segments
                 // behind the checkpoint (CLEAN-6 of `storage`).
                 self.flush()?;
-                tracing::debug!(partition = %self.id(), %end, "compaction pass finished");
+                tracing::debug!(partition = %self.name(), %end, "compaction pass finished");
                 Ok(Passed::Over)
             }
         }
@@ -239,17 +239,16 @@ impl Partition {
         if error.is_full() {
             if !self.wants_room_to_clean(true) {
                 tracing::warn!(
-                    partition = %self.id(),
+                    partition = %self.name(),
                     %error,
                     "the disk is too full to compact the log, retrying later"
                 );
             }
         } else if matches!(error, LogError::Storage { .. } | LogError::Poisoned { .. }) {
-            tracing::warn!(partition = %self.id(), %error, "the disk failed during compaction");
+            tracing::warn!(partition = %self.name(), %error, "the disk failed during compaction");
         } else {
             tracing::error!(
-                topic = %self.topic(),
-                partition = %self.id().partition,
+                partition = %self.name(),
                 %error,
                 effect = "the log grows until its configuration changes or the broker restarts",
                 "this log can't be compacted"

@@ -129,7 +129,7 @@ impl ReplicaManager {
                     (wanted.id, log)
                 };
                 if let Err(error) = forgotten {
-                    tracing::warn!(%error, "could not delete the offsets of removed replicas from the checkpoint files");
+                    tracing::warn!(%error, "failed to remove deleted replicas from the checkpoint files");
                 }
                 wanted.into_iter().map(make).collect::<Vec<_>>()
             };
@@ -222,7 +222,7 @@ impl ReplicaManager {
             }
             (None, Some((directory, Ok(log)))) => (log, directory, Offset::ZERO),
             (None, Some((_, Err(error)))) => {
-                tracing::warn!(partition = %id, %topic, %error, "the replica's log could not be created");
+                tracing::warn!(%topic, partition = %id.partition, %error, "failed to create the replica's log");
                 if error.is_full() {
                     self.missing.lock().insert(id);
                 } else {

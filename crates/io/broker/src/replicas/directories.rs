@@ -323,7 +323,7 @@ impl ReplicaManager {
         let directories: Vec<usize> = (0..self.logs.directory_count()).collect();
         let Ok(_) = on_threads(threads.directories(directories.len()), &directories, |directory| {
             if let Err(error) = self.close_directory(*directory, threads.logs()) {
-                tracing::warn!(path = %self.logs.path(*directory).display(), %error, "the data directory could not be closed cleanly");
+                tracing::warn!(path = %self.logs.path(*directory).display(), %error, "failed to close the log directory cleanly");
             }
             Ok::<_, Infallible>(())
         });

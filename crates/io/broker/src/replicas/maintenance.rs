@@ -84,7 +84,7 @@ pub(crate) fn start(replicas: &Arc<ReplicaManager>, config: &ServerConfig, queue
         blocking_every(at, log.retention_check_interval, replicas, move |replicas| {
             for partition in replicas.partitions_in(at) {
                 if let Err(error) = partition.apply_retention() {
-                    tracing::warn!(partition = %partition.id(), %error, "retention failed");
+                    tracing::warn!(partition = %partition.name(), %error, "failed to delete expired segments");
                 }
             }
         });
@@ -225,7 +225,7 @@ async fn delete_files(replicas: Arc<ReplicaManager>, mut deletions: mpsc::Receiv
                 None => replicas.pool(),
             };
             if let Some(Err(error)) = pool.run(move || deletion.run()).await {
-                tracing::warn!(%error, "could not remove the files of deleted segments, retrying at the next startup");
+                tracing::warn!(%error, effect = "the next startup retries", "failed to delete segment files");
             }
         });
     }

@@ -30,19 +30,20 @@ impl ReplicaManager {
         if !copied.is_empty() {
             tracing::warn!(
                 partition_count = copied.len(),
-                first_partitions = first(&copied),
+                examples = first(&copied),
                 empty_directories,
                 hint = "check that all disks are mounted",
-                "replica logs are missing on this broker, copying them from other brokers"
+                "logs are missing, copying them from other brokers"
             );
         }
         if !lost.is_empty() {
             tracing::warn!(
                 partition_count = lost.len(),
-                first_partitions = first(&lost),
+                examples = first(&lost),
                 empty_directories,
                 hint = "check that all disks are mounted",
-                "creating empty logs for missing partitions that have no other replica"
+                effect = "the partitions start empty",
+                "logs are missing and have no other replica"
             );
         }
     }

@@ -240,7 +240,7 @@ impl ReplicaManager {
                 // Compaction has replaced segments of the source log, so the copy starts over.
                 Err(_) if !partition.content().is_same_log(&content) => continue,
                 Err(error) => {
-                    tracing::warn!(partition = %name, %error, "moving the replica failed: its log could not be copied");
+                    self.warn_of_failure(moving, from, &error);
                     return self.abandon(moving, copy).await;
                 }
             };
@@ -264,7 +264,7 @@ impl ReplicaManager {
                 Some((_, Ok(flushes))) => return self.leave(moving, from, name, flushes).await,
                 Some((back, Err(RelocationError::NotWanted))) => return self.abandon(moving, back).await,
                 Some((back, Err(error))) => {
-                    tracing::warn!(partition = %name, %error, "moving the replica failed");
+                    self.warn_of_failure(moving, from, &error);
                     if matches!(error, RelocationError::Unknown(_)) {
                         return self.give_up_replica(moving);
                     }
@@ -289,14 +289,25 @@ impl ReplicaManager {
         let begun = self.pool_of(to).run(begin);
         let begun = self.unless_either_offline(from, to, begun).await?;
         begun
-            .inspect_err(|error| tracing::warn!(partition = %name, %error, "moving the replica failed: the copy could not be started"))
+            .inspect_err(|error| self.warn_of_failure(moving, from, error))
             .ok()
+    }
+
+    fn warn_of_failure(&self, moving: &Move, from: usize, error: &dyn std::fmt::Display) {
+        tracing::warn!(
+            partition = %moving.partition.name(),
+            old_directory = %self.logs.path(from).display(),
+            new_directory = %self.logs.path(moving.to).display(),
+            %error,
+            "failed to move a replica to another log directory"
+        );
     }
 
     async fn abandon(&self, moving: &Move, copy: LogCopy) {
         let abandoned = self.pool_of(moving.to).run(move || copy.abandon());
         if let Some(Err(error)) = self.unless_offline(moving.to, abandoned).await {
-            tracing::warn!(%error, "could not delete the future replica of a cancelled move, retrying at the next startup");
+            tracing::warn!(partition = %moving.partition.name(), %error, effect = "the next startup retries",
+                "failed to delete an abandoned future replica");
         }
     }
 
@@ -340,7 +351,7 @@ impl ReplicaManager {
             let retire = move || {
                 flushes.run();
                 if let Err(error) = replicas.write_checkpoints(from) {
-                    tracing::warn!(%error, "the checkpoints could not be written after a replica left this log directory");
+                    tracing::warn!(partition = %name, %error, "failed to update the old log directory's checkpoint files");
                 }
                 replicas.logs.retire(from, &[(name, topic_id)])
             };

@@ -122,7 +122,7 @@ impl ReplicaManager {
                 }
                 let removed = replicas.pool_of(directory).run(move || removal.run()).await;
                 if let Some(Err(error)) = removed {
-                    tracing::warn!(%error, "a deleted partition's directory could not be removed, retrying at the next startup");
+                    tracing::warn!(%error, effect = "the next startup retries", "failed to delete a partition directory");
                 }
             }
         });
@@ -130,7 +130,7 @@ impl ReplicaManager {
 }
 
 fn not_renamed(error: impl std::fmt::Display) -> Option<DirectoryRemoval> {
-    tracing::warn!(%error, "a deleted partition's directory could not be renamed");
+    tracing::warn!(%error, "failed to rename a partition directory for deletion");
     None
 }
 

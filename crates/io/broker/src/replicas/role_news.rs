@@ -48,14 +48,14 @@ impl RoleNews {
         if self.led.count > 0 {
             tracing::info!(
                 partition_count = self.led.count,
-                first_partitions = self.led.first.join(" "),
+                examples = self.led.first.join(" "),
                 "became leader of partitions"
             );
         }
         if self.isr.count > 0 {
             tracing::info!(
                 partition_count = self.isr.count,
-                first_changes = self.isr.first.join("; "),
+                examples = self.isr.first.join("; "),
                 "in-sync replicas changed"
             );
         }

@@ -36,7 +36,7 @@ impl TransactionService for TransactionCalls {
             return;
         };
         if let Err(refusal) = self.identity.check(first.header.as_ref()) {
-            tracing::warn!(reason = %refusal, "refused another broker's stream for calls about transactions");
+            tracing::warn!(reason = %refusal, "refused transaction requests from another broker");
             return;
         }
         let mut running = FuturesUnordered::from_iter([self.reply_to(first)]);

@@ -111,8 +111,7 @@ impl Node {
         let Some(why) = self.why_dead(leader, member, vote).await else {
             return;
         };
-        tracing::info!(old_leader = %member, reason = why,
-            "the active controller is dead: electing another one at once");
+        tracing::info!(controller = %member, reason = why, "the active controller is dead, starting an election");
         self.elect_survivor(leader, vote).await;
     }
 

@@ -29,6 +29,7 @@ use super::files::snapshots::SnapshotFile;
 use super::log_store::LogStore;
 use super::members::learner_terms::LearnerTerms;
 use super::members::promises::Promise;
+use super::members::restored::LOST_ENTRIES_HINT;
 use super::node::report_fatal;
 use super::peers::Peers;
 use super::proto::raft_request::Call;
@@ -154,7 +155,8 @@ impl Wire {
             tracing::warn!(
                 this_node = %self.member,
                 reported_by = %voter,
-                "this node's metadata log lacks acknowledged entries (restored from a copy?)"
+                hint = LOST_ENTRIES_HINT,
+                "this node has lost metadata records that it acknowledged"
             );
         }
     }
@@ -406,8 +408,9 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             }
             AppendOutcome::Reverted => tracing::warn!(
                 member_address = %self.address(),
-                effect = "the entries are sent again",
-                "a member's metadata log lacks acknowledged entries (restored from a copy?)"
+                effect = "the records are sent again",
+                hint = LOST_ENTRIES_HINT,
+                "a node has lost metadata records that it acknowledged"
             ),
             AppendOutcome::Other => {}
         }

@@ -309,7 +309,7 @@ impl Node {
         let snapshot = match checked {
             Ok(snapshot) => snapshot,
             Err(error) => {
-                tracing::info!(%error, "received a damaged metadata snapshot, requesting it again");
+                tracing::info!(%error, "failed to install the leader's metadata snapshot, requesting it again");
                 return Ok(chunk_answer(0, &mine, false));
             }
         };

@@ -108,7 +108,7 @@ impl GrpcServer {
         let Ok(permit) = Arc::clone(&self.node_permits).try_acquire_owned() else {
             tracing::warn!(
                 peer_address = ?stream.tcp().peer_addr().ok(), max_node_connections = NODE_CONNECTIONS,
-                "refused a connection from another node, because too many are open"
+                "refused a connection from another node: too many connections"
             );
             return;
         };

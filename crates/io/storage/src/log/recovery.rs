@@ -266,7 +266,7 @@ pub(super) fn skip_corrupt<T>(result: Result<Option<T>, LogError>) -> Result<Opt
         Err(LogError::Corrupt { path, position, reason }) => {
             tracing::warn!(
                 path = %path.display(), byte_position = position, reason,
-                "stopped scanning a segment at a damaged batch below the recovery point"
+                "found a damaged batch below the recovery point"
             );
             Ok(None)
         }

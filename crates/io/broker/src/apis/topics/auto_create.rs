@@ -39,7 +39,11 @@ pub(crate) async fn create_topics(
         Ok((Response::CreateTopics(created), _)) => created,
         Ok(_) => return vec![Err(mismatched()); names.len()],
         Err(refused) => {
-            tracing::info!(error = refused.message, "failed to auto-create topics");
+            tracing::info!(
+                topic_count = names.len(),
+                error = refused.message,
+                "failed to auto-create topics"
+            );
             return vec![Err(refused); names.len()];
         }
     };

@@ -372,18 +372,16 @@ impl LaneTask {
                 if recovery_point_lowered {
                     // Checkpoint the lowered recovery point before the next append. Otherwise a recovery after a crash
                     // would treat the new, unsynced records as synced.
-                    let directory = self
-                        .followed
-                        .get(&id)
-                        .map(|followed| followed.turn.partition.directory());
-                    if let Some(directory) = directory {
+                    if let Some(followed) = self.followed.get(&id) {
+                        let directory = followed.turn.partition.directory();
                         self.fetcher.write_checkpoints(directory).await;
                     }
                 }
                 self.follow(id, tx).await
             }
             Err(error) => {
-                tracing::warn!(partition = %id, %error, "could not truncate the log to match the leader's log");
+                let partition = self.followed.get(&id).map(|followed| followed.turn.partition.name());
+                tracing::warn!(partition, %error, "could not truncate the log to match the leader's log");
                 // A damaged log isn't retried until the leader or stream changes: each retry would scan the segment.
                 if !error.is_damaged_log() {
                     self.retry(id);
@@ -435,7 +433,7 @@ impl LaneTask {
             }
             Err(error) => {
                 // A failed partition doesn't stop the others on this stream (REPL-2).
-                tracing::warn!(partition = %partition.id(), %error, "could not append the records from the leader");
+                tracing::warn!(partition = %partition.name(), %error, "could not append the records from the leader");
                 self.retry(partition.id());
                 true
             }

@@ -184,8 +184,9 @@ impl ReplicaFetchers {
         {
             tracing::info!(
                 %leader,
+                effect = "a partition doesn't start or stop replicating",
                 hint = "check for a hanging disk",
-                "dropped a command to start or stop replicating a partition: the stream to the leader is stuck"
+                "replication from the leader is stuck"
             );
         }
     }

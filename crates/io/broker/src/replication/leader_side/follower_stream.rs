@@ -244,11 +244,11 @@ impl FollowerStream {
             self.in_flight.fetch_add(length, Ordering::AcqRel);
             if length > self.largest_batch {
                 tracing::warn!(
-                    partition = %partition.id(),
-                    follower_id = %self.replica,
+                    partition = %partition.name(),
+                follower_id = %self.replica,
                     size_bytes = length,
                     hint = "upgrade the follower to resume replication",
-                    "a batch is too large for the Klamm version that the follower runs"
+                    "a batch is too large for the follower's Klamm version"
                 );
                 self.follows.lock().remove(follow);
                 partition.on_unfollow(&**self, follow);

@@ -48,8 +48,9 @@ impl ImageCache {
             }
             Err(_) => {
                 tracing::info!(
+                    error = "its database (sled) panicked",
                     effect = "the metadata is rebuilt from snapshot and log",
-                    "discarded the on-disk metadata cache after its database (sled) panicked"
+                    "discarded the on-disk metadata cache"
                 );
                 None
             }

@@ -132,7 +132,7 @@ impl Loader<'_> {
                         return Err(self.damage(number, at, what));
                     }
                     tracing::warn!(file = %path.display(), byte_position = at, first_truncated_index = lost,
-                        damage = what, "truncating unsynced entries at the end of the metadata log");
+                        damage = what, "truncating the metadata log's damaged, unsynced end");
                     file.set_len(at as u64)?;
                     file.sync_data()?;
                     break;

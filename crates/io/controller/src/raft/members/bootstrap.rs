@@ -147,12 +147,12 @@ impl WaitLog {
         });
         if news && !patient {
             self.is_warned = now.duration_since(since) > ELECTION_OVERDUE;
-            if self.is_warned && wait.is_member {
-                tracing::warn!(node_id = %node.node_id(), hint = MAJORITY_REMEDY, "{}", wait.reason);
-            } else if self.is_warned {
-                tracing::warn!(node_id = %node.node_id(), "{}", wait.reason);
+            let (node_id, reason) = (node.node_id(), &wait.reason);
+            if self.is_warned {
+                let hint = wait.is_member.then_some(MAJORITY_REMEDY);
+                tracing::warn!(%node_id, %reason, hint, "still waiting for the metadata quorum");
             } else {
-                tracing::info!(node_id = %node.node_id(), "{}", wait.reason);
+                tracing::info!(%node_id, %reason, "waiting for the metadata quorum");
             }
             self.last = Some((wait.reason.clone(), now));
         }
@@ -252,7 +252,7 @@ impl Node {
             Ok(Reply::Identify(response)) => self.understand(address, response).unwrap_or_else(Answer::Silent),
             Ok(_) => Answer::Silent("sent an unexpected response".to_owned()),
             Err(TransportError::Refused(message)) => {
-                tracing::warn!(address = %address, message, "a controller refused to identify itself");
+                tracing::warn!(%address, reason = message, "a controller refused this node's request for its identity");
                 Answer::Silent(message)
             }
             Err(error) => Answer::Silent(error.to_string()),
@@ -459,8 +459,8 @@ impl Node {
         tracing::info!(
             cluster_id = %cluster_id,
             voter_count = founders.len(),
-            effect = "this node creates a new cluster",
-            "no listed controller belongs to a cluster"
+            reason = "no configured controller belongs to a cluster yet",
+            "creating a new cluster"
         );
         match self.raft.initialize(founders).await {
             Ok(()) => Ok(()),

@@ -98,8 +98,9 @@ impl Node {
                     learner = %member,
                     learner_term = term,
                     leader_term = own,
+                    effect = "the learner gets no metadata",
                     hint = "empty the learner's metadata log directory",
-                    "a learner of the metadata quorum reports a term too far above the leader's"
+                    "a learner's Raft term is implausibly high"
                 );
             }
         }
@@ -122,8 +123,8 @@ impl Node {
         }
         tracing::info!(
             learner_term = term,
-            effect = "the leader is standing for election in a still higher term",
-            "a learner has a higher term than the leader"
+            reason = "a learner with a higher term refuses this leader's entries",
+            "standing for election in a new Raft term"
         );
         // Take the learner's term by voting for the learner, which never receives this vote. The node casts no other
         // vote in that term. The request's log id is made up, and only has to be higher than the leader's.

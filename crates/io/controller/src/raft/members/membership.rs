@@ -185,7 +185,7 @@ impl Node {
                 return;
             }
             match node.change(ChangeMembers::AddVoterIds(BTreeSet::new())).await {
-                Ok(()) => tracing::info!("completed a change of the voter set that an earlier leader began"),
+                Ok(()) => tracing::info!("completed the previous leader's change of the voters"),
                 Err(error) => tracing::debug!(%error, "failed to complete an earlier leader's change of the voters"),
             }
         });

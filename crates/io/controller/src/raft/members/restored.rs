@@ -25,6 +25,8 @@ use crate::raft::proto::raft_request::Call;
 use crate::raft::proto::raft_response::Reply;
 use crate::raft::type_config::Member;
 
+/// The usual cause of a metadata log that lacks acknowledged records, for log lines.
+pub(crate) const LOST_ENTRIES_HINT: &str = "check whether the disk was restored from a copy";
 /// Timeout for the leader's decision. The leader asks every other voter first.
 const LEAVE_DEADLINE: Duration = Duration::from_secs(5);
 
@@ -95,8 +97,8 @@ impl Node {
             Ok(Reply::Replace(answer)) => {
                 tracing::warn!(
                     reason = answer.message,
-                    effect = "this voter catches up instead",
-                    "the leader refused to let this restored voter rejoin as a new one"
+                    effect = "this voter keeps its directory id and catches up",
+                    "the leader refused to replace this voter's outdated metadata log"
                 );
                 false
             }
@@ -110,8 +112,9 @@ impl Node {
             Ok(()) => {
                 tracing::warn!(
                     voter = %voter,
-                    effect = "it joins again with a new directory id",
-                    "a voter lacks acknowledged entries (restored from a copy?)"
+                    effect = "the voter joins again with a new directory id",
+                    hint = LOST_ENTRIES_HINT,
+                    "a voter has lost metadata records that it acknowledged"
                 );
                 proto::ReplaceResponse {
                     granted: true,
@@ -122,8 +125,9 @@ impl Node {
                 tracing::warn!(
                     voter = %voter,
                     %error,
-                    effect = "it remains a voter and catches up",
-                    "a voter lacks acknowledged entries (restored from a copy?)"
+                    effect = "the voter keeps its directory id and catches up",
+                    hint = LOST_ENTRIES_HINT,
+                    "a voter has lost metadata records that it acknowledged"
                 );
                 proto::ReplaceResponse {
                     granted: false,

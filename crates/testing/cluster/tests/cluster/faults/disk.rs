@@ -206,7 +206,7 @@ fn restart_and_verify(mut cluster: Cluster, load: Workload, allowed: &[&str]) {
     assert_eq!(cluster.error_lines(allowed), Vec::<String>::new());
 }
 
-const FAILED: &str = "the data directory failed";
+const FAILED: &str = "the log directory failed";
 
 #[test]
 fn a_directory_whose_writes_fail_goes_offline_and_its_partitions_move() {
