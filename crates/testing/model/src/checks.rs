@@ -9,6 +9,8 @@
 //! - LEAD: an epoch has one leader. A deposed leader can't make records visible. The check of ACK covers this, because
 //!   the new leader would lack those records.
 //! - META: the image's invariants hold after every record.
+//!
+//! `lookup_checks` has the properties of the offset for a time, the end of an epoch and the nearest replica.
 
 use partition::{FetchPosition, Readable};
 use types::Offset;
@@ -65,7 +67,9 @@ impl World {
         }
         self.check_reads()?;
         self.check_electable()?;
-        self.check_leaders()
+        self.check_leaders()?;
+        // Runs last, because a lost record also breaks look-ups, and ACK names that cause.
+        self.check_lookups()
     }
 
     /// Reads from every replica as a consumer would, using the broker's real fetch rules, and checks the results.

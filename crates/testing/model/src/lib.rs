@@ -5,7 +5,8 @@
 //! script and then allows a number of appends, crashes, fencings and broken streams. [`explore`] takes every order of these
 //! steps, breadth first, so the first violation is one with the fewest steps. A message may arrive at any time, or
 //! never.
-//! `checks` lists what must hold in every state.
+//! `checks` lists what must hold in every state. `lookup_checks` adds the offset for a time, the end of an epoch and
+//! the nearest replica.
 //!
 //! The model uses no clock, no randomness and no tasks. It has only a simplified form of the broker's and controller's
 //! code around the rules. The simulation tests the real code.
@@ -16,6 +17,7 @@ mod checks;
 mod controller;
 mod fingerprint;
 mod log;
+mod lookup_checks;
 mod messages;
 mod moves;
 mod node;

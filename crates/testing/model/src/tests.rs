@@ -4,7 +4,7 @@
 
 use bugs::Bug;
 
-use crate::{Outcome, Scenario, World, explore, scenarios};
+use crate::{Outcome, Scenario, Step, World, explore, scenarios};
 
 /// The limit of states in a search. They take about four gigabytes.
 const MAX_STATES: usize = 8_000_000;
@@ -62,6 +62,25 @@ fn a_read_of_a_record_that_is_not_visible_is_found() {
     let record = more_visible.visible[0];
     more_visible.visible.push(record);
     assert_eq!(found(&more_visible), Err("VIS-4"));
+}
+
+#[test]
+fn a_look_up_that_misleads_a_consumer_is_found() {
+    let world = scenarios().remove(0).begin().expect("the script breaks nothing");
+    let found = |change: fn(&mut World)| {
+        let mut world = world.clone();
+        change(&mut world);
+        world.check_lookups().map_err(|violation| violation.id)
+    };
+    assert_eq!(found(|_| {}), Ok(()));
+    assert_eq!(found(|world| world.visible.clear()), Err("VIS-3"));
+    assert_eq!(found(|world| world.visible[0].epoch.0 += 1), Err("VIS-2"));
+    assert_eq!(found(|world| world.node_mut(1).log.records.clear()), Err("VIS-4"));
+
+    // The broker's metadata has dropped a follower from the ISR, but the leader's state hasn't.
+    let mut fenced = world.after(Step::Fence(1, false)).unwrap().unwrap();
+    fenced.learned[0] = fenced.views.len() - 1;
+    assert_eq!(fenced.check_lookups().unwrap_err().id, "NEAR");
 }
 
 /// Each bug is found in some scenario within its usual depth, and breaks the expected promise.
