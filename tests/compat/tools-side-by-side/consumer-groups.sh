@@ -36,16 +36,20 @@ delete_group_offsets() {
 }
 # Both tools describe the same group with one member.
 with_a_member() {
-  local member
+  local member stable=false status=1
   timeout 60 "$KLAMM_BIN" consume "$one" -b "$BOOTSTRAP" --group "live-$one" -X "group.protocol=$1" >/dev/null 2>&1 &
   member=$!
   for _ in $(seq 100); do
-    "$KLAMM_BIN" group describe "live-$one" -b "$BOOTSTRAP" 2>/dev/null | grep -q 'Stable.* 1 members' && break
+    "$KLAMM_BIN" group describe "live-$one" -b "$BOOTSTRAP" 2>/dev/null | grep -q 'Stable.* 1 members' &&
+      stable=true && break
     sleep 0.2
   done
-  shift
-  "$@"
-  local status=$?
+  if "$stable"; then
+    "${@:2}"
+    status=$?
+  else
+    echo "group live-$one (protocol $1) didn't become stable with one member within 20 s" >&2
+  fi
   kill "$member" && wait "$member" 2>/dev/null
   return "$status"
 }
