@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use admin::connection::CLIENT_ID;
 use admin::duration::parse_duration;
 use admin::file_limit::raise_file_limit;
+use admin::program::runtime;
 use admin::progress::thousands;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use clap::Args;
@@ -22,11 +23,12 @@ use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use wire::messages::{ProduceRequest, TopicName};
 use wire::protocol::StrBytes;
 
+use super::enough::fraction;
 use super::latencies::{Latencies, Percentiles, latency_table};
 use super::payloads::Payloads;
 use super::produce::PARTITIONS;
-use super::sender::{DELIVERY_TIMEOUT_MS, SETTINGS, Sender};
-use super::target::{Session, Target};
+use super::sender::Sender;
+use super::target::{Session, Subject, Target};
 
 /// The last version of Produce with topic names. Newer versions use topic ids.
 const NAMES_UNTIL: i16 = 12;
@@ -62,9 +64,8 @@ pub struct ConnectionsArgs {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Measured {
-    operation: &'static str,
-    topic: String,
-    partitions: u32,
+    #[serde(flatten)]
+    subject: Subject,
     connections: u32,
     every_ms: f64,
     batch_records: u32,
@@ -93,7 +94,7 @@ impl ConnectionsArgs {
         let mut session = self.target.open_in_sync(PARTITIONS)?;
         self.begin_partitions(&session)?;
         let leaders = session.topic.leaders()?;
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let runtime = runtime()?;
         let opening = Instant::now();
         session.progress.say(&format!(
             "opening {} connections …",
@@ -107,9 +108,7 @@ impl ConnectionsArgs {
         session.progress.clear();
         let batches = latencies.count();
         let result = Measured {
-            operation: "connections",
-            topic: session.topic.name.clone(),
-            partitions: session.topic.partitions,
+            subject: session.topic.subject("connections"),
             connections: self.connections,
             every_ms: self.every.as_secs_f64() * 1e3,
             batch_records: self.records,
@@ -129,10 +128,8 @@ impl ConnectionsArgs {
     /// Writes a first record to each partition through librdkafka, because librdkafka retries. Right after a topic's
     /// creation, an Apache Kafka broker may not know yet that it leads a partition.
     fn begin_partitions(&self, session: &Session) -> Result<()> {
-        let settings = [("message.timeout.ms", DELIVERY_TIMEOUT_MS)];
-        let config = session.config(&[settings.as_slice(), &SETTINGS].concat());
         let mut payloads = Payloads::new(self.size as usize);
-        Sender::new(session, &config)?.write_to_each(session.partitions()?, payloads.next(), &session.stop, |_| {})
+        Sender::new(session, &[])?.write_to_each(session.partitions()?, payloads.next(), &session.stop, |_| {})
     }
 
     /// Connects each client to the leader of its partition.
@@ -177,14 +174,14 @@ impl ConnectionsArgs {
         let latencies = Arc::new(Mutex::new(Latencies::default()));
         let end = began.checked_add(self.duration);
         let mut sending: JoinSet<Result<()>> = JoinSet::new();
-        for client in clients {
+        for LoadClient {
+            mut client,
+            request,
+            first,
+        } in clients
+        {
             let (latencies, every, stop) = (Arc::clone(&latencies), self.every, session.stop.clone());
             sending.spawn(async move {
-                let LoadClient {
-                    mut client,
-                    request,
-                    first,
-                } = client;
                 let mut due = began + first;
                 while end.is_none_or(|end| due < end) && !stop.requested() {
                     tokio::time::sleep_until(due.into()).await;
@@ -209,7 +206,7 @@ impl ConnectionsArgs {
                 },
                 _ = look.tick() => {
                     let count = latencies.lock().count();
-                    let part = began.elapsed().as_secs_f64() / self.duration.as_secs_f64().max(1e-9);
+                    let part = fraction(began.elapsed(), self.duration);
                     session.progress.show(part, count, |rate| {
                         format!("{} batches acknowledged ({rate:.0}/s)", thousands(count))
                     });

@@ -16,13 +16,11 @@ use serde::Serialize;
 use super::enough::EndConditions;
 use super::payloads::Payloads;
 use super::produce::{Codec, PARTITIONS, SIZE, fill};
-use super::reader::{Begin, assign, limits, reader};
-use super::sender::{DELIVERY_TIMEOUT_MS, SETTINGS, Sender};
-use super::target::{Session, Target};
+use super::reader::{Begin, POLL, assign, limits, reader};
+use super::sender::Sender;
+use super::target::{Session, Subject, Target};
 use super::throughput::Throughput;
 
-/// The time limit of one poll.
-const POLL: Duration = Duration::from_millis(100);
 /// The benchmark fails after this time without a record.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(30);
 /// The number of records between two progress updates.
@@ -52,9 +50,8 @@ pub struct ConsumeArgs {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Consumed {
-    operation: &'static str,
-    topic: String,
-    partitions: u32,
+    #[serde(flatten)]
+    subject: Subject,
     interrupted: bool,
     /// The total size of the consumed keys and values, in bytes.
     bytes: u64,
@@ -76,9 +73,7 @@ impl ConsumeArgs {
         let (bytes, throughput) = self.read(&mut session, &consumer)?;
         drop(consumer);
         let result = Consumed {
-            operation: "consume",
-            topic: session.topic.name.clone(),
-            partitions: session.topic.partitions,
+            subject: session.topic.subject("consume"),
             interrupted: session.stop.requested(),
             bytes,
             throughput,
@@ -89,13 +84,8 @@ impl ConsumeArgs {
     }
 
     fn write(&self, session: &mut Session) -> Result<()> {
-        let settings = [
-            ("linger.ms", "10"),
-            ("compression.codec", self.codec.name()),
-            ("message.timeout.ms", DELIVERY_TIMEOUT_MS),
-        ];
-        let config = session.config(&[settings.as_slice(), &SETTINGS].concat());
-        let sender = Sender::new(session, &config)?;
+        let settings = [("linger.ms", "10"), ("compression.codec", self.codec.name())];
+        let sender = Sender::new(session, &settings)?;
         let began = sender.start_clock();
         let mut payloads = Payloads::new(self.size as usize);
         let all = EndConditions::count(self.records);

@@ -12,20 +12,18 @@ use rdkafka::consumer::BaseConsumer;
 use rdkafka::message::Message as _;
 use serde::Serialize;
 
-use super::enough::EndConditions;
+use super::enough::{EndConditions, fraction};
 use super::latencies::{Latencies, Percentiles, latency_table};
 use super::payloads::Payloads;
 use super::produce::SIZE;
-use super::reader::{Begin, assign, reader};
-use super::sender::{DELIVERY_TIMEOUT_MS, SETTINGS, Sender};
-use super::target::{Session, Target};
+use super::reader::{Begin, POLL, assign, reader};
+use super::sender::Sender;
+use super::target::{Session, Subject, Target};
 
 /// The number of partitions of a new topic.
 const PARTITIONS: u32 = 1;
 /// The size of the sequence number at the start of each record's value.
 const NUMBER_BYTES: usize = 8;
-/// The time limit of one poll.
-const POLL: Duration = Duration::from_millis(100);
 /// The benchmark fails if the consumer doesn't receive a sent record within this time.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(60);
 
@@ -47,9 +45,8 @@ pub struct EndToEndArgs {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Measured {
-    operation: &'static str,
-    topic: String,
-    partitions: u32,
+    #[serde(flatten)]
+    subject: Subject,
     record_bytes: u32,
     interrupted: bool,
     records: u64,
@@ -70,12 +67,10 @@ struct EndToEnd {
 impl EndToEndArgs {
     pub(super) fn run(self) -> Result<()> {
         let mut session = self.target.open_in_sync(PARTITIONS)?;
-        let settings = [("linger.ms", "0"), ("message.timeout.ms", DELIVERY_TIMEOUT_MS)];
-        let config = session.config(&[settings.as_slice(), &SETTINGS].concat());
         let consumer = reader(&session)?;
         assign(&consumer, &session, Begin::Ends)?;
         let mut both = EndToEnd {
-            sender: Sender::new(&session, &config)?,
+            sender: Sender::new(&session, &[("linger.ms", "0")])?,
             consumer,
             payloads: Payloads::new(self.size as usize),
             // Record numbers start at a random value, to distinguish this run's records from others in a shared topic.
@@ -87,16 +82,14 @@ impl EndToEndArgs {
             if sent == 0 {
                 return 0.0;
             }
-            elapsed.as_secs_f64() / self.warm_up.as_secs_f64().max(1e-9)
+            fraction(elapsed, self.warm_up)
         })?;
         let began = both.sender.start_clock();
         let latencies = both.run(&mut session, &|sent, elapsed| self.enough.done(sent, elapsed))?;
         let seconds = began.elapsed().as_secs_f64();
         session.progress.clear();
         let result = Measured {
-            operation: "endToEnd",
-            topic: session.topic.name.clone(),
-            partitions: session.topic.partitions,
+            subject: session.topic.subject("endToEnd"),
             record_bytes: self.size,
             interrupted: session.stop.requested(),
             records: latencies.count(),

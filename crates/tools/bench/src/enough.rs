@@ -32,9 +32,14 @@ impl EndConditions {
     pub(super) fn done(&self, records: u64, elapsed: Duration) -> f64 {
         let by_count = self.count.map(|count| records as f64 / count as f64);
         let duration = self.duration.or(self.count.is_none().then_some(DURATION));
-        let by_time = duration.map(|all| elapsed.as_secs_f64() / all.as_secs_f64().max(1e-9));
+        let by_time = duration.map(|all| fraction(elapsed, all));
         by_count.into_iter().chain(by_time).fold(0.0, f64::max)
     }
+}
+
+/// The fraction of `all` that has elapsed. It can exceed 1, and `all` may be zero.
+pub(super) fn fraction(elapsed: Duration, all: Duration) -> f64 {
+    elapsed.as_secs_f64() / all.as_secs_f64().max(1e-9)
 }
 
 #[cfg(test)]

@@ -19,14 +19,12 @@ use super::latencies::{Latencies, Percentiles, latency_table};
 use super::latency::wait_until;
 use super::payloads::Payloads;
 use super::produce::{PARTITIONS, SIZE};
-use super::reader::{Begin, assign, reader};
-use super::sender::{DELIVERY_TIMEOUT_MS, SETTINGS, Sender};
-use super::target::{Session, Target};
+use super::reader::{Begin, POLL, assign, reader};
+use super::sender::Sender;
+use super::target::{Session, Subject, Target};
 
 /// The size of the timestamp at the start of each record.
 const TIME_BYTES: usize = 8;
-/// The time limit of one poll.
-const POLL: Duration = Duration::from_millis(100);
 /// After the last write, the benchmark fails if no consumer gets a record for this time.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(30);
 
@@ -51,9 +49,8 @@ pub struct FanOutArgs {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Measured {
-    operation: &'static str,
-    topic: String,
-    partitions: u32,
+    #[serde(flatten)]
+    subject: Subject,
     record_bytes: u32,
     consumers: u32,
     rate: u64,
@@ -79,9 +76,7 @@ impl FanOutArgs {
     pub(super) fn run(self) -> Result<()> {
         raise_file_limit();
         let mut session = self.target.open_in_sync(PARTITIONS)?;
-        let settings = [("linger.ms", "0"), ("message.timeout.ms", DELIVERY_TIMEOUT_MS)];
-        let config = session.config(&[settings.as_slice(), &SETTINGS].concat());
-        let sender = Sender::new(&session, &config)?;
+        let sender = Sender::new(&session, &[("linger.ms", "0")])?;
         let mut payloads = Payloads::new(self.size as usize);
         sender.write_to_each(session.partitions()?, payloads.next(), &session.stop, |_| {})?;
         let consumers = (0..self.consumers).map(|_| {
@@ -117,9 +112,7 @@ impl FanOutArgs {
         session.progress.clear();
         let read = latencies.count();
         let result = Measured {
-            operation: "fanOut",
-            topic: session.topic.name.clone(),
-            partitions: session.topic.partitions,
+            subject: session.topic.subject("fanOut"),
             record_bytes: self.size,
             consumers: self.consumers,
             rate: self.rate,

@@ -12,12 +12,12 @@ use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
 
-use super::enough::EndConditions;
+use super::enough::{EndConditions, fraction};
 use super::latencies::{Latencies, Percentiles, latency_table};
 use super::payloads::Payloads;
 use super::produce::{PARTITIONS, SIZE};
-use super::sender::{DELIVERY_TIMEOUT_MS, SETTINGS, Sender};
-use super::target::{Session, Target};
+use super::sender::Sender;
+use super::target::{Session, Subject, Target};
 
 /// The limit of requests in flight, as in Kafka's own producer. librdkafka has no such limit by default. Without it, a
 /// broker that handles requests one by one would get ever more requests with a single record each.
@@ -59,9 +59,8 @@ pub struct LatencyArgs {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Measured {
-    operation: &'static str,
-    topic: String,
-    partitions: u32,
+    #[serde(flatten)]
+    subject: Subject,
     record_bytes: u32,
     one_at_a_time: bool,
     /// The requested number of records per second.
@@ -90,14 +89,12 @@ impl LatencyArgs {
             ("sticky.partitioning.linger.ms", STICKY_MS),
             ("max.in.flight.requests.per.connection", IN_FLIGHT),
             ("enable.idempotence", if self.idempotence { "true" } else { "false" }),
-            ("message.timeout.ms", DELIVERY_TIMEOUT_MS),
         ];
-        let config = session.config(&[settings.as_slice(), &SETTINGS].concat());
-        let sender = Sender::new(&session, &config)?;
+        let sender = Sender::new(&session, &settings)?;
         let mut payloads = Payloads::new(self.size as usize);
         sender.write_to_each(session.partitions()?, payloads.next(), &session.stop, |_| {})?;
         session.progress.say("warming up …");
-        let warm = |_, elapsed: Duration| elapsed.as_secs_f64() / self.warm_up.as_secs_f64().max(1e-9);
+        let warm = |_, elapsed| fraction(elapsed, self.warm_up);
         self.send(&mut session, &sender, &mut payloads, &warm)?;
         let (began, late) = self.send(&mut session, &sender, &mut payloads, &|sent, elapsed| {
             self.enough.done(sent, elapsed)
@@ -107,9 +104,7 @@ impl LatencyArgs {
         let records = delivered.latencies.count();
         let seconds = delivered.took.as_secs_f64();
         let result = Measured {
-            operation: "latency",
-            topic: session.topic.name.clone(),
-            partitions: session.topic.partitions,
+            subject: session.topic.subject("latency"),
             record_bytes: self.size,
             one_at_a_time: self.one_at_a_time,
             rate: (!self.one_at_a_time).then_some(self.rate),

@@ -12,8 +12,8 @@ use serde::Serialize;
 use super::enough::EndConditions;
 use super::latencies::Percentiles;
 use super::payloads::Payloads;
-use super::sender::{DELIVERY_TIMEOUT_MS, SETTINGS, Sender};
-use super::target::{Session, Target};
+use super::sender::Sender;
+use super::target::{Session, Subject, Target};
 use super::throughput::Throughput;
 
 /// The number of partitions of a new topic.
@@ -73,9 +73,8 @@ pub struct ProduceArgs {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Produced {
-    operation: &'static str,
-    topic: String,
-    partitions: u32,
+    #[serde(flatten)]
+    subject: Subject,
     record_bytes: u32,
     codec: &'static str,
     linger_ms: u32,
@@ -96,10 +95,8 @@ impl ProduceArgs {
             ("linger.ms", linger.as_str()),
             ("compression.codec", self.codec.name()),
             ("enable.idempotence", if self.idempotence { "true" } else { "false" }),
-            ("message.timeout.ms", DELIVERY_TIMEOUT_MS),
         ];
-        let config = session.config(&[settings.as_slice(), &SETTINGS].concat());
-        let sender = Sender::new(&session, &config)?;
+        let sender = Sender::new(&session, &settings)?;
         let mut payloads = Payloads::new(self.size as usize);
         sender.write_to_each(session.partitions()?, payloads.next(), &session.stop, |_| {})?;
         let began = sender.start_clock();
@@ -109,9 +106,7 @@ impl ProduceArgs {
         let delivered = sender.delivered(began);
         let records = delivered.latencies.count();
         let result = Produced {
-            operation: "produce",
-            topic: session.topic.name.clone(),
-            partitions: session.topic.partitions,
+            subject: session.topic.subject("produce"),
             record_bytes: self.size,
             codec: self.codec.name(),
             linger_ms: self.linger,

@@ -9,6 +9,8 @@ use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 
 use super::target::Session;
 
+/// The time limit of one poll.
+pub(super) const POLL: Duration = Duration::from_millis(100);
 /// The time limit for a Metadata or ListOffsets request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 

@@ -9,7 +9,6 @@ use admin::clients::UnreachableNote;
 use admin::stop_signal::StopSignal;
 use anyhow::{Context as _, Result, anyhow, bail};
 use parking_lot::Mutex;
-use rdkafka::ClientConfig;
 use rdkafka::client::ClientContext;
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
@@ -19,14 +18,14 @@ use rdkafka::producer::{BaseRecord, NoCustomPartitioner, ProducerContext, Thread
 use super::latencies::Latencies;
 use super::target::Session;
 
-/// A record counts as failed if it isn't acknowledged within this time.
-pub(super) const DELIVERY_TIMEOUT_MS: &str = "60000";
 /// The interval of progress updates while records are waiting for acknowledgements.
 const CHECK_INTERVAL: Duration = Duration::from_millis(1);
 
-/// The properties of every producer. With `acks=all`, a record is acknowledged once all in-sync replicas have it.
-pub(super) const SETTINGS: [(&str, &str); 3] = [
+/// The default properties of a producer. `acks=all` waits until all in-sync replicas have a record.
+const SETTINGS: [(&str, &str); 4] = [
     ("acks", "all"),
+    // A record counts as failed if it isn't acknowledged within this time.
+    ("message.timeout.ms", "60000"),
     // The same queue length as in librdkafka's own benchmark, but with a lower memory limit.
     ("queue.buffering.max.messages", "200000"),
     ("queue.buffering.max.kbytes", "262144"),
@@ -129,8 +128,10 @@ impl ProducerContext<NoCustomPartitioner> for Deliveries {
 }
 
 impl Sender {
-    /// Connects to the cluster. The calling thread must be the one that waits for the delivery reports.
-    pub(super) fn new(session: &Session, config: &ClientConfig) -> Result<Self> {
+    /// Connects to the cluster. `settings` are librdkafka properties that override [`SETTINGS`]. The calling thread
+    /// must be the one that waits for the delivery reports.
+    pub(super) fn new(session: &Session, settings: &[(&str, &str)]) -> Result<Self> {
+        let config = session.config(&[SETTINGS.as_slice(), settings].concat());
         let state = Arc::new(State {
             origin: Instant::now(),
             answers: Mutex::default(),
@@ -144,7 +145,7 @@ impl Sender {
             unreachable: UnreachableNote::default(),
         };
         Ok(Self {
-            client: session.connection.create(config, context)?,
+            client: session.connection.create(&config, context)?,
             deliveries: state,
             topic: session.topic.name.clone(),
         })
@@ -244,11 +245,11 @@ impl Sender {
 
     /// The delivery reports since the start of the measurement at `began`.
     pub(super) fn delivered(&self, began: Instant) -> Delivered {
-        let mut answers = std::mem::take(&mut *self.deliveries.answers.lock());
+        let answers = std::mem::take(&mut *self.deliveries.answers.lock());
         Delivered {
             took: answers.last.map_or(Duration::ZERO, |last| last - began),
             failed: answers.failed,
-            first_error: answers.first_error.take(),
+            first_error: answers.first_error,
             latencies: answers.latencies,
         }
     }

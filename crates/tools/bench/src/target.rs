@@ -11,6 +11,7 @@ use admin::stop_signal::StopSignal;
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use rdkafka::ClientConfig;
+use serde::Serialize;
 
 /// The prefix of topics that are created for a run.
 const PREFIX: &str = "klamm-bench";
@@ -68,6 +69,14 @@ pub(super) struct Topic {
     state: ClusterState,
 }
 
+/// The first fields of every result: the benchmark's name and its topic.
+#[derive(Debug, Serialize)]
+pub(super) struct Subject {
+    operation: &'static str,
+    topic: String,
+    pub(super) partitions: u32,
+}
+
 impl Target {
     /// Finds or creates the topic, without waiting for its replicas. `partitions` is the default for a new topic.
     pub(super) fn open(&self, partitions: u32) -> Result<Session> {
@@ -98,7 +107,8 @@ impl Target {
     /// Finds or creates the topic and waits until all replicas are in sync, so that its creation isn't measured.
     pub(super) fn open_in_sync(&self, partitions: u32) -> Result<Session> {
         let session = self.open(partitions)?;
-        session.topic.wait_until_in_sync(&session.stop)?;
+        let Topic { state, name, .. } = &session.topic;
+        state.wait_until_in_sync(name, IN_SYNC_WITHIN, || session.stop.requested())?;
         Ok(session)
     }
 
@@ -138,9 +148,13 @@ fn find(state: &ClusterState, name: &str, stop: &StopSignal) -> Result<u32> {
 }
 
 impl Topic {
-    fn wait_until_in_sync(&self, stop: &StopSignal) -> Result<()> {
-        self.state
-            .wait_until_in_sync(&self.name, IN_SYNC_WITHIN, || stop.requested())
+    /// The first fields of the result of the benchmark `operation` on this topic.
+    pub(super) fn subject(&self, operation: &'static str) -> Subject {
+        Subject {
+            operation,
+            topic: self.name.clone(),
+            partitions: self.partitions,
+        }
     }
 
     /// The addresses of the partitions' leaders, in the order of the partitions.

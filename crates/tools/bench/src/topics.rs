@@ -12,8 +12,8 @@ use clap::Args;
 use serde::Serialize;
 
 use super::latencies::{Latencies, Percentiles};
-use super::sender::{SETTINGS, Sender};
-use super::target::{Session, Target};
+use super::sender::Sender;
+use super::target::{Session, Subject, Target};
 
 /// The default number of partitions.
 const PARTITIONS: u32 = 1_000;
@@ -40,9 +40,8 @@ pub struct TopicsArgs {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Created {
-    operation: &'static str,
-    topic: String,
-    partitions: u32,
+    #[serde(flatten)]
+    subject: Subject,
     /// The time until the response to CreateTopics.
     create_seconds: f64,
     /// The time from the CreateTopics request until every partition had acknowledged a record.
@@ -63,13 +62,11 @@ impl TopicsArgs {
         let acknowledged = began.elapsed();
         ensure!(!session.stop.requested(), "interrupted");
         let Session { topic, .. } = session;
-        let (name, partitions) = (topic.name.clone(), topic.partitions);
+        let subject = topic.subject("topics");
         let deleting = Instant::now();
         topic.delete()?;
         let result = Created {
-            operation: "topics",
-            topic: name,
-            partitions,
+            subject,
             create_seconds: answered.as_secs_f64(),
             acknowledged_seconds: acknowledged.as_secs_f64(),
             delete_seconds: deleting.elapsed().as_secs_f64(),
@@ -80,8 +77,7 @@ impl TopicsArgs {
 }
 
 fn write_to_each(session: &mut Session) -> Result<Latencies> {
-    let config = session.config(&[CLIENT.as_slice(), &SETTINGS].concat());
-    let sender = Sender::new(session, &config)?;
+    let sender = Sender::new(session, &CLIENT)?;
     let began = sender.start_clock();
     let partitions = session.partitions()?;
     let all = f64::from(session.topic.partitions);
@@ -100,7 +96,7 @@ fn render(result: &Created) -> String {
     table(
         &["partitions", "created s", "acknowledged s", "deleted s"],
         [[
-            thousands(u64::from(result.partitions)),
+            thousands(u64::from(result.subject.partitions)),
             format!("{:.3}", result.create_seconds),
             format!("{:.3}", result.acknowledged_seconds),
             format!("{:.3}", result.delete_seconds),

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use admin::connection::CLIENT_ID;
 use admin::file_limit::raise_file_limit;
 use admin::output::table;
+use admin::program::runtime;
 use admin::progress::thousands;
 use admin::size::parse_record_size;
 use anyhow::{Context as _, Result, ensure};
@@ -23,7 +24,7 @@ use super::retry::GIVE_UP_AFTER;
 use crate::enough::EndConditions;
 use crate::latencies::{Latencies, Percentiles};
 use crate::produce::PARTITIONS;
-use crate::target::{Session, Target};
+use crate::target::{Session, Subject, Target};
 use crate::throughput::Throughput;
 
 /// The number of producers that start at the same time. A broker's backlog for new connections is short.
@@ -62,9 +63,8 @@ pub struct TransactionsArgs {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Measured {
-    operation: &'static str,
-    topic: String,
-    partitions: u32,
+    #[serde(flatten)]
+    subject: Subject,
     producers: u32,
     transaction_records: u32,
     record_bytes: u32,
@@ -93,7 +93,7 @@ impl TransactionsArgs {
     pub(crate) fn run(self) -> Result<()> {
         raise_file_limit();
         let mut session = self.target.open_in_sync(PARTITIONS)?;
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let runtime = runtime()?;
         let leaders = session.topic.leaders()?;
         let load = Load {
             name: StrBytes::from_string(format!("klamm-bench-{:x}", rand::random::<u64>() >> 16)),
@@ -112,9 +112,7 @@ impl TransactionsArgs {
         let records = transactions * u64::from(self.records);
         let throughput = Throughput::of(records, records * u64::from(self.size), took);
         let result = Measured {
-            operation: "transactions",
-            topic: session.topic.name.clone(),
-            partitions: session.topic.partitions,
+            subject: session.topic.subject("transactions"),
             producers: self.producers,
             transaction_records: self.records,
             record_bytes: self.size,

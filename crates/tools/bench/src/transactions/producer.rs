@@ -49,6 +49,10 @@ pub(super) struct Load {
 }
 
 impl Load {
+    async fn connect(&self, address: &str) -> Result<Client> {
+        Ok(Client::connect_with(&self.connector, address, CLIENT_ID, GIVE_UP_AFTER).await?)
+    }
+
     /// The highest request version for the run's transaction protocol. `v2_from` is the request's first KIP-890
     /// version.
     fn newest(&self, v2_from: i16) -> i16 {
@@ -80,10 +84,7 @@ impl<'a> Producer<'a> {
         let mut leaders = BTreeMap::new();
         for address in &load.leaders {
             if !leaders.contains_key(address.as_str()) {
-                leaders.insert(
-                    address.as_str(),
-                    Client::connect_with(&load.connector, address, CLIENT_ID, GIVE_UP_AFTER).await?,
-                );
+                leaders.insert(address.as_str(), load.connect(address).await?);
             }
         }
         let any = leaders.values_mut().next().context("the topic has no partitions")?;
@@ -266,11 +267,5 @@ async fn connect_to_coordinator(load: &Load, broker: &mut Client, key_type: i8, 
         |response| response.error_code,
     )
     .await?;
-    Ok(Client::connect_with(
-        &load.connector,
-        &host_port(&found.host, found.port),
-        CLIENT_ID,
-        GIVE_UP_AFTER,
-    )
-    .await?)
+    load.connect(&host_port(&found.host, found.port)).await
 }
