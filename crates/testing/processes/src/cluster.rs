@@ -8,11 +8,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use rustix::process::Signal;
 
-use super::clock::Clock;
-use super::disks::NodeDisks;
 use super::layout::Layout;
-use super::node_process::NodeProcess;
-use super::trail::Trail;
+use super::node_process::{NodeOptions, NodeProcess};
 
 /// The time limit for all nodes to become ready.
 const READY_WITHIN: Duration = Duration::from_secs(60);
@@ -20,23 +17,6 @@ const READY_WITHIN: Duration = Duration::from_secs(60);
 const STOP_WITHIN: Duration = Duration::from_secs(30);
 /// The pause between two checks of a node.
 const PAUSE: Duration = Duration::from_millis(10);
-
-/// Separate disks and clocks for nodes. Some faults need them.
-#[derive(Debug, Clone, Default)]
-pub struct NodeOptions {
-    /// Whether each node has its own file system.
-    pub disks: bool,
-    /// Whether nodes with an even id have a second file system for the metadata log.
-    pub metadata_disks: bool,
-    /// Whether each node has its own clock.
-    pub clocks: bool,
-    /// The binary with which the nodes start, if it isn't this program.
-    pub other_binary: Option<PathBuf>,
-    /// A file of properties that secure the listeners `SASL_SSL` and `CONTROLLER`. Without it, the nodes use PLAINTEXT.
-    pub security: Option<PathBuf>,
-    /// Records the mounts, processes and networks of these nodes, so that a later run can remove them after a crash.
-    pub trail: Trail,
-}
 
 /// A running cluster. When this is dropped, the nodes are killed and temporary data is deleted.
 #[derive(Debug)]
@@ -63,23 +43,7 @@ impl LocalCluster {
             layout,
         };
         for id in 1..=cluster.layout.nodes.len() {
-            let apart = node_options.metadata_disks && id.is_multiple_of(2);
-            let disks = node_options
-                .disks
-                .then(|| NodeDisks::create(data, id, apart, &node_options.trail))
-                .transpose()?;
-            let clock = node_options.clocks.then(|| Clock::create(data, id)).transpose()?;
-            let mut node = NodeProcess::prepare(
-                data,
-                id,
-                &cluster.layout,
-                overrides,
-                node_options.security.as_deref(),
-                disks,
-                clock,
-            )?;
-            node.trail = node_options.trail.clone();
-            node.other_binary.clone_from(&node_options.other_binary);
+            let mut node = NodeProcess::prepare(data, id, &cluster.layout, overrides, &node_options)?;
             node.start()?;
             cluster.nodes.push(node);
         }

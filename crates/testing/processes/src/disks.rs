@@ -241,22 +241,8 @@ impl NodeDisks {
         (self.cuts > 0).then(|| format!("power-cut-{}", self.cuts))
     }
 
-    /// Whether the node has this disk.
-    pub fn has(&self, role: DiskRole) -> bool {
-        self.disk(role).is_ok()
-    }
-
-    /// Fills a disk.
-    pub fn fill(&self, role: DiskRole) -> Result<()> {
-        self.disk(role)?.fill()
-    }
-
-    /// Frees the space on a disk.
-    pub fn free(&self, role: DiskRole) -> Result<()> {
-        self.disk(role)?.free()
-    }
-
-    fn disk(&self, role: DiskRole) -> Result<&Disk> {
+    /// The disk with this role. Fails if the node has none.
+    pub fn disk(&self, role: DiskRole) -> Result<&Disk> {
         match role {
             DiskRole::Data => Some(&self.data),
             DiskRole::Metadata => self.metadata.as_ref(),
@@ -277,7 +263,7 @@ pub struct Directories {
 impl Directories {
     /// Empties the directories, as if the disk was replaced.
     pub fn wipe(&self) -> Result<()> {
-        for directory in std::iter::once(&self.data).chain(&self.metadata) {
+        for directory in self.all() {
             for entry in fs::read_dir(directory).with_context(|| format!("can't empty {}", directory.display()))? {
                 let entry = entry?;
                 if entry.file_type()?.is_dir() {
@@ -289,12 +275,10 @@ impl Directories {
         }
         Ok(())
     }
-}
 
-impl Directories {
     /// Copies the content of each directory to a folder beside it.
     pub fn copy(&self) -> Result<()> {
-        for directory in std::iter::once(&self.data).chain(&self.metadata) {
+        for directory in self.all() {
             let copy = copy_of(directory);
             if copy.exists() {
                 fs::remove_dir_all(&copy)?;
@@ -307,7 +291,7 @@ impl Directories {
     /// Replaces the content of each directory by its copy.
     pub fn restore(&self) -> Result<()> {
         self.wipe()?;
-        for directory in std::iter::once(&self.data).chain(&self.metadata) {
+        for directory in self.all() {
             let copy = copy_of(directory);
             for entry in fs::read_dir(&copy).with_context(|| format!("can't restore {}", directory.display()))? {
                 let entry = entry?;
@@ -316,6 +300,10 @@ impl Directories {
             fs::remove_dir(&copy)?;
         }
         Ok(())
+    }
+
+    fn all(&self) -> impl Iterator<Item = &PathBuf> {
+        std::iter::once(&self.data).chain(&self.metadata)
     }
 }
 

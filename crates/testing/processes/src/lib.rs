@@ -16,10 +16,10 @@ mod tool;
 mod trail;
 
 pub use clock::Clock;
-pub use cluster::{LocalCluster, NodeOptions};
+pub use cluster::LocalCluster;
 pub use disks::{Disk, DiskRole};
 pub use layout::{Layout, NodePlace, PortChoice};
-pub use node_process::NodeProcess;
+pub use node_process::{NodeOptions, NodeProcess};
 pub use ports::free_ports;
 pub use server_process::ServerProcess;
 pub use tool::run_command;

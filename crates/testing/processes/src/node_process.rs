@@ -23,6 +23,23 @@ const BOOT_ID: &str = "KLAMM_BOOT_ID";
 /// The time limit for a readiness check.
 const READY_ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
+/// The options of all nodes of a cluster. Some faults need separate disks or clocks.
+#[derive(Debug, Clone, Default)]
+pub struct NodeOptions {
+    /// Whether each node has its own file system.
+    pub disks: bool,
+    /// Whether nodes with an even id have a second file system for the metadata log.
+    pub metadata_disks: bool,
+    /// Whether each node has its own clock.
+    pub clocks: bool,
+    /// The binary with which the nodes start, if it isn't this program.
+    pub other_binary: Option<PathBuf>,
+    /// A file of properties that secure the listeners `SASL_SSL` and `CONTROLLER`. Without it, the nodes use PLAINTEXT.
+    pub security: Option<PathBuf>,
+    /// Records the mounts, processes and networks of these nodes, so that a later run can remove them after a crash.
+    pub trail: Trail,
+}
+
 /// A node. Its process is killed when this is dropped. Its files stay.
 #[derive(Debug)]
 pub struct NodeProcess {
@@ -36,23 +53,27 @@ pub struct NodeProcess {
     clock: Option<Clock>,
     process: ServerProcess,
     /// The binary of the first start, if it isn't this program.
-    pub(crate) other_binary: Option<PathBuf>,
+    other_binary: Option<PathBuf>,
     swaps: u32,
     /// Records each started process, so that a later run can kill it if this run crashes.
-    pub trail: Trail,
+    trail: Trail,
 }
 
 impl NodeProcess {
     /// Creates node `id` (from 1) of a layout and writes its properties into `data`.
-    pub fn prepare(
+    pub(crate) fn prepare(
         data: &Path,
         id: usize,
         layout: &Layout,
         overrides: &[String],
-        security: Option<&Path>,
-        disks: Option<NodeDisks>,
-        clock: Option<Clock>,
+        options: &NodeOptions,
     ) -> anyhow::Result<Self> {
+        let apart = options.metadata_disks && id.is_multiple_of(2);
+        let disks = options
+            .disks
+            .then(|| NodeDisks::create(data, id, apart, &options.trail))
+            .transpose()?;
+        let clock = options.clocks.then(|| Clock::create(data, id)).transpose()?;
         let place = layout
             .nodes
             .get(id - 1)
@@ -66,14 +87,18 @@ impl NodeProcess {
                 metadata: None,
             },
         };
-        let listener = if security.is_some() { "SASL_SSL" } else { "PLAINTEXT" };
+        let listener = if options.security.is_some() {
+            "SASL_SSL"
+        } else {
+            "PLAINTEXT"
+        };
         let mut text = properties(id, &place, layout, &directories, listener);
-        let mut options = fs::File::options();
-        if let Some(file) = security {
+        let mut open_options = fs::File::options();
+        if let Some(file) = &options.security {
             text += &fs::read_to_string(file).with_context(|| format!("can't read {}", file.display()))?;
-            options.mode(0o600);
+            open_options.mode(0o600);
         }
-        let file = options.write(true).create(true).truncate(true).open(&path);
+        let file = open_options.write(true).create(true).truncate(true).open(&path);
         file.and_then(|mut file| file.write_all(text.as_bytes()))
             .with_context(|| format!("can't write {}", path.display()))?;
         Ok(Self {
@@ -86,9 +111,9 @@ impl NodeProcess {
             disks,
             clock,
             process: ServerProcess::new(format!("node {id}")),
-            other_binary: None,
+            other_binary: options.other_binary.clone(),
             swaps: 0,
-            trail: Trail::default(),
+            trail: options.trail.clone(),
         })
     }
 

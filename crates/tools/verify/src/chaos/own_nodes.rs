@@ -93,7 +93,7 @@ impl Nodes for OwnNodes {
 
     fn metadata_disks(&self) -> Vec<i32> {
         let cluster = self.cluster();
-        let apart = |node: &&NodeProcess| node.disks().is_ok_and(|disks| disks.has(DiskRole::Metadata));
+        let apart = |node: &&NodeProcess| node.disks().is_ok_and(|disks| disks.disk(DiskRole::Metadata).is_ok());
         let ids = cluster.nodes().iter().filter(apart).map(NodeProcess::id);
         ids.filter_map(|id| i32::try_from(id).ok()).collect()
     }
@@ -136,8 +136,8 @@ impl Nodes for OwnNodes {
             Action::Heal => self.network()?.heal(node),
             Action::PowerOff => self.cluster().node(node)?.cut_power(),
             Action::PowerOn => self.cluster().node(node)?.restore_power(),
-            Action::Fill(role) => self.cluster().node(node)?.disks()?.fill(role),
-            Action::Free(role) => self.cluster().node(node)?.disks()?.free(role),
+            Action::Fill(role) => self.cluster().node(node)?.disks()?.disk(role)?.fill(),
+            Action::Free(role) => self.cluster().node(node)?.disks()?.disk(role)?.free(),
             Action::SetClock(seconds) => self.cluster().node(node)?.clock()?.set(seconds),
             Action::ResetClock => self.cluster().node(node)?.clock()?.set(0),
             Action::FailSyncs => self.fail_syncs(node),
