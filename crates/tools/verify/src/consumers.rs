@@ -11,7 +11,7 @@ use rdkafka::client::ClientContext;
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::consumer::{BaseConsumer, Consumer as _, ConsumerContext};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
-use rdkafka::message::Message as _;
+use rdkafka::message::{BorrowedMessage, Message as _};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 
 use super::plan::Plan;
@@ -51,8 +51,7 @@ impl Consumers {
                             runs.add(&message);
                             let partition = usize::try_from(message.partition()).unwrap_or(usize::MAX);
                             if let Some(place) = own.get(partition) {
-                                let next = u64::try_from(message.offset()).map_or(0, |offset| offset + 1);
-                                place.store(next, Ordering::Relaxed);
+                                place.store(next_offset(&message), Ordering::Relaxed);
                             }
                         }
                         Some(Err(error)) => note_refusal(&recorder, reader, &error),
@@ -72,14 +71,10 @@ impl Consumers {
     /// A message that names a consumer and a partition that it hasn't read up to `ends`. `None` if all have caught up.
     pub(super) fn behind(&self, ends: &[u64]) -> Option<String> {
         self.positions.iter().enumerate().find_map(|(reader, positions)| {
-            let positions = positions.iter().map(|position| position.load(Ordering::Relaxed));
-            let behind = positions
-                .zip(ends)
-                .enumerate()
-                .find(|(_, (position, end))| position < *end);
-            behind.map(|(partition, (position, end))| {
-                format!("consumer {reader} is at offset {position} of {end} in partition {partition}")
-            })
+            let (partition, position, end) = first_behind(positions, ends)?;
+            Some(format!(
+                "consumer {reader} is at offset {position} of {end} in partition {partition}"
+            ))
         })
     }
 
@@ -88,6 +83,23 @@ impl Consumers {
         self.stop.store(true, Ordering::Relaxed);
         join_closing("consumer", self.threads, recorder).map(drop)
     }
+}
+
+/// The first partition whose offset is below its end offset. Returns the partition, the offset and the end offset.
+pub(super) fn first_behind(offsets: &[AtomicU64], ends: &[u64]) -> Option<(usize, u64, u64)> {
+    offsets
+        .iter()
+        .zip(ends)
+        .enumerate()
+        .find_map(|(partition, (offset, end))| {
+            let offset = offset.load(Ordering::Relaxed);
+            (offset < *end).then_some((partition, offset, *end))
+        })
+}
+
+/// The offset after this record.
+pub(super) fn next_offset(message: &BorrowedMessage<'_>) -> u64 {
+    u64::try_from(message.offset()).map_or(0, |offset| offset + 1)
 }
 
 /// Waits for reader threads to exit after they have read everything. A thread that hangs is noted in the history, but
@@ -142,11 +154,15 @@ pub(super) fn assigned_consumer(plan: &Plan) -> Result<BaseConsumer<Quiet>> {
     let mut config = plan.consumer("klamm-verify-without-group");
     config.set("auto.offset.reset", "error");
     let consumer: BaseConsumer<Quiet> = plan.connection.create(&config, Quiet)?;
-    let mut assignment = TopicPartitionList::new();
-    for partition in 0..plan.partitions {
-        let partition = i32::try_from(partition)?;
-        assignment.add_partition_offset(&plan.topic, partition, Offset::Offset(0))?;
-    }
-    consumer.assign(&assignment)?;
+    consumer.assign(&beginnings(plan)?)?;
     Ok(consumer)
+}
+
+/// Offset 0 of every partition of the run's topic.
+pub(super) fn beginnings(plan: &Plan) -> Result<TopicPartitionList> {
+    let mut list = TopicPartitionList::new();
+    for partition in 0..plan.partitions {
+        list.add_partition_offset(&plan.topic, i32::try_from(partition)?, Offset::Offset(0))?;
+    }
+    Ok(list)
 }

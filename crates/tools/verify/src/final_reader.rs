@@ -7,7 +7,7 @@ use history::Event;
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
 use rdkafka::message::Message as _;
 
-use super::consumers::{Quiet, assigned_consumer, note_refusal};
+use super::consumers::{Quiet, assigned_consumer, next_offset, note_refusal};
 use super::plan::Plan;
 use super::read_runs::ReadRuns;
 use super::recorder::Recorder;
@@ -54,14 +54,13 @@ pub(super) fn read_back(plan: &Plan, recorder: &Recorder, reader: u16, ends: &[u
             Some(Ok(message)) => {
                 last = Instant::now();
                 let at = usize::try_from(message.partition()).unwrap_or(usize::MAX);
-                let next = u64::try_from(message.offset()).map_or(0, |offset| offset + 1);
                 let Some((left, end)) = left.get_mut(at).zip(ends.get(at)) else {
                     continue;
                 };
                 // No producer is running, so no record should follow the end offset. If one does, the check must see
                 // it.
                 runs.add(&message);
-                *left = *left && next < *end;
+                *left = *left && next_offset(&message) < *end;
             }
             Some(Err(error)) => note_refusal(recorder, reader, &error),
             None => runs.flush(),

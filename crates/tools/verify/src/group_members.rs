@@ -18,7 +18,7 @@ use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer as _, ConsumerContext
 use rdkafka::message::Message as _;
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 
-use super::consumers::{Quiet, join_closing, note_refusal};
+use super::consumers::{Quiet, beginnings, first_behind, join_closing, next_offset, note_refusal};
 use super::plan::Plan;
 use super::read_runs::ReadRuns;
 use super::recorder::Recorder;
@@ -89,11 +89,10 @@ impl GroupMembers {
     /// A message that names a group and a partition whose end offset it hasn't committed. `None` if all have caught up.
     pub(super) fn behind(&self, ends: &[u64]) -> Option<String> {
         self.committed.iter().enumerate().find_map(|(group, committed)| {
-            let committed = committed.iter().map(|offset| offset.load(Ordering::Relaxed));
-            let behind = committed.zip(ends).enumerate().find(|(_, (offset, end))| offset < *end);
-            behind.map(|(partition, (offset, end))| {
-                format!("group {group} has committed offset {offset} of {end} in partition {partition}")
-            })
+            let (partition, offset, end) = first_behind(committed, ends)?;
+            Some(format!(
+                "group {group} has committed offset {offset} of {end} in partition {partition}"
+            ))
         })
     }
 
@@ -112,10 +111,7 @@ impl GroupMembers {
 fn commit_beginnings(plan: &Plan) -> Result<()> {
     for group in 0..plan.groups {
         let consumer: BaseConsumer<Quiet> = plan.connection.create(&plan.consumer(&plan.group(group)), Quiet)?;
-        let mut beginnings = TopicPartitionList::new();
-        for partition in 0..plan.partitions {
-            beginnings.add_partition_offset(&plan.topic, i32::try_from(partition)?, Offset::Offset(0))?;
-        }
+        let beginnings = beginnings(plan)?;
         let deadline = Instant::now() + COORDINATOR_WITHIN;
         while let Err(error) = consumer.commit(&beginnings, CommitMode::Sync) {
             if Instant::now() > deadline {
@@ -273,8 +269,7 @@ impl Consuming {
             match polled {
                 Some(Ok(message)) => {
                     context.runs().add(&message);
-                    let next = u64::try_from(message.offset()).map_or(0, |offset| offset + 1);
-                    read.insert(message.partition(), next);
+                    read.insert(message.partition(), next_offset(&message));
                 }
                 Some(Err(error)) => note_refusal(&self.identity.recorder, context.reader, &error),
                 None => context.runs().flush(),

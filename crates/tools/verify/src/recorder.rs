@@ -28,9 +28,9 @@ pub(super) struct Counters {
     pub(super) failed: AtomicU64,
     pub(super) read: AtomicU64,
     pub(super) faults: AtomicU64,
-    /// The number of acknowledged records, by producer.
+    /// The number of `Acked` events, by producer.
     acked_by: Vec<AtomicU64>,
-    /// The number of consumed records, by consumer or group. Members of a group share a counter, because some may
+    /// The number of `Read` events, by consumer or group. Members of a group share a counter, because some may
     /// have no partition.
     read_by: Vec<AtomicU64>,
     /// For each reader, the index of its counter in `read_by`.
@@ -51,14 +51,13 @@ impl Counters {
         }
     }
 
-    /// The number of acknowledged records of each producer, then the number of consumed records of each consumer or
-    /// group.
+    /// The number of `Acked` events of each producer, then the number of `Read` events of each consumer or group.
     pub(super) fn progress(&self) -> Vec<u64> {
         let clients = self.acked_by.iter().chain(&self.read_by);
         clients.map(|count| count.load(Ordering::Relaxed)).collect()
     }
 
-    /// A message that names a client whose record count hasn't grown since `before`, an earlier result of `progress`.
+    /// A message that names a client whose count hasn't grown since `before`, an earlier result of `progress`.
     pub(super) fn idle_since(&self, before: &[u64]) -> Option<String> {
         let now = self.progress();
         let idle = now.iter().zip(before).position(|(now, before)| now <= before)?;
@@ -93,7 +92,6 @@ pub(super) struct Recorder {
 pub(super) struct Recording {
     thread: JoinHandle<Result<Recorded>>,
     sender: SyncSender<Option<Entry>>,
-    pub(super) counters: Arc<Counters>,
 }
 
 impl Recorder {
@@ -109,14 +107,9 @@ impl Recorder {
         let recorder = Self {
             began: Instant::now(),
             sender: sender.clone(),
-            counters: Arc::clone(&counters),
-        };
-        let recording = Recording {
-            thread,
-            sender,
             counters,
         };
-        Ok((recorder, recording))
+        Ok((recorder, Recording { thread, sender }))
     }
 
     /// The time since the start of the run, in microseconds.

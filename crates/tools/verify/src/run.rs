@@ -17,7 +17,7 @@ use super::group_members::{GroupMembers, note_committed};
 use super::history_file::HISTORY_FILE;
 use super::plan::Plan;
 use super::producers::Producers;
-use super::recorder::{Recorded, Recorder, Recording};
+use super::recorder::{Counters, Recorded, Recorder, Recording};
 use super::transactions::{self, Workload};
 
 /// The time limit for consumers and groups to reach the end of the partitions. It starts when the last record was
@@ -83,7 +83,7 @@ impl Run<'_> {
             .then(|| Workload::start(plan, &recorder, self.seed))
             .transpose()?;
         let chaos = injector(&recorder)?.map(Injector::start).transpose()?;
-        self.watch(progress, &recording, chaos.as_ref(), &producers)?;
+        self.watch(progress, &recorder.counters, &recording, chaos.as_ref(), &producers)?;
 
         progress.say("waiting for the last acknowledgements and until all replicas are in sync …");
         if let Some(chaos) = chaos {
@@ -129,14 +129,14 @@ impl Run<'_> {
     fn watch(
         &self,
         progress: &mut Progress,
+        counters: &Counters,
         recording: &Recording,
         chaos: Option<&Injecting>,
         producers: &Producers,
     ) -> Result<()> {
         let began = Instant::now();
         loop {
-            let done = self.done(began.elapsed(), recording);
-            let counters = &recording.counters;
+            let done = self.done(began.elapsed(), counters);
             let acked = counters.acked.load(Ordering::Relaxed);
             progress.show(done, acked, |rate| {
                 format!(
@@ -159,9 +159,8 @@ impl Run<'_> {
     }
 
     /// The completed fraction of the run, from 0 to 1.
-    fn done(&self, elapsed: Duration, recording: &Recording) -> f64 {
+    fn done(&self, elapsed: Duration, counters: &Counters) -> f64 {
         let part = |now: f64, all: f64| if all > 0.0 { now / all } else { 1.0 };
-        let counters = &recording.counters;
         let enough = self.enough;
         let by_time = enough
             .duration

@@ -231,14 +231,10 @@ impl VerifyArgs {
             .inspect_err(|_| own.keep())?;
         let (mut summary, timeline) = Summary::of(recorded, Some(self.settings(&plan, seed)));
         summary.without_transactions = without_transactions;
-        if let Some(ended) = own
-            .cluster
-            .as_ref()
-            .map(|cluster| lock(cluster).ended())
-            .transpose()?
-            .flatten()
+        if let Some(cluster) = &own.cluster
+            && let Some((node, status)) = lock(cluster).ended()?
         {
-            summary.fail(&format!("node {} exited unexpectedly with {}", ended.0, ended.1));
+            summary.fail(&format!("node {node} exited unexpectedly with {status}"));
         }
         if self.chaos.other_binary.is_some() && !own.has_swapped() {
             summary.fail("the run ended before a node changed its binary");

@@ -5,7 +5,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, bail, ensure};
 use processes::run_command;
 
-use super::fault::{Action, FaultKind, ProcessAction};
+use super::fault::{Action, FaultKind};
 use super::nodes::Nodes;
 
 /// The placeholder in the user's commands that is replaced by the broker's id.
@@ -35,20 +35,20 @@ pub(crate) struct Commands {
 impl Commands {
     /// Whether any command was given.
     pub(crate) fn any(&self) -> bool {
-        let mut all = ProcessAction::ALL.iter();
-        all.any(|action| self.of(*action).1.is_some())
+        let all = [Action::Kill, Action::Stop, Action::Start, Action::Pause, Action::Resume];
+        all.into_iter().any(|action| self.of(action).is_some())
     }
 
-    /// The name of the option for an action, and its command if given.
-    fn of(&self, action: ProcessAction) -> (&'static str, Option<&str>) {
-        let (option, command) = match action {
-            ProcessAction::Kill => ("--kill-command", &self.kill_command),
-            ProcessAction::Stop => ("--stop-command", &self.stop_command),
-            ProcessAction::Start => ("--start-command", &self.start_command),
-            ProcessAction::Pause => ("--pause-command", &self.pause_command),
-            ProcessAction::Resume => ("--resume-command", &self.resume_command),
-        };
-        (option, command.as_deref())
+    /// The command for an action, if the user has given one.
+    fn of(&self, action: Action) -> Option<&str> {
+        match action {
+            Action::Kill => self.kill_command.as_deref(),
+            Action::Stop => self.stop_command.as_deref(),
+            Action::Start => self.start_command.as_deref(),
+            Action::Pause => self.pause_command.as_deref(),
+            Action::Resume => self.resume_command.as_deref(),
+            _ => None,
+        }
     }
 }
 
@@ -78,19 +78,20 @@ impl Nodes for CommandNodes {
                 kind.name()
             );
         };
-        let [hurts, heals] = actions.map(|action| self.commands.of(action));
+        // Each option is named after its action.
+        let [begins, ends] = actions.map(|action| format!("--{action:?}-command").to_lowercase());
         ensure!(
-            hurts.1.is_some() && heals.1.is_some(),
-            "this fault needs {} and {}",
-            hurts.0,
-            heals.0
+            actions.iter().all(|action| self.commands.of(*action).is_some()),
+            "this fault needs {begins} and {ends}"
         );
         Ok(())
     }
 
     fn act(&mut self, action: Action, node: i32) -> Result<()> {
-        let command = action.on_process().and_then(|action| self.commands.of(action).1);
-        let command = command.context("there is no command for this action")?;
+        let command = self
+            .commands
+            .of(action)
+            .context("there is no command for this action")?;
         run_command(Command::new("sh").args(["-c", &command.replace(PLACEHOLDER, &node.to_string())]))
     }
 }

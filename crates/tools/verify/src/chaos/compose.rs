@@ -6,7 +6,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, bail, ensure};
 use processes::run_command;
 
-use super::fault::{Action, FaultKind, ProcessAction};
+use super::fault::{Action, FaultKind};
 use super::nodes::Nodes;
 
 /// Brokers that run as services of Docker Compose.
@@ -115,12 +115,13 @@ impl Nodes for ComposeNodes {
             .iter()
             .find(|(id, _)| *id == node)
             .with_context(|| format!("no service for node {node}"))?;
-        let command = match action.on_process().context("Compose doesn't support this action")? {
-            ProcessAction::Kill => "kill",
-            ProcessAction::Stop => "stop",
-            ProcessAction::Start => "start",
-            ProcessAction::Pause => "pause",
-            ProcessAction::Resume => "unpause",
+        let command = match action {
+            Action::Kill => "kill",
+            Action::Stop => "stop",
+            Action::Start => "start",
+            Action::Pause => "pause",
+            Action::Resume => "unpause",
+            _ => bail!("Compose doesn't support this action"),
         };
         run_command(&mut self.command(&[command, service]))
     }

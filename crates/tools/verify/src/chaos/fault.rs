@@ -51,11 +51,11 @@ impl FaultKind {
 
     /// The action that starts a fault and the action that ends it, if both only affect processes. Such faults also
     /// work with commands and Compose.
-    pub(super) fn on_processes(self) -> Option<[ProcessAction; 2]> {
+    pub(super) fn on_processes(self) -> Option<[Action; 2]> {
         match self {
-            Self::Kill | Self::KillAgain => Some([ProcessAction::Kill, ProcessAction::Start]),
-            Self::Stop => Some([ProcessAction::Stop, ProcessAction::Start]),
-            Self::Pause | Self::PauseLong => Some([ProcessAction::Pause, ProcessAction::Resume]),
+            Self::Kill | Self::KillAgain => Some([Action::Kill, Action::Start]),
+            Self::Stop => Some([Action::Stop, Action::Start]),
+            Self::Pause | Self::PauseLong => Some([Action::Pause, Action::Resume]),
             Self::Partition
             | Self::Power
             | Self::PowerAll
@@ -128,46 +128,7 @@ pub(crate) enum Action {
     SwapBinary,
 }
 
-/// An action that only needs control of the process.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ProcessAction {
-    Kill,
-    Stop,
-    Start,
-    Pause,
-    Resume,
-}
-
-impl ProcessAction {
-    /// All actions.
-    pub(super) const ALL: [Self; 5] = [Self::Kill, Self::Stop, Self::Start, Self::Pause, Self::Resume];
-}
-
 impl Action {
-    /// This action as a [`ProcessAction`], if it only affects the process.
-    pub(super) fn on_process(self) -> Option<ProcessAction> {
-        match self {
-            Self::Kill => Some(ProcessAction::Kill),
-            Self::Stop => Some(ProcessAction::Stop),
-            Self::Start => Some(ProcessAction::Start),
-            Self::Pause => Some(ProcessAction::Pause),
-            Self::Resume => Some(ProcessAction::Resume),
-            Self::Cut(_)
-            | Self::Heal
-            | Self::PowerOff
-            | Self::PowerOn
-            | Self::Fill(_)
-            | Self::Free(_)
-            | Self::SetClock(_)
-            | Self::ResetClock
-            | Self::FailSyncs
-            | Self::Wipe
-            | Self::Copy
-            | Self::Restore
-            | Self::SwapBinary => None,
-        }
-    }
-
     /// Whether this action ends the effect of an earlier one, as `Resume` does for `Pause`.
     pub(super) fn undoes(self) -> bool {
         match self {

@@ -64,7 +64,7 @@ impl FaultSupport {
     /// The table that `--list-faults` prints.
     pub(crate) fn render(all: &[Self]) -> String {
         let rows = all.iter().map(|support| {
-            let here = support.lacking.as_deref().map_or("yes", |lacking| lacking);
+            let here = support.lacking.as_deref().unwrap_or("yes");
             [support.fault.clone(), support.about.clone(), here.to_owned()]
         });
         table(&["fault", "what is done", "here"], rows)

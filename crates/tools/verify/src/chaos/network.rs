@@ -79,10 +79,7 @@ impl Network {
                 .filter(|peer| *peer != node)
                 .try_for_each(|peer| self.drop_both_ways(node, peer)),
             Cut::Link(peer) => self.drop_both_ways(node, self.number(peer)?),
-            Cut::Incoming(peer) => self.iptables(
-                node,
-                &["-A", "INPUT", "-s", &self.text(self.number(peer)?), "-j", "DROP"],
-            ),
+            Cut::Incoming(peer) => self.drop_incoming(node, self.number(peer)?),
         }
     }
 
@@ -96,8 +93,12 @@ impl Network {
     /// Drops packets between two nodes in both directions. Both rules go into the namespace of `node`, so that
     /// [`Self::heal`] of this node restores the link.
     fn drop_both_ways(&self, node: u8, peer: u8) -> Result<()> {
-        self.iptables(node, &["-A", "INPUT", "-s", &self.text(peer), "-j", "DROP"])?;
+        self.drop_incoming(node, peer)?;
         self.iptables(node, &["-A", "OUTPUT", "-d", &self.text(peer), "-j", "DROP"])
+    }
+
+    fn drop_incoming(&self, node: u8, peer: u8) -> Result<()> {
+        self.iptables(node, &["-A", "INPUT", "-s", &self.text(peer), "-j", "DROP"])
     }
 
     fn build(&self) -> Result<()> {
@@ -117,15 +118,8 @@ impl Network {
                 "-n", &name, "link", "add", "eth0", "type", "veth", "peer", "name", &port, "netns", &hub,
             ])?;
             ip(&["-n", &hub, "link", "set", &port, "master", "bridge", "up"])?;
-            ip(&[
-                "-n",
-                &name,
-                "addr",
-                "add",
-                &format!("{}/24", self.text(node)),
-                "dev",
-                "eth0",
-            ])?;
+            let address = format!("{}/24", self.text(node));
+            ip(&["-n", &name, "addr", "add", &address, "dev", "eth0"])?;
             ip(&["-n", &name, "link", "set", "lo", "up"])?;
             ip(&["-n", &name, "link", "set", "eth0", "up"])?;
             self.iptables(node, &["-L", "-n"])?;

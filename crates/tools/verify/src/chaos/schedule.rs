@@ -145,52 +145,21 @@ impl Schedule {
     fn draft(&mut self, kind: FaultKind, target: &str, nodes: &[i32], roles: &Roles) -> Option<Draft> {
         let downtime = self.between(Duration::from_millis(100), Duration::from_secs(5));
         let duration = self.between(Duration::from_secs(3), Duration::from_secs(10));
+        let draft =
+            |verb: &str, begin: &[Action], end, hold| temporary(format!("{verb} {target}"), nodes, begin, end, hold);
         Some(match kind {
-            FaultKind::Kill => temporary(
-                format!("kill {target}"),
-                nodes,
-                &[Action::Kill],
-                Action::Start,
-                downtime,
-            ),
-            FaultKind::Stop => temporary(
-                format!("stop {target}"),
-                nodes,
-                &[Action::Stop],
-                Action::Start,
-                downtime,
-            ),
-            FaultKind::Pause => {
-                let hold = Duration::from_secs(3);
-                temporary(format!("pause {target}"), nodes, &[Action::Pause], Action::Resume, hold)
+            FaultKind::Kill => draft("kill", &[Action::Kill], Action::Start, downtime),
+            FaultKind::Stop => draft("stop", &[Action::Stop], Action::Start, downtime),
+            FaultKind::Pause => draft("pause", &[Action::Pause], Action::Resume, Duration::from_secs(3)),
+            FaultKind::PauseLong => draft("pause", &[Action::Pause], Action::Resume, Duration::from_secs(30)),
+            FaultKind::Power | FaultKind::PowerAll => {
+                // Nodes are frozen first, so that all lose power at the same moment.
+                let begin = [Action::Pause, Action::PowerOff];
+                draft("cut the power of", &begin, Action::PowerOn, downtime)
             }
-            FaultKind::PauseLong => {
-                let hold = Duration::from_secs(30);
-                temporary(format!("pause {target}"), nodes, &[Action::Pause], Action::Resume, hold)
-            }
-            // Nodes are frozen first, so that all lose power at the same moment.
-            FaultKind::Power | FaultKind::PowerAll => temporary(
-                format!("cut the power of {target}"),
-                nodes,
-                &[Action::Pause, Action::PowerOff],
-                Action::PowerOn,
-                downtime,
-            ),
-            FaultKind::Wipe => temporary(
-                format!("wipe {target}"),
-                nodes,
-                &[Action::Kill, Action::Wipe],
-                Action::Start,
-                downtime,
-            ),
+            FaultKind::Wipe => draft("wipe", &[Action::Kill, Action::Wipe], Action::Start, downtime),
             FaultKind::Restore => restored(target, *nodes.first()?, duration, downtime),
-            FaultKind::FsyncError => temporary(
-                format!("fail the syncs of {target}"),
-                nodes,
-                &[Action::FailSyncs],
-                Action::Start,
-                downtime,
-            ),
+            FaultKind::FsyncError => draft("fail the syncs of", &[Action::FailSyncs], Action::Start, downtime),
             FaultKind::Clock => {
                 let (words, jump) =
                     *[("an hour ahead", CLOCK_JUMP), ("an hour behind", -CLOCK_JUMP)].choose(&mut self.random)?;
@@ -199,12 +168,12 @@ impl Schedule {
             }
             FaultKind::DiskFull => {
                 let apart = nodes.iter().all(|node| roles.metadata_disks.contains(node));
-                let (words, role) = if apart && self.random.random_ratio(1, 2) {
-                    (format!("fill the metadata disk of {target}"), DiskRole::Metadata)
+                let (verb, role) = if apart && self.random.random_ratio(1, 2) {
+                    ("fill the metadata disk of", DiskRole::Metadata)
                 } else {
-                    (format!("fill the disk of {target}"), DiskRole::Data)
+                    ("fill the disk of", DiskRole::Data)
                 };
-                temporary(words, nodes, &[Action::Fill(role)], Action::Free(role), duration)
+                draft(verb, &[Action::Fill(role)], Action::Free(role), duration)
             }
             FaultKind::Swap => self.swap(target, *nodes.first()?, downtime)?,
             FaultKind::KillAgain => self.again_and_again(target, *nodes.first()?),
@@ -235,18 +204,11 @@ impl Schedule {
     fn again_and_again(&mut self, target: &str, node: i32) -> Draft {
         let mut steps = Vec::new();
         let mut at = Duration::ZERO;
+        let mut step = |at, action| steps.push(Step { at, action, node });
         for _ in 0..KILLS_AGAIN {
-            steps.push(Step {
-                at,
-                action: Action::Kill,
-                node,
-            });
+            step(at, Action::Kill);
             at += self.between(Duration::from_millis(50), Duration::from_millis(1_000));
-            steps.push(Step {
-                at,
-                action: Action::Start,
-                node,
-            });
+            step(at, Action::Start);
             at += self.between(Duration::from_millis(100), Duration::from_millis(4_000));
         }
         let last = steps.last().map_or(Duration::ZERO, |step| step.at);

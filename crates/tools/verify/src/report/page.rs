@@ -157,7 +157,6 @@ fn fault_table(html: &mut String, summary: &Summary) {
     if summary.faults.is_empty() {
         return;
     }
-    let seconds = |value: Option<f64>| value.map_or_else(|| "–".to_owned(), |value| format!("{value:.1}"));
     html.push_str(
         "<h2>Faults</h2>\n<table>\n<tr><th>#<th>at s<th class=\"wide\">what<th>lasted s<th>recovered after s\
          <th>longest gap ms<th>in partition</tr>\n",
@@ -185,7 +184,6 @@ fn kind_table(html: &mut String, summary: &Summary) {
     if summary.kinds.is_empty() {
         return;
     }
-    let seconds = |value: Option<f64>| value.map_or_else(|| "–".to_owned(), |value| format!("{value:.1}"));
     html.push_str(
         "<h2>Kinds of faults</h2>\n<table>\n<tr><th class=\"wide\">kind<th>faults<th>recovered after s, at most\
          <th>median gap ms<th>longest gap ms</tr>\n",
@@ -202,6 +200,10 @@ fn kind_table(html: &mut String, summary: &Summary) {
         );
     }
     html.push_str("</table>\n");
+}
+
+fn seconds(value: Option<f64>) -> String {
+    value.map_or_else(|| "–".to_owned(), |value| format!("{value:.1}"))
 }
 
 fn promises(html: &mut String, summary: &Summary) {

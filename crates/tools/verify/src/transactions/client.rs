@@ -190,18 +190,14 @@ impl Client {
     fn read(&mut self, by: TransactionId) -> Vec<RecordId> {
         let deadline = Instant::now() + Duration::from_millis(self.random.random_range(1..=READ_MS_MAX));
         let received = std::iter::from_fn(|| self.reader.next(deadline));
-        let record = |Received {
-                          position,
-                          offset,
-                          record,
-                      }| {
+        let record = |received: Received| {
             self.recorder.transaction(TransactionEvent::Read {
                 by,
-                position,
-                offset,
-                record,
+                position: received.position,
+                offset: received.offset,
+                record: received.record,
             });
-            record
+            received.record
         };
         received.take(READS_MAX).map(record).collect()
     }
