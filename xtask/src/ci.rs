@@ -10,14 +10,14 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, bail};
+use anyhow::{Context, ensure};
 
 /// Runs the steps in order. The quick checks all run, even if one fails. After them, the first failure ends the run,
 /// because later steps would fail for the same reason.
 pub(crate) fn ci(root: &Path) -> anyhow::Result<()> {
     let mut times = Vec::new();
     let cheap = [
-        timed(&mut times, "fmt", || cargo(root, &["fmt", "--all", "--check"], &[])),
+        timed(&mut times, "fmt", || cargo(root, "fmt --all --check", &[])),
         timed(&mut times, "layers", || crate::layers::layers(root)),
         timed(&mut times, "file length", || crate::file_length::file_length(root)),
     ];
@@ -33,35 +33,14 @@ pub(crate) fn ci(root: &Path) -> anyhow::Result<()> {
 }
 
 fn compile_and_test(root: &Path, times: &mut Vec<(&'static str, Duration)>) -> anyhow::Result<()> {
-    let clippy = [
-        "clippy",
-        "--release",
-        "--workspace",
-        "--all-targets",
-        "--locked",
-        "--",
-        "-D",
-        "warnings",
-    ];
-    timed(times, "clippy", || cargo(root, &clippy, &[]))?;
-    let doc = [
-        "doc",
-        "--release",
-        "--workspace",
-        "--no-deps",
-        "--locked",
-        "--document-private-items",
-    ];
-    timed(times, "doc", || cargo(root, &doc, &[("RUSTDOCFLAGS", "-D warnings")]))?;
-    let build = ["build", "--release", "--workspace", "--bins", "--tests", "--locked"];
-    timed(times, "build", || cargo(root, &build, &[]))?;
-    timed(times, "test", || {
-        cargo(
-            root,
-            &["test", "--release", "--workspace", "--locked", "--no-fail-fast"],
-            &[],
-        )
-    })
+    let clippy = "clippy --release --workspace --all-targets --locked -- -D warnings";
+    timed(times, "clippy", || cargo(root, clippy, &[]))?;
+    let doc = "doc --release --workspace --no-deps --locked --document-private-items";
+    timed(times, "doc", || cargo(root, doc, &[("RUSTDOCFLAGS", "-D warnings")]))?;
+    let build = "build --release --workspace --bins --tests --locked";
+    timed(times, "build", || cargo(root, build, &[]))?;
+    let test = "test --release --workspace --locked --no-fail-fast";
+    timed(times, "test", || cargo(root, test, &[]))
 }
 
 fn timed(
@@ -76,16 +55,14 @@ fn timed(
     result.with_context(|| format!("step '{step}' failed"))
 }
 
-/// Runs cargo in the workspace.
-pub(crate) fn cargo(root: &Path, arguments: &[&str], environment: &[(&str, &str)]) -> anyhow::Result<()> {
-    let mut command = Command::new(env!("CARGO"));
-    command.args(arguments).current_dir(root);
-    for (key, value) in environment {
-        command.env(key, value);
-    }
-    let status = command.status().context("can't start cargo")?;
-    if !status.success() {
-        bail!("cargo {} failed with {status}", arguments.join(" "));
-    }
+/// Runs cargo in the workspace. Spaces separate the arguments.
+pub(crate) fn cargo(root: &Path, arguments: &str, environment: &[(&str, &str)]) -> anyhow::Result<()> {
+    let status = Command::new(env!("CARGO"))
+        .args(arguments.split(' '))
+        .envs(environment.iter().copied())
+        .current_dir(root)
+        .status()
+        .context("can't start cargo")?;
+    ensure!(status.success(), "cargo {arguments} failed with {status}");
     Ok(())
 }

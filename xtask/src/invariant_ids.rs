@@ -1,7 +1,8 @@
 //! LAYER-4: an invariant id is defined once, so it means the same wherever a comment, a test or a report names it.
 //!
-//! A module header defines an id by naming it with a colon, as the line above does. All other places put the id in brackets or
-//! in the middle of a sentence. The promises in docs/reliability.md are the same ids, so the code must define each of them.
+//! A module header defines an id by naming it with a colon, as the line above does. All other places put the id in
+//! brackets or in the middle of a sentence. The promises in docs/reliability.md use the same ids, so the code must
+//! define each of them.
 
 use std::collections::BTreeMap;
 

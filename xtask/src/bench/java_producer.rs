@@ -17,23 +17,11 @@ impl Loaded<'_> {
         let count = self.session.scaled(JAVA_RECORDS);
         self.on_topic("produce-java", |topic| {
             let run = || {
-                let arguments = [
-                    "--topic",
-                    topic,
-                    "--num-records",
-                    &count,
-                    "--record-size",
-                    "1024",
-                    "--throughput",
-                    "-1",
-                    "--bootstrap-server",
-                    &self.nodes.bootstrap(),
-                    "--command-property",
-                    "acks=all",
-                    "linger.ms=10",
-                    "batch.size=131072",
-                    "buffer.memory=67108864",
-                ];
+                let arguments = format!(
+                    "--topic {topic} --num-records {count} --record-size 1024 --throughput -1 --bootstrap-server {} \
+                     --command-property acks=all linger.ms=10 batch.size=131072 buffer.memory=67108864",
+                    self.nodes.bootstrap()
+                );
                 let text = self.session.programs.kafka_tool(JAVA_PRODUCER, &arguments)?;
                 Ok(json!({ "recordsPerSecond": records_per_second(&text)? }))
             };

@@ -67,6 +67,7 @@ const CREATED: u64 = 1_000;
 const VERY_MANY: u64 = 10_000;
 /// The number of records (1 KiB) that are read from the disk.
 const COLD: u64 = 1_000_000;
+
 /// A session with running nodes.
 pub(super) struct Loaded<'a> {
     pub(super) session: &'a Session<'a>,
@@ -114,14 +115,7 @@ impl Loaded<'_> {
         }
         if session.wants("one-at-a-time") {
             let (duration, warm_up) = (session.seconds(10), session.seconds(3));
-            let arguments = [
-                "latency",
-                "--one-at-a-time",
-                "--duration",
-                &duration,
-                "--warm-up",
-                &warm_up,
-            ];
+            let arguments = format!("latency --one-at-a-time --duration {duration} --warm-up {warm_up}");
             self.measured(
                 "one-at-a-time",
                 results,
@@ -131,7 +125,7 @@ impl Loaded<'_> {
         }
         if session.wants("end-to-end") {
             let (duration, warm_up) = (session.seconds(15), session.seconds(5));
-            let arguments = ["end-to-end", "--duration", &duration, "--warm-up", &warm_up];
+            let arguments = format!("end-to-end --duration {duration} --warm-up {warm_up}");
             self.percentiles("end-to-end", &arguments, results)?;
         }
         if session.wants("consume") {
@@ -195,7 +189,7 @@ impl Loaded<'_> {
     pub(super) fn consume(&self, name: &'static str, results: &mut Results) -> anyhow::Result<()> {
         self.on_topic("consume", |topic| {
             self.write(topic, 1024, CONSUMED, "none", 10)?;
-            let read = || self.bench(&["consume", "--topic", topic]);
+            let read = || self.bench(&format!("consume --topic {topic}"));
             self.measured(name, results, read, |result, cost| {
                 vec![
                     ("mb", number(result, "mbPerSecond")),
@@ -222,17 +216,7 @@ impl Loaded<'_> {
     fn catch_up(&self, results: &mut Results) -> anyhow::Result<()> {
         let name = "catch-up";
         let (duration, warm_up) = (self.session.seconds(15), self.session.seconds(3));
-        let arguments = [
-            "latency",
-            "--rate",
-            LOAD,
-            "--every",
-            TICK,
-            "--duration",
-            &duration,
-            "--warm-up",
-            &warm_up,
-        ];
+        let arguments = format!("latency --rate {LOAD} --every {TICK} --duration {duration} --warm-up {warm_up}");
         self.on_topic(name, |topic| {
             self.write(topic, 1024, COLD, "none", 10)?;
             let alone = self.settle().and_then(|_memory| self.bench(&arguments))?;
@@ -242,12 +226,13 @@ impl Loaded<'_> {
                 name,
                 results,
                 || {
-                    let mut reader = self.command(&["bench", "consume", "--topic", topic]);
+                    let mut reader = self.command(&format!("bench consume --topic {topic}"));
                     let reader = reader.stdout(Stdio::piped()).spawn()?;
                     let beside = self.bench(&arguments)?;
                     let read = reader.wait_with_output()?;
                     ensure!(read.status.success(), "the consumer failed with {}", read.status);
-                    Ok(json!({ "alone": alone, "beside": beside, "read": serde_json::from_slice::<Value>(&read.stdout)? }))
+                    let read: Value = serde_json::from_slice(&read.stdout)?;
+                    Ok(json!({ "alone": alone, "beside": beside, "read": read }))
                 },
                 |result, _| {
                     let p99 = |run: &str| number(&result[run]["latencyMs"], "p99");
@@ -263,8 +248,7 @@ impl Loaded<'_> {
     }
 
     fn topics(&self, name: &'static str, partitions: u64, results: &mut Results) -> anyhow::Result<()> {
-        let partitions = self.session.scaled(partitions);
-        let arguments = ["topics", "--partitions", &partitions];
+        let arguments = format!("topics --partitions {}", self.session.scaled(partitions));
         self.measured(
             name,
             results,
@@ -280,7 +264,7 @@ impl Loaded<'_> {
         Ok(())
     }
 
-    fn percentiles(&self, name: &'static str, arguments: &[&str], results: &mut Results) -> anyhow::Result<Cost> {
+    fn percentiles(&self, name: &'static str, arguments: &str, results: &mut Results) -> anyhow::Result<Cost> {
         self.measured(
             name,
             results,
@@ -297,19 +281,9 @@ impl Loaded<'_> {
     /// Measures the latency at a fixed rate, and the brokers' CPU time.
     pub(super) fn at_a_rate(&self, name: &'static str, config: &str, results: &mut Results) -> anyhow::Result<()> {
         let (duration, warm_up) = (self.session.seconds(20), self.session.seconds(5));
-        let arguments = [
-            "latency",
-            "--rate",
-            "2000",
-            "--every",
-            TICK,
-            "--duration",
-            &duration,
-            "--warm-up",
-            &warm_up,
-            "--topic-config",
-            config,
-        ];
+        let arguments = format!(
+            "latency --rate 2000 --every {TICK} --duration {duration} --warm-up {warm_up} --topic-config {config}"
+        );
         let cost = self.percentiles(name, &arguments, results)?;
         let percent = 100.0 * cost.broker_cpu / cost.seconds;
         results.add(self.session.system, name, "cpu", percent);
@@ -318,7 +292,7 @@ impl Loaded<'_> {
 
     /// Measures a load that some brokers can't keep up with. The result is the CPU time per operation.
     fn at_full_speed(&self, name: &'static str, done: &str, results: &mut Results) -> anyhow::Result<()> {
-        let arguments = [name, "--duration", &self.session.seconds(15)];
+        let arguments = format!("{name} --duration {}", self.session.seconds(15));
         self.measured(
             name,
             results,
@@ -334,8 +308,8 @@ impl Loaded<'_> {
         Ok(())
     }
 
-    /// Waits until the brokers are idle and all written data is on the disk. The caller keeps the result during
-    /// the measurement.
+    /// Waits until the brokers are idle and all written data is on the disk. The memory stays prepared until the
+    /// returned value is dropped.
     fn settle(&self) -> anyhow::Result<WarmMemory> {
         let written = Command::new("sync").status()?;
         ensure!(written.success(), "sync failed with {written}");
@@ -378,13 +352,12 @@ impl Loaded<'_> {
     }
 
     pub(super) fn create(&self, name: &str, partitions: &str) -> anyhow::Result<()> {
-        let topic = format!("bench-{name}");
-        self.klamm(&["topic", "create", &topic, "--partitions", partitions])
+        self.klamm(&format!("topic create bench-{name} --partitions {partitions}"))
             .map(drop)
     }
 
     pub(super) fn delete(&self, name: &str) -> anyhow::Result<()> {
-        self.klamm(&["topic", "delete", &format!("bench-{name}")]).map(drop)
+        self.klamm(&format!("topic delete bench-{name}")).map(drop)
     }
 
     pub(super) fn write(
@@ -395,17 +368,17 @@ impl Loaded<'_> {
         codec: &str,
         linger_ms: u64,
     ) -> anyhow::Result<Value> {
-        let (size, count, linger) = (size.to_string(), self.session.scaled(count), linger_ms.to_string());
-        self.bench(&[
-            "produce", "--topic", topic, "--size", &size, "--count", &count, "--codec", codec, "--linger", &linger,
-        ])
+        let count = self.session.scaled(count);
+        self.bench(&format!(
+            "produce --topic {topic} --size {size} --count {count} --codec {codec} --linger {linger_ms}"
+        ))
     }
 
-    pub(super) fn bench(&self, arguments: &[&str]) -> anyhow::Result<Value> {
-        self.klamm(&[&["bench"], arguments].concat())
+    pub(super) fn bench(&self, arguments: &str) -> anyhow::Result<Value> {
+        self.klamm(&format!("bench {arguments}"))
     }
 
-    fn klamm(&self, arguments: &[&str]) -> anyhow::Result<Value> {
+    fn klamm(&self, arguments: &str) -> anyhow::Result<Value> {
         let output = self
             .command(arguments)
             .stdout(Stdio::piped())
@@ -414,27 +387,20 @@ impl Loaded<'_> {
             .with_context(|| format!("{} can't be started", self.session.programs.klamm.display()))?;
         ensure!(
             output.status.success(),
-            "klamm {} with {}: {}",
-            arguments.join(" "),
+            "klamm {arguments} with {}: {}",
             self.session.system.name(),
             String::from_utf8_lossy(&output.stderr)
         );
         Ok(serde_json::from_slice(&output.stdout)?)
     }
 
-    /// A `klamm` command for these nodes. Its standard error is hidden.
-    pub(super) fn command(&self, arguments: &[&str]) -> Command {
+    /// A `klamm` command for these nodes, with its output hidden. Spaces separate the arguments.
+    pub(super) fn command(&self, arguments: &str) -> Command {
         let mut command = Command::new(&self.session.programs.klamm);
         command
-            .args(arguments)
-            .args([
-                "--output",
-                "json",
-                "--timeout",
-                ANSWER_WITHIN_MS,
-                "-b",
-                &self.nodes.bootstrap(),
-            ])
+            .args(arguments.split(' '))
+            .args(["--output", "json", "--timeout", ANSWER_WITHIN_MS])
+            .args(["-b", &self.nodes.bootstrap()])
             .envs(
                 self.nodes
                     .command_config

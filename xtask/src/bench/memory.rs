@@ -1,11 +1,12 @@
 //! Gives each measurement free memory that is cheap to use, as on a physical machine.
 //!
-//! Some hosts of virtual machines take back free blocks of 2 MiB and more (free page reporting). The first access to such a block costs
-//! 2.4 s/GB here, and three times as much with three replicas. That is more than all other costs of a record, and it
-//! depends on which file was deleted last.
+//! Some hosts of virtual machines take back free blocks of 2 MiB and more (free page reporting). The first access to
+//! such a block costs 2.4 s/GB on the benchmark's machine, and three times as much with three replicas. That is more
+//! than all other costs of a record, and it depends on which file was deleted last.
 //!
-//! So the benchmark uses some memory just before each measurement, then frees all but one page in every 2 MiB. The remaining pages keep the
-//! free blocks too small for the host. The kernel hands out small free blocks before it splits large ones.
+//! So the benchmark uses some memory just before each measurement, then frees all but one page in every 2 MiB. The
+//! remaining pages keep the free blocks too small for the host. The kernel hands out small free blocks before it splits
+//! large ones.
 
 use std::fs::{self, File};
 

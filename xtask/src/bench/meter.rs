@@ -16,9 +16,9 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 const REST_CORES: f64 = 0.15;
 /// The machine is idle if other processes use fewer cores than this.
 const QUIET_CORES: f64 = 0.6;
-/// The time for which both must hold.
+/// The time for which both the brokers and the machine must be idle.
 const WINDOW: Duration = Duration::from_secs(1);
-/// The time limit for the wait. The results contain the load of other processes in any case.
+/// The time limit for [`wait_for_rest`]. A measurement then starts anyway, and reports the load of other processes.
 pub(super) const REST_WITHIN: Duration = Duration::from_secs(30);
 
 /// CPU times at a moment.
@@ -32,10 +32,9 @@ struct Times {
 
 impl Times {
     fn now(pids: &[u32]) -> anyhow::Result<Self> {
-        let brokers = pids.iter().map(|pid| cpu_seconds(*pid));
         Ok(Self {
             at: Instant::now(),
-            brokers: brokers.sum::<anyhow::Result<f64>>()?,
+            brokers: cpu_seconds(pids)?,
             client: children_seconds()?,
             machine: machine_seconds()?,
         })

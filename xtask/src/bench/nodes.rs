@@ -78,15 +78,10 @@ impl Programs {
         !self.java.is_empty()
     }
 
-    /// Runs one of Kafka's tools and returns its output.
-    pub(super) fn kafka_tool(&self, class: &str, arguments: &[&str]) -> anyhow::Result<String> {
+    /// Runs one of Kafka's tools and returns its output. Spaces separate the arguments.
+    pub(super) fn kafka_tool(&self, class: &str, arguments: &str) -> anyhow::Result<String> {
         let log = std::env::temp_dir().join(format!("kafka-tool-{}.log", std::process::id()));
-        let output = Command::new("java")
-            .arg(format!("-Dkafka.logfile={}", log.display()))
-            .args(&self.java)
-            .arg(class)
-            .args(arguments)
-            .output();
+        let output = self.java_command(class, &log).args(arguments.split(' ')).output();
         let output = output.context("can't start java")?;
         // The tool only creates the file if it logs something.
         let _ = std::fs::remove_file(&log);
@@ -99,20 +94,24 @@ impl Programs {
         Ok(text)
     }
 
+    fn java_command(&self, class: &str, log: &Path) -> Command {
+        let mut command = Command::new("java");
+        command.arg(format!("-Dkafka.logfile={}", log.display()));
+        command.args(&self.java).arg(class);
+        command
+    }
+
     fn command(&self, system: System, properties: &Path, log: &Path) -> Command {
-        match system {
+        let mut command = match system {
             System::Klamm => {
                 let mut command = Command::new(&self.klamm);
-                command.arg("server").arg(properties);
+                command.arg("server");
                 command
             }
-            System::Kafka => {
-                let mut command = Command::new("java");
-                command.arg(format!("-Dkafka.logfile={}", log.display()));
-                command.args(&self.java).arg("kafka.Kafka").arg(properties);
-                command
-            }
-        }
+            System::Kafka => self.java_command("kafka.Kafka", log),
+        };
+        command.arg(properties);
+        command
     }
 
     /// Formats the disk of a Kafka node. Klamm doesn't need this.
@@ -120,10 +119,9 @@ impl Programs {
         if system == System::Klamm {
             return Ok(());
         }
-        let output = Command::new("java")
-            .arg(format!("-Dkafka.logfile={}.format", properties.display()))
-            .args(&self.java)
-            .args([FORMAT, "format", "-t", CLUSTER_ID, "-c"])
+        let output = self
+            .java_command(FORMAT, &properties.with_extension("properties.format"))
+            .args(["format", "-t", CLUSTER_ID, "-c"])
             .arg(properties)
             .output()
             .context("can't start java")?;
@@ -311,15 +309,24 @@ impl Nodes {
     /// The disk space of a topic on all nodes.
     pub(super) fn stored(&self, topic: &str) -> anyhow::Result<Stored> {
         let mut stored = Stored::default();
+        for folder in self.partition_folders(topic)? {
+            stored.add(&folder)?;
+        }
+        Ok(stored)
+    }
+
+    /// The folders of a topic's partitions on all nodes.
+    fn partition_folders(&self, topic: &str) -> anyhow::Result<Vec<PathBuf>> {
+        let mut folders = Vec::new();
         for at in 0..self.ports.len() {
             for entry in fs::read_dir(self.data(at))? {
                 let entry = entry?;
                 if is_partition_of(&entry.file_name().to_string_lossy(), topic) {
-                    stored.add(&entry.path())?;
+                    folders.push(entry.path());
                 }
             }
         }
-        Ok(stored)
+        Ok(folders)
     }
 
     /// Waits until the files of all deleted topics are gone. While a disk frees gigabytes, syncs take longer.
@@ -339,25 +346,14 @@ impl Nodes {
 
     /// Drops a topic's segments from the page cache, so that consumers read from the disk.
     pub(super) fn forget(&self, topic: &str) -> anyhow::Result<()> {
-        for at in 0..self.ports.len() {
-            for entry in fs::read_dir(self.data(at))? {
-                let folder = entry?;
-                if !is_partition_of(&folder.file_name().to_string_lossy(), topic) {
-                    continue;
-                }
-                for file in fs::read_dir(folder.path())? {
-                    let arguments = ["oflag=nocache", "conv=notrunc,fdatasync", "count=0", "status=none"];
-                    let target = format!("of={}", file?.path().display());
-                    let status = Command::new("dd")
-                        .arg("if=/dev/null")
-                        .arg(target)
-                        .args(arguments)
-                        .status();
-                    ensure!(
-                        status.context("no dd")?.success(),
-                        "dd can't drop {topic} from the page cache"
-                    );
-                }
+        for folder in self.partition_folders(topic)? {
+            for file in fs::read_dir(folder)? {
+                let status = Command::new("dd")
+                    .args(["if=/dev/null", &format!("of={}", file?.path().display())])
+                    .args(["oflag=nocache", "conv=notrunc,fdatasync", "count=0", "status=none"])
+                    .status()
+                    .context("can't start dd")?;
+                ensure!(status.success(), "dd can't drop {topic} from the page cache");
             }
         }
         Ok(())

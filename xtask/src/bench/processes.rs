@@ -7,10 +7,13 @@ use anyhow::{Context as _, anyhow};
 /// The unit of CPU times in /proc. It is always a hundredth of a second.
 const TICKS_A_SECOND: f64 = 100.0;
 
-/// The CPU time of a process in seconds.
-pub(super) fn cpu_seconds(pid: u32) -> anyhow::Result<f64> {
-    let stat = read(&format!("/proc/{pid}/stat"))?;
-    process_seconds(&stat, 11).with_context(|| format!("/proc/{pid}/stat: {stat}"))
+/// The total CPU time of these processes in seconds.
+pub(super) fn cpu_seconds(pids: &[u32]) -> anyhow::Result<f64> {
+    let seconds = |pid| {
+        let stat = read(&format!("/proc/{pid}/stat"))?;
+        process_seconds(&stat, 11).with_context(|| format!("/proc/{pid}/stat: {stat}"))
+    };
+    pids.iter().map(seconds).sum()
 }
 
 /// The CPU time of this program's finished child processes, which are the load generators.
@@ -81,7 +84,7 @@ mod tests {
     fn this_process_has_time_and_memory() {
         let own = std::process::id();
         assert!(rss_bytes(own).unwrap() > 100_000.0);
-        assert!(cpu_seconds(own).unwrap() <= machine_seconds().unwrap());
+        assert!(cpu_seconds(&[own]).unwrap() <= machine_seconds().unwrap());
         assert!(children_seconds().unwrap() >= 0.0);
     }
 }

@@ -17,8 +17,9 @@ pub(super) const NODES: usize = 3;
 pub(super) const MB: f64 = 1e6;
 /// The number of partitions of a topic.
 pub(super) const PARTITIONS: &str = "12";
-/// Nodes are idle for the first time, then measured for the second.
+/// The time that idle nodes get to settle before they are measured.
 const IDLE_AFTER: Duration = Duration::from_secs(10);
+/// The duration of the measurement of idle nodes.
 const IDLE_FOR: Duration = Duration::from_secs(15);
 /// The number of partitions in a large cluster.
 pub(super) const MANY: u64 = 3_000;
@@ -46,9 +47,7 @@ impl Session<'_> {
     pub(super) fn run(&self, results: &mut Results) -> anyhow::Result<()> {
         if self.wants("start-one") {
             let mut one = Nodes::prepare(self.programs, self.system, &self.folder.join("one"), 1)?;
-            let seconds = one.start(0)?;
-            results.add(self.system, "start-one", "seconds", seconds);
-            self.say("start-one", &format!("{seconds:.2} s"));
+            self.served_after("start-one", one.start(0)?, results);
             one.wipe()?;
         }
         self.secured(results)?;
@@ -63,9 +62,8 @@ impl Session<'_> {
         let mut nodes = Nodes::prepare(self.programs, self.system, &self.folder.join("three"), NODES)?;
         let seconds = nodes.start(0)?;
         if self.wants("start-three") {
-            results.add(self.system, "start-three", "seconds", seconds);
-            results.add(self.system, "start-three", "cpu", all_cpu(&nodes.pids())?);
-            self.say("start-three", &format!("{seconds:.2} s"));
+            results.add(self.system, "start-three", "cpu", cpu_seconds(&nodes.pids())?);
+            self.served_after("start-three", seconds, results);
         }
         if self.wants("idle") {
             self.idle("idle", &nodes, results)?;
@@ -82,16 +80,8 @@ impl Session<'_> {
         if self.wants("restart-one") {
             let loaded = self.loaded(nodes);
             loaded.create("restart-one", PARTITIONS)?;
-            let arguments = [
-                "latency",
-                "--topic",
-                "bench-restart-one",
-                "--rate",
-                LOAD,
-                "--duration",
-                "1h",
-            ];
-            let mut load = loaded.command(&[&["bench"], arguments.as_slice()].concat()).spawn()?;
+            let arguments = format!("bench latency --topic bench-restart-one --rate {LOAD} --duration 1h");
+            let mut load = loaded.command(&arguments).spawn()?;
             wait(GONE_FOR);
             let measured = nodes.restart_killed(1, GONE_FOR);
             let ended = load.try_wait()?;
@@ -184,8 +174,4 @@ impl Session<'_> {
 fn largest_rss(pids: &[u32]) -> anyhow::Result<f64> {
     let rss = pids.iter().map(|pid| rss_bytes(*pid));
     Ok(rss.collect::<anyhow::Result<Vec<_>>>()?.into_iter().fold(0.0, f64::max) / MB)
-}
-
-fn all_cpu(pids: &[u32]) -> anyhow::Result<f64> {
-    pids.iter().map(|pid| cpu_seconds(*pid)).sum()
 }

@@ -20,7 +20,8 @@ const LOADS: [(&str, &str); 7] = [
     ),
     ("txn-50x10000", "--producers 50 --records 10000"),
 ];
-/// The warm-up creates the internal topics, and lets the JVM compile the code of both protocols. Options and seconds.
+/// The options and the seconds of each warm-up. The warm-ups create the internal topics, and let the JVM compile the
+/// code of both protocols.
 const WARM_UP: [(&str, u64); 2] = [
     ("--producers 50 --offsets --protocol 1", 10),
     ("--producers 50 --offsets", 20),
@@ -30,8 +31,8 @@ const SECONDS: u64 = 8;
 const RECORDS: u64 = 10_000_000;
 
 impl Session<'_> {
-    /// Uses nodes of its own. The internal topics of transactions would otherwise add partitions and memory to the
-    /// other measurements.
+    /// Measures transactions on separate nodes. The internal topics of transactions would otherwise add partitions and
+    /// memory to the other measurements.
     pub(super) fn transactions(&self, results: &mut Results) -> anyhow::Result<()> {
         let wanted: Vec<_> = LOADS.into_iter().filter(|(name, _)| self.wants(name)).collect();
         if wanted.is_empty() {
@@ -69,16 +70,8 @@ impl Loaded<'_> {
 
     fn transact(&self, topic: &str, options: &str, seconds: u64) -> anyhow::Result<Value> {
         let (duration, count) = (self.session.seconds(seconds), self.session.scaled(RECORDS));
-        let mut arguments = vec![
-            "transactions",
-            "--topic",
-            topic,
-            "--duration",
-            &duration,
-            "--count",
-            &count,
-        ];
-        arguments.extend(options.split(' '));
-        self.bench(&arguments)
+        self.bench(&format!(
+            "transactions --topic {topic} --duration {duration} --count {count} {options}"
+        ))
     }
 }

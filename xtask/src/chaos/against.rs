@@ -17,39 +17,22 @@ const SEED: u64 = 7;
 pub(crate) fn against_kafka(root: &Path, faults: u32, out: Option<PathBuf>) -> anyhow::Result<()> {
     let klamm = Klamm::find(root)?;
     let folder = out.unwrap_or_else(|| std::env::temp_dir().join(format!("klamm-chaos-{}", std::process::id())));
-    let load = |more: &[&str]| -> Vec<String> {
-        let fixed = [
-            "--chaos",
-            KINDS,
-            "--every",
-            "5s",
-            "--rate",
-            "1000",
-            "--whole-within",
-            "3m",
-            "--no-transactions",
-        ];
-        let numbers = [
-            "--faults".to_owned(),
-            faults.to_string(),
-            "--seed".to_owned(),
-            SEED.to_string(),
-        ];
-        let words = fixed.iter().chain(more).map(|word| (*word).to_owned());
-        words.chain(numbers).collect()
+    let load = |cluster: &str| -> Vec<String> {
+        let line = format!(
+            "--chaos {KINDS} --every 5s --rate 1000 --whole-within 3m --no-transactions {cluster} \
+             --faults {faults} --seed {SEED}"
+        );
+        line.split(' ').map(str::to_owned).collect()
     };
     let nodes = KafkaNodes::start(root, &folder.join("kafka-nodes"))?;
-    let commands: Vec<(&str, String)> = ["kill", "stop", "start", "pause", "resume"]
-        .map(|action| (action, nodes.command(action)))
-        .to_vec();
-    let mut arguments = load(&["--bootstrap-server", &nodes.bootstrap]);
-    for (action, command) in commands {
-        arguments.extend([format!("--{action}-command"), command]);
+    let mut arguments = load(&format!("--bootstrap-server {}", nodes.bootstrap));
+    for action in ["kill", "stop", "start", "pause", "resume"] {
+        arguments.extend([format!("--{action}-command"), nodes.command(action)]);
     }
     let kafka = klamm.verify(&arguments, &folder.join("kafka"));
     drop(nodes);
     let kafka = kafka?;
-    let own = klamm.verify(&load(&["--nodes", "3"]), &folder.join("klamm"))?;
+    let own = klamm.verify(&load("--nodes 3"), &folder.join("klamm"))?;
     eprint!("\n{}", compared(&kafka, &own));
     eprintln!("files: {}", folder.display());
     if own.passed {
@@ -106,7 +89,7 @@ impl KafkaNodes {
             .arg("up")
             .stderr(Stdio::inherit())
             .output()
-            .context("no bash")?;
+            .context("can't start bash")?;
         ensure!(
             output.status.success(),
             "Apache Kafka didn't start: it needs a JDK and Maven"

@@ -16,8 +16,8 @@ use crate::columns::{columns, thousands};
 const EVERY: &str = "1s";
 /// Records per second.
 const RATE: &str = "1500";
-/// Three groups, one for each protocol and assignor: classic with cooperative and range assignor, and the consumer
-/// protocol.
+/// Three groups: the classic protocol with the cooperative assignor, the consumer protocol, and the classic protocol
+/// with the range assignor.
 const GROUPS: &str = "3";
 /// The time after which members leave their group and rejoin it.
 const CHURN: &str = "7s";
@@ -100,24 +100,12 @@ pub(crate) fn campaign(root: &Path, campaign: &Campaign) -> anyhow::Result<()> {
 }
 
 fn arguments(run: &PlannedRun) -> Vec<String> {
-    let mut arguments: Vec<String> = [
-        "--chaos",
-        &run.kinds.join(","),
-        "--nodes",
-        "3",
-        "--every",
-        EVERY,
-        "--rate",
-        RATE,
-        "--groups",
-        GROUPS,
-        "--churn",
-        CHURN,
-    ]
-    .map(str::to_owned)
-    .to_vec();
-    arguments.extend(["--faults".to_owned(), run.faults.to_string()]);
-    arguments.extend(["--seed".to_owned(), run.seed.to_string()]);
+    let (kinds, faults, seed) = (run.kinds.join(","), run.faults, run.seed);
+    let line = format!(
+        "--chaos {kinds} --nodes 3 --every {EVERY} --rate {RATE} --groups {GROUPS} --churn {CHURN} \
+         --faults {faults} --seed {seed}"
+    );
+    let mut arguments: Vec<String> = line.split(' ').map(str::to_owned).collect();
     if run.secure {
         arguments.push("--secure".to_owned());
     }
