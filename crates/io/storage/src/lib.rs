@@ -31,10 +31,9 @@ pub use directory::{
 pub use directory_health::{DATA_RESERVE_BYTES, DirectoryHealth, DirectoryStatus, PendingCall, RESUME_BYTES};
 pub use file_system::{File, FileLock, FileStat, FileSystem, OpenMode};
 pub use log::{
-    AgeCheck, AppendOutcome, BegunAppend, CachedRead, CleanedGroup, Cleaning, CleaningInput, CleaningStep,
-    DeletionTask, EpochEntry, FileRead, FlushTask, Flushed, FlushesEnd, Log, LogContent, LogCopy, OpenInput,
-    PendingAppend, PreparedRead, ReadOutcome, ReadRequest, Retired, SegmentInfo, TailBudget, TimeLookup,
-    TruncateOutcome, read_topic_id,
+    AgeCheck, BegunAppend, CachedRead, CleanedGroup, Cleaning, CleaningInput, CleaningStep, DeletionTask, EpochEntry,
+    FileRead, FlushTask, Flushed, FlushesEnd, Log, LogContent, LogCopy, OpenInput, PendingAppend, PreparedRead,
+    ReadOutcome, ReadRequest, Retired, SegmentInfo, TailBudget, TimeLookup, TruncateOutcome, read_topic_id,
 };
 pub use log_config::{CompactionConfig, LogConfig};
 pub use log_error::LogError;

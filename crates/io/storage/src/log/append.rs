@@ -15,7 +15,6 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use partition::producer_state::CompletedTransaction;
 use records::BatchHeader;
 use types::{Offset, TimestampMs};
 
@@ -23,38 +22,6 @@ use crate::file_system::{File, FileSystem, OpenMode};
 use crate::log::Log;
 use crate::log_error::{LogError, StorageContext};
 use crate::segment::{ActiveSegment, RollLimits};
-
-/// The result of an append.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AppendOutcome {
-    /// The first record's offset. The log end when there were no batches.
-    pub first_offset: Offset,
-    /// The last record's offset. One below `first_offset` when there were no batches.
-    pub last_offset: Offset,
-    /// The log end after the append.
-    pub log_end_offset: Offset,
-    /// Bytes of the batches.
-    pub size_bytes: u64,
-    /// Whether a segment was rolled. The caller should then schedule a flush.
-    pub rolled: bool,
-    /// Transactions whose markers were appended. They hold the last stable offset back until the high watermark has
-    /// passed their `last_offset`.
-    pub completed: Vec<CompletedTransaction>,
-}
-
-impl AppendOutcome {
-    /// Computes the offsets and the size of an append from its batch headers.
-    fn expected(headers: &[BatchHeader], log_end_offset: Offset) -> Self {
-        Self {
-            first_offset: headers.first().map_or(log_end_offset, |first| first.base_offset),
-            last_offset: headers.last().map_or(log_end_offset.plus(-1), BatchHeader::last_offset),
-            log_end_offset,
-            size_bytes: headers.iter().map(|header| header.size_bytes() as u64).sum(),
-            rolled: false,
-            completed: Vec::new(),
-        }
-    }
-}
 
 /// An append whose bytes aren't written yet. They are written outside the log's lock, so that only this append waits
 /// for the disk (APPEND-4).
@@ -92,8 +59,8 @@ impl PendingAppend {
 /// The result of [`Log::begin_append`].
 #[derive(Debug)]
 pub enum BegunAppend {
-    /// The append is already finished, because it rolled a segment or had no batches.
-    Done(AppendOutcome),
+    /// The append is already finished, because it rolled a segment or had no batches. The log now ends at this offset.
+    Done(Offset),
     /// The caller still has to write the bytes, outside the log's lock.
     Pending(PendingAppend),
 }
@@ -114,7 +81,8 @@ impl Log {
             && !active.should_roll(&self.config, &limits)
             && active.reaches(limits.last_offset);
         if !fits {
-            return self.append_checked(&headers, batches, now).map(BegunAppend::Done);
+            self.append_checked(&headers, batches, now)?;
+            return Ok(BegunAppend::Done(self.log_end_offset));
         }
         Ok(BegunAppend::Pending(PendingAppend {
             file_system: self.files.shared_fs(),
@@ -132,18 +100,12 @@ impl Log {
     /// # Errors
     /// The error in `written`, after which the log is poisoned. A temporary error, such as a full disk, leaves the log
     /// as it was before the append (APPEND-3).
-    pub fn finish_append(
-        &mut self,
-        pending: PendingAppend,
-        written: Result<(), LogError>,
-    ) -> Result<AppendOutcome, LogError> {
+    pub fn finish_append(&mut self, pending: PendingAppend, written: Result<(), LogError>) -> Result<(), LogError> {
         self.check_not_poisoned()?;
         self.segments.active().keep_file(pending.file.get());
         self.undo_or_poison(written)?;
-        let mut outcome = AppendOutcome::expected(&pending.headers, self.log_end_offset);
-        let noted = self.note_batches(&pending.headers, &pending.batches, pending.now, &mut outcome);
-        self.poisoning(noted)?;
-        Ok(outcome)
+        let noted = self.note_batches(&pending.headers, &pending.batches, pending.now);
+        self.poisoning(noted)
     }
 
     /// Abandons a pending append and truncates any bytes that it wrote. Call it when the partition's leader has
@@ -164,7 +126,7 @@ impl Log {
     /// # Errors
     /// `InvalidBatch`, `BatchSize` or `OutOfOrder` if a batch is refused, in which case nothing is written. `Storage`
     /// if the write fails. `Poisoned` if an earlier write or sync failed.
-    pub fn append(&mut self, batches: &[Bytes], now: TimestampMs) -> Result<AppendOutcome, LogError> {
+    pub fn append(&mut self, batches: &[Bytes], now: TimestampMs) -> Result<(), LogError> {
         self.check_not_poisoned()?;
         let headers = self.check_batches(batches)?;
         self.append_checked(&headers, batches, now)
@@ -193,27 +155,14 @@ impl Log {
         Ok(headers)
     }
 
-    fn append_checked(
-        &mut self,
-        headers: &[BatchHeader],
-        batches: &[Bytes],
-        now: TimestampMs,
-    ) -> Result<AppendOutcome, LogError> {
-        let mut outcome = AppendOutcome::expected(headers, self.log_end_offset);
-        let appended = self.append_groups(headers, batches, now, &mut outcome);
-        self.undo_or_poison(appended)?;
-        Ok(outcome)
+    fn append_checked(&mut self, headers: &[BatchHeader], batches: &[Bytes], now: TimestampMs) -> Result<(), LogError> {
+        let appended = self.append_groups(headers, batches, now);
+        self.undo_or_poison(appended)
     }
 
     /// Splits the batches into groups that fit into one segment, and writes each group. Almost every append is a single
     /// group, and so a single write.
-    fn append_groups(
-        &mut self,
-        headers: &[BatchHeader],
-        batches: &[Bytes],
-        now: TimestampMs,
-        outcome: &mut AppendOutcome,
-    ) -> Result<(), LogError> {
+    fn append_groups(&mut self, headers: &[BatchHeader], batches: &[Bytes], now: TimestampMs) -> Result<(), LogError> {
         let mut start = 0;
         while let (Some(headers), Some(batches)) = (headers.get(start..), batches.get(start..)) {
             let Some(first) = headers.first() else { break };
@@ -229,12 +178,11 @@ impl Log {
                 // missing offsets between two segments for lost data (REC-2).
                 let joined = limits.last_offset.0.saturating_sub(self.log_end_offset.0) <= i64::from(i32::MAX);
                 self.roll_at(if joined { self.log_end_offset } else { first.base_offset }, now)?;
-                outcome.rolled = true;
             } else if active.size_bytes == 0 && !active.reaches(limits.last_offset) {
                 self.replace_empty_active(first.base_offset, now)?;
             }
             self.write_group(batches)?;
-            self.note_batches(headers, batches, now, outcome)?;
+            self.note_batches(headers, batches, now)?;
             start += count;
         }
         Ok(())
@@ -284,26 +232,14 @@ impl Log {
     }
 
     /// Makes written batches visible to reads, and updates the indexes, epochs and producer states.
-    fn note_batches(
-        &mut self,
-        headers: &[BatchHeader],
-        batches: &[Bytes],
-        now: TimestampMs,
-        outcome: &mut AppendOutcome,
-    ) -> Result<(), LogError> {
+    fn note_batches(&mut self, headers: &[BatchHeader], batches: &[Bytes], now: TimestampMs) -> Result<(), LogError> {
         for (header, bytes) in headers.iter().zip(batches) {
-            outcome.completed.extend(self.note_batch(header, bytes, now)?);
+            self.note_batch(header, bytes, now)?;
         }
-        outcome.log_end_offset = self.log_end_offset;
         Ok(())
     }
 
-    fn note_batch(
-        &mut self,
-        header: &BatchHeader,
-        bytes: &Bytes,
-        now: TimestampMs,
-    ) -> Result<Option<CompletedTransaction>, LogError> {
+    fn note_batch(&mut self, header: &BatchHeader, bytes: &Bytes, now: TimestampMs) -> Result<(), LogError> {
         let active = self.segments.active_mut();
         active.note_batch(self.files.fs(), &self.config, header)?;
         active.last_append = now;
@@ -321,7 +257,7 @@ impl Log {
         }
         self.tail.push(header.base_offset, header.next_offset(), bytes);
         self.log_end_offset = header.next_offset();
-        Ok(completed)
+        Ok(())
     }
 
     /// Closes the active segment and creates the next one at the log end. An empty segment stays active.

@@ -27,7 +27,7 @@ mod tail_cache;
 mod timestamps;
 mod truncate;
 
-pub use append::{AppendOutcome, BegunAppend, PendingAppend};
+pub use append::{BegunAppend, PendingAppend};
 pub use compaction::cleaned_group::CleanedGroup;
 pub use compaction::cleaning::{Cleaning, CleaningStep};
 pub use compaction::cleaning_plan::CleaningInput;

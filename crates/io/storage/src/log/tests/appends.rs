@@ -16,17 +16,15 @@ fn one_call_is_one_write_unless_it_spans_segments() {
     let mut log = open(&disk, &LogConfig::default(), unclean(Offset(0)));
     let batches: Vec<Bytes> = (0..5).map(|at| batch(at * 3, 1, 3, 20, 0)).collect();
     let before = disk.calls_made();
-    let outcome = log.append(&batches, NOW).unwrap();
+    log.append(&batches, NOW).unwrap();
     assert_eq!(disk.calls_made() - before, 1);
-    assert_eq!(
-        (outcome.first_offset, outcome.last_offset, outcome.log_end_offset),
-        (Offset(0), Offset(14), Offset(15))
-    );
+    assert_eq!(log.log_end_offset(), Offset(15));
 
     let disk = MemoryFileSystem::new();
     let mut log = open(&disk, &small_segments(), unclean(Offset(0)));
     let batches: Vec<Bytes> = (0..20).map(|at| batch(at * 3, 1, 3, 20, 0)).collect();
-    assert!(log.append(&batches, NOW).unwrap().rolled);
+    log.append(&batches, NOW).unwrap();
+    assert!(log.segments().count() > 1);
     assert!(log.segments().all(|segment| segment.size_bytes <= 1000));
     assert_eq!(read_all(&log, Offset(0), 1 << 20), batches);
 }

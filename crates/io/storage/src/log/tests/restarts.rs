@@ -128,8 +128,8 @@ fn producers_and_aborted_transactions_survive_restarts() {
         )
         .unwrap();
         assert_eq!(log.producers().first_undecided_offset(), Some(Offset(at)));
-        let outcome = log.append(&[marker(at + 2, round % 2 == 0)], NOW).unwrap();
-        assert_eq!(outcome.completed.len(), 1);
+        log.append(&[marker(at + 2, round % 2 == 0)], NOW).unwrap();
+        assert_eq!(log.producers().first_undecided_offset(), None);
         at += 3;
         if round == 6 {
             log.flush_now().unwrap();

@@ -15,7 +15,7 @@ fn begin(log: &mut Log, epoch: i32) -> (Bytes, PendingAppend) {
     let bytes = batch(base, epoch, 3, 20, base * 10);
     match log.begin_append(std::slice::from_ref(&bytes), NOW).unwrap() {
         BegunAppend::Pending(pending) => (bytes, pending),
-        BegunAppend::Done(outcome) => panic!("{outcome:?}"),
+        BegunAppend::Done(end) => panic!("the append is already finished at {end}"),
     }
 }
 
@@ -29,8 +29,8 @@ fn an_append_is_invisible_until_it_is_finished() {
     assert_eq!(read_all(&log, Offset(0), 5000), batches);
     log.flush_now().unwrap();
     assert_eq!(log.recovery_point(), Offset(6), "a sync covers finished appends only");
-    let outcome = log.finish_append(pending, Ok(())).unwrap();
-    assert_eq!((outcome.first_offset, outcome.log_end_offset), (Offset(6), Offset(9)));
+    log.finish_append(pending, Ok(())).unwrap();
+    assert_eq!(log.log_end_offset(), Offset(9));
     batches.push(bytes);
     assert_eq!(read_all(&log, Offset(0), 5000), batches);
 }
