@@ -15,13 +15,11 @@ use std::sync::Arc;
 
 use types::TimestampMs;
 
-/// How to open a file.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+/// How to open a file. Every mode allows reads.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OpenMode {
     /// Creates an empty file when there is none. Needs `write`.
     pub create: bool,
-    /// Reads are allowed.
-    pub read: bool,
     /// Writes are allowed. The file isn't truncated.
     pub write: bool,
 }
@@ -30,19 +28,16 @@ impl OpenMode {
     /// Reads an existing file.
     pub const READ: Self = Self {
         create: false,
-        read: true,
         write: false,
     };
     /// Reads and writes an existing file.
     pub const READ_WRITE: Self = Self {
         create: false,
-        read: true,
         write: true,
     };
     /// Reads and writes a file, which is created when it is missing.
     pub const CREATE: Self = Self {
         create: true,
-        read: true,
         write: true,
     };
 }
@@ -200,19 +195,15 @@ pub trait FileSystem: Debug + Send + Sync {
     ///
     /// # Errors
     /// `NotFound` when it is missing, else the disk's error.
-    fn file_len(&self, path: &Path) -> io::Result<u64>;
+    fn file_len(&self, path: &Path) -> io::Result<u64> {
+        Ok(self.file_stat(path)?.size_bytes)
+    }
 
     /// A file's length and times.
     ///
     /// # Errors
     /// As [`FileSystem::file_len`].
-    fn file_stat(&self, path: &Path) -> io::Result<FileStat> {
-        Ok(FileStat {
-            size_bytes: self.file_len(path)?,
-            changed: None,
-            created_ns: None,
-        })
-    }
+    fn file_stat(&self, path: &Path) -> io::Result<FileStat>;
 
     /// Locks a file, which is created when it is missing, against other processes and other callers.
     ///

@@ -238,10 +238,6 @@ impl FileSystem for GuardedFileSystem {
         self.health.read("stat", Some(path), || self.inner.is_dir(path))
     }
 
-    fn file_len(&self, path: &Path) -> io::Result<u64> {
-        self.health.read("stat", Some(path), || self.inner.file_len(path))
-    }
-
     fn file_stat(&self, path: &Path) -> io::Result<FileStat> {
         self.health.read("stat", Some(path), || self.inner.file_stat(path))
     }

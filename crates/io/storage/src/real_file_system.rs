@@ -174,7 +174,7 @@ fn write_group(file: &fs::File, group: &[IoSlice<'_>], position: u64) -> io::Res
 impl FileSystem for RealFileSystem {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
         let file = fs::OpenOptions::new()
-            .read(mode.read)
+            .read(true)
             .write(mode.write)
             .create(mode.create)
             .truncate(false)
@@ -234,10 +234,6 @@ impl FileSystem for RealFileSystem {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
             Err(error) => Err(error),
         }
-    }
-
-    fn file_len(&self, path: &Path) -> io::Result<u64> {
-        Ok(fs::metadata(path)?.len())
     }
 
     fn file_stat(&self, path: &Path) -> io::Result<FileStat> {

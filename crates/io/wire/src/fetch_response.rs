@@ -63,12 +63,11 @@ pub struct FetchPartition {
     pub aborted_transactions: Option<Vec<FetchAbortedTransaction>>,
     /// The replica that the consumer should fetch from (v11 and up, KIP-392).
     pub preferred_read_replica: Option<BrokerId>,
-    /// The point from which the follower's log diverges (v12 and up, KIP-595).
-    pub diverging_epoch: Option<FetchEpochEnd>,
+    /// Set if the follower's log diverges: the largest leader epoch that both logs may share, and its end offset in
+    /// the leader's log (v12 and up, KIP-595).
+    pub diverging_epoch: Option<EpochEnd>,
     /// The current leader, if the error tells the client to use another broker (v12 and up, KIP-951).
     pub current_leader: Option<FetchLeader>,
-    /// The snapshot to fetch instead (v12 and up). Only Kafka's metadata quorum uses it.
-    pub snapshot_id: Option<FetchSnapshotId>,
     /// The record batches in offset order, one or more in each slice. Only the last batch may be incomplete.
     pub records: Vec<Bytes>,
 }
@@ -87,7 +86,6 @@ impl FetchPartition {
             preferred_read_replica: None,
             diverging_epoch: None,
             current_leader: None,
-            snapshot_id: None,
             records: Vec::new(),
         }
     }
@@ -108,10 +106,6 @@ pub struct FetchAbortedTransaction {
     pub first_offset: Offset,
 }
 
-/// The largest leader epoch that the follower's and the leader's logs may share, and its end offset in the leader's
-/// log.
-pub type FetchEpochEnd = EpochEnd;
-
 /// The current leader and its epoch, as far as this broker knows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FetchLeader {
@@ -119,15 +113,6 @@ pub struct FetchLeader {
     pub leader_id: BrokerId,
     /// The leader epoch.
     pub leader_epoch: LeaderEpoch,
-}
-
-/// The id of a metadata snapshot.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct FetchSnapshotId {
-    /// The end offset of the snapshot, exclusive.
-    pub end_offset: Offset,
-    /// The last epoch in the snapshot.
-    pub epoch: LeaderEpoch,
 }
 
 /// The address of a broker.
@@ -295,11 +280,7 @@ impl Chain {
     }
 
     fn partition_tags(&mut self, partition: &FetchPartition) {
-        let tags = [
-            partition.diverging_epoch.is_some(),
-            partition.current_leader.is_some(),
-            partition.snapshot_id.is_some(),
-        ];
+        let tags = [partition.diverging_epoch.is_some(), partition.current_leader.is_some()];
         self.unsigned_varint(tags.into_iter().map(u32::from).sum());
         if let Some(end) = partition.diverging_epoch {
             self.tag(0, 4 + 8 + 1);
@@ -311,12 +292,6 @@ impl Chain {
             self.tag(1, 4 + 4 + 1);
             self.fields.put_i32(leader.leader_id.0);
             self.fields.put_i32(leader.leader_epoch.0);
-            self.no_tagged_fields();
-        }
-        if let Some(snapshot) = partition.snapshot_id {
-            self.tag(2, 8 + 4 + 1);
-            self.fields.put_i64(snapshot.end_offset.0);
-            self.fields.put_i32(snapshot.epoch.0);
             self.no_tagged_fields();
         }
     }

@@ -81,12 +81,6 @@ fn codec_partition(partition: &FetchPartition, version: i16) -> codec::Partition
                 .with_leader_epoch(leader.leader_epoch.0);
             out = out.with_current_leader(leader);
         }
-        if let Some(id) = partition.snapshot_id {
-            let id = codec::SnapshotId::default()
-                .with_end_offset(id.end_offset.0)
-                .with_epoch(id.epoch.0);
-            out = out.with_snapshot_id(id);
-        }
     }
     out
 }
@@ -95,7 +89,6 @@ fn partition() -> impl Strategy<Value = FetchPartition> {
     let tags = (
         prop::option::of((0..9_i32, any::<i64>())),
         prop::option::of((0..9_i32, any::<i32>())),
-        prop::option::of((0..9_i32, any::<i64>())),
     );
     (
         (any::<i32>(), -1..110_i16, any::<[i64; 3]>()),
@@ -105,7 +98,7 @@ fn partition() -> impl Strategy<Value = FetchPartition> {
         prop::collection::vec(prop::collection::vec(any::<u8>(), 0..300), 0..4),
     )
         .prop_map(
-            |((index, error, offsets), aborted, replica, (diverging, leader, snapshot), records)| FetchPartition {
+            |((index, error, offsets), aborted, replica, (diverging, leader), records)| FetchPartition {
                 index: PartitionIndex(index),
                 error: ErrorCode::from_code(error),
                 high_watermark: Offset(offsets[0]),
@@ -128,10 +121,6 @@ fn partition() -> impl Strategy<Value = FetchPartition> {
                 current_leader: leader.map(|(id, epoch)| FetchLeader {
                     leader_id: BrokerId(id),
                     leader_epoch: LeaderEpoch(epoch),
-                }),
-                snapshot_id: snapshot.map(|(epoch, offset)| FetchSnapshotId {
-                    end_offset: Offset(offset),
-                    epoch: LeaderEpoch(epoch),
                 }),
                 records: records.into_iter().map(Bytes::from).collect(),
             },

@@ -38,8 +38,7 @@ pub use client_error::ClientError;
 pub use connector::{ConnectError, Connector, Opened};
 pub use decode_guard::{DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, Violation, check_body};
 pub use fetch_response::{
-    FetchAbortedTransaction, FetchEpochEnd, FetchLeader, FetchNodeEndpoint, FetchPartition, FetchResponse,
-    FetchSnapshotId, FetchTopic,
+    FetchAbortedTransaction, FetchLeader, FetchNodeEndpoint, FetchPartition, FetchResponse, FetchTopic,
 };
 pub use frame::{FrameError, FrameReader, NotKafka, SOCKET_REQUEST_MAX_BYTES_DEFAULT};
 pub use kafka_protocol::messages;

@@ -66,18 +66,12 @@ pub struct FlushTask {
 #[must_use = "pass it to Log::on_flushed"]
 pub struct Flushed {
     /// All records below this offset are durable, unless the log was truncated meanwhile.
-    pub synced_end: Offset,
+    synced_end: Offset,
     truncations: u64,
     names_version: u64,
 }
 
 impl FlushTask {
-    /// The log end offset up to which this flush syncs.
-    #[must_use]
-    pub fn up_to(&self) -> Offset {
-        self.up_to
-    }
-
     /// Runs the flush. Blocks on the disk.
     ///
     /// # Errors

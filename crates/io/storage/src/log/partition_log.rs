@@ -82,12 +82,6 @@ impl Log {
         self.files.directory()
     }
 
-    /// The topic's id.
-    #[must_use]
-    pub fn topic_id(&self) -> TopicId {
-        self.topic_id
-    }
-
     /// The configuration in force.
     #[must_use]
     pub fn config(&self) -> &LogConfig {
@@ -132,12 +126,6 @@ impl Log {
     #[must_use]
     pub fn latest_epoch(&self) -> Option<LeaderEpoch> {
         self.epochs.latest().map(|entry| entry.epoch)
-    }
-
-    /// The first offset of the latest epoch.
-    #[must_use]
-    pub fn start_offset_of_latest_epoch(&self) -> Option<Offset> {
-        self.epochs.latest().map(|entry| entry.start_offset)
     }
 
     /// All known epochs, oldest first.
@@ -192,13 +180,6 @@ impl Log {
     /// The segments, oldest first.
     pub fn segments(&self) -> impl Iterator<Item = SegmentInfo> + '_ {
         self.segments.infos()
-    }
-
-    /// Bytes of the batches that are kept in memory. The real memory use may be higher, because each batch is a slice
-    /// that keeps its whole buffer alive.
-    #[must_use]
-    pub fn tail_bytes(&self) -> usize {
-        self.tail.size_bytes()
     }
 
     /// Makes this log's cached batches count against a memory budget that it shares with other logs.

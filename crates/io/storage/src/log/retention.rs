@@ -60,8 +60,6 @@ impl DeletionTask {
 pub struct Retired {
     /// Number of deleted segments.
     pub segments: usize,
-    /// Total size of the deleted segments.
-    pub size_bytes: u64,
     /// The task that removes their files. `None` when no segment was deleted.
     pub deletion: Option<DeletionTask>,
 }
@@ -140,7 +138,6 @@ impl Log {
         }
         Ok(Retired {
             segments: segments.len(),
-            size_bytes: segments.iter().map(|segment| segment.size_bytes).sum(),
             deletion,
         })
     }

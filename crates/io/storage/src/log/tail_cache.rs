@@ -120,6 +120,7 @@ impl TailCache {
         }
     }
 
+    #[cfg(test)]
     pub(crate) fn size_bytes(&self) -> usize {
         self.size_bytes
     }

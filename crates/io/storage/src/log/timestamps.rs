@@ -76,22 +76,6 @@ impl Log {
     pub fn is_as_in(&self, lookup: &TimeLookup) -> bool {
         lookup.version == self.content_version() && lookup.files.directory() == self.directory()
     }
-
-    /// Prepares and runs [`TimeLookup::find`] in one call, for callers that share the log with no other thread.
-    ///
-    /// # Errors
-    /// As [`TimeLookup::find`].
-    pub fn find_by_timestamp(&self, timestamp: TimestampMs) -> Result<Option<(TimestampMs, Offset)>, LogError> {
-        self.time_lookup().find(timestamp)
-    }
-
-    /// Prepares and runs [`TimeLookup::find_largest`] in one call, for callers that share the log with no other thread.
-    ///
-    /// # Errors
-    /// As [`TimeLookup::find`].
-    pub fn max_timestamp_offset(&self) -> Result<Option<(TimestampMs, Offset)>, LogError> {
-        self.time_lookup().find_largest()
-    }
 }
 
 impl TimeLookup {

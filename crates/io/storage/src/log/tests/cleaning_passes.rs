@@ -40,7 +40,7 @@ fn segments_shrink_into_one_and_the_log_reads_as_before() {
         log = open(&disk, &config(), reopen);
         assert_eq!((log.log_end_offset(), log.epochs()), (end, epochs.as_slice()));
         assert_eq!(read_all(&log, Offset(0), 500), found);
-        assert!(log.find_by_timestamp(TimestampMs(1)).unwrap().is_some());
+        assert!(log.time_lookup().find(TimestampMs(1)).unwrap().is_some());
     }
 }
 
@@ -104,12 +104,15 @@ fn the_largest_timestamp_is_that_of_an_existing_record() {
     log.roll(NOW).unwrap();
     log.flush_now().unwrap();
     assert_eq!(
-        log.max_timestamp_offset().unwrap(),
+        log.time_lookup().find_largest().unwrap(),
         Some((TimestampMs(9_000), Offset(2)))
     );
     compact(&mut log);
     for _ in 0..2 {
-        assert_eq!(log.max_timestamp_offset().unwrap(), Some((TimestampMs(700), Offset(1))));
+        assert_eq!(
+            log.time_lookup().find_largest().unwrap(),
+            Some((TimestampMs(700), Offset(1)))
+        );
         let recovery_point = log.recovery_point();
         drop(log);
         log = open(&disk, &config(), unclean(recovery_point));

@@ -272,6 +272,6 @@ fn a_power_cut_after_a_flush_loses_nothing() {
         assert!(found.len() >= batches.len());
         found.truncate(batches.len());
         assert_eq!(found, std::mem::take(&mut batches));
-        assert!(log.find_by_timestamp(TimestampMs(0)).unwrap().is_some());
+        assert!(log.time_lookup().find(TimestampMs(0)).unwrap().is_some());
     }
 }

@@ -32,7 +32,6 @@ fn a_flush_raises_the_recovery_point_to_the_log_end_at_its_start() {
     fill(&mut log, 20, 1);
     let task = log.flush_task().unwrap();
     fill(&mut log, 1, 1);
-    assert_eq!(task.up_to(), Offset(60));
     let flushed = task.run().unwrap();
     log.on_flushed(flushed);
     assert_eq!((log.recovery_point(), log.log_end_offset()), (Offset(60), Offset(63)));

@@ -143,7 +143,7 @@ impl Model {
             }
             Step::FindTime { part } => {
                 let wanted = TimestampMs(self.offset(part).0 * 2);
-                let found = self.log().find_by_timestamp(wanted).unwrap();
+                let found = self.log().time_lookup().find(wanted).unwrap();
                 let start = self.log_start;
                 let records = self.batches.iter().flat_map(|bytes| {
                     let batch = records::Batch::parse(bytes).unwrap();

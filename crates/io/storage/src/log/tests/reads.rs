@@ -75,11 +75,11 @@ fn an_append_to_the_tail_is_read_without_the_disk() {
         log.prepare_read(request(3, 1 << 20)).unwrap(),
         PreparedRead::Ready(_)
     ));
-    let all = log.tail_bytes();
+    let all = log.tail.size_bytes();
     log.release_tail_below(Offset(6));
-    assert_eq!(log.tail_bytes(), all / 2);
+    assert_eq!(log.tail.size_bytes(), all / 2);
     log.release_idle();
-    assert_eq!(log.tail_bytes(), 0);
+    assert_eq!(log.tail.size_bytes(), 0);
     assert!(matches!(
         log.prepare_read(request(3, 1 << 20)).unwrap(),
         PreparedRead::File(_)
@@ -116,14 +116,14 @@ fn offsets_are_found_by_time() {
     fill(&mut log, 40, 1);
     let check = |log: &crate::Log| {
         for base in (0..120).step_by(3) {
-            let (at, offset) = log.find_by_timestamp(TimestampMs(base * 10 + 1)).unwrap().unwrap();
+            let (at, offset) = log.time_lookup().find(TimestampMs(base * 10 + 1)).unwrap().unwrap();
             assert_eq!((at, offset), (TimestampMs(base * 10 + 1), Offset(base + 1)));
-            let (_, offset) = log.find_by_timestamp(TimestampMs(base * 10 - 5)).unwrap().unwrap();
+            let (_, offset) = log.time_lookup().find(TimestampMs(base * 10 - 5)).unwrap().unwrap();
             assert_eq!(offset, Offset(base));
         }
-        assert_eq!(log.find_by_timestamp(TimestampMs(1173)).unwrap(), None);
+        assert_eq!(log.time_lookup().find(TimestampMs(1173)).unwrap(), None);
         assert_eq!(
-            log.max_timestamp_offset().unwrap(),
+            log.time_lookup().find_largest().unwrap(),
             Some((TimestampMs(1172), Offset(119)))
         );
     };
@@ -134,12 +134,12 @@ fn offsets_are_found_by_time() {
     check(&log);
     log.append(&[batch(120, 1, 3, 20, 600)], NOW).unwrap();
     assert_eq!(
-        log.max_timestamp_offset().unwrap(),
+        log.time_lookup().find_largest().unwrap(),
         Some((TimestampMs(1172), Offset(119)))
     );
     let _ = log.advance_log_start(Offset(50), NOW).unwrap();
     assert_eq!(
-        log.find_by_timestamp(TimestampMs(0)).unwrap(),
+        log.time_lookup().find(TimestampMs(0)).unwrap(),
         Some((TimestampMs(482), Offset(50)))
     );
 }

@@ -91,13 +91,14 @@ fn retention_deletes_whole_segments_below_the_high_watermark() {
     fill(&mut log, 40, 1);
     let nothing = log.delete_retired_segments(NOW, Offset(0)).unwrap();
     assert_eq!((nothing.segments, log.log_start_offset()), (0, Offset(0)));
+    let log_bytes = log.size_bytes();
     let retired = log.delete_retired_segments(NOW, Offset(120)).unwrap();
     assert!(log.size_bytes() >= 2000 && log.size_bytes() < 3000);
     let start = log.log_start_offset();
     assert_eq!(start, log.segments().next().unwrap().base_offset);
     let before = disk.size_bytes();
     retired.deletion.unwrap().run().unwrap();
-    assert!(before - disk.size_bytes() >= retired.size_bytes);
+    assert!(before - disk.size_bytes() >= log_bytes - log.size_bytes());
 
     log.set_config(LogConfig {
         retention_ms: Some(100),

@@ -28,7 +28,7 @@ fn epochs_come_from_batches_and_survive_a_restart() {
     assert_eq!(log.end_offset_for_epoch(LeaderEpoch(2)), end(2, 45));
     assert_eq!(log.end_offset_for_epoch(LeaderEpoch(4)), end(2, 45));
     assert_eq!(log.end_offset_for_epoch(LeaderEpoch(8)), end(8, 60));
-    assert_eq!(log.start_offset_of_latest_epoch(), Some(Offset(60)));
+    assert_eq!(log.epochs().last().unwrap().start_offset, Offset(60));
     fill(&mut log, 1, 8);
     let epochs = log.epochs().to_vec();
     log.close_clean().unwrap();

@@ -152,7 +152,7 @@ fn records_behind_unset_headers_are_found_by_time() {
             log = reopened(log, &disk, &small_segments(), 3 * HOUR);
         }
         for at in 0..40 {
-            let found = |wanted| log.find_by_timestamp(TimestampMs(wanted)).unwrap();
+            let found = |wanted| log.time_lookup().find(TimestampMs(wanted)).unwrap();
             for record in 0..3 {
                 let (timestamp, offset) = (at * 30 + record, at * 3 + record);
                 assert_eq!(
@@ -163,9 +163,9 @@ fn records_behind_unset_headers_are_found_by_time() {
             }
             assert_eq!(found(at * 30 - 5), Some((TimestampMs(at * 30), Offset(at * 3))));
         }
-        assert_eq!(log.find_by_timestamp(TimestampMs(1173)).unwrap(), None);
+        assert_eq!(log.time_lookup().find(TimestampMs(1173)).unwrap(), None);
         assert_eq!(
-            log.max_timestamp_offset().unwrap(),
+            log.time_lookup().find_largest().unwrap(),
             Some((TimestampMs(1172), Offset(119)))
         );
     }
@@ -189,12 +189,12 @@ fn an_empty_time_index_hides_no_record() {
     }
     let log = open(&disk, &small_segments(), clean());
     for at in 0..40 {
-        let found = log.find_by_timestamp(TimestampMs(at * 30 + 1)).unwrap();
+        let found = log.time_lookup().find(TimestampMs(at * 30 + 1)).unwrap();
         assert_eq!(found, Some((TimestampMs(at * 30 + 1), Offset(at * 3 + 1))));
     }
     assert_eq!(
-        log.max_timestamp_offset().unwrap(),
+        log.time_lookup().find_largest().unwrap(),
         Some((TimestampMs(1172), Offset(119)))
     );
-    assert_eq!(log.find_by_timestamp(TimestampMs(1173)).unwrap(), None);
+    assert_eq!(log.time_lookup().find(TimestampMs(1173)).unwrap(), None);
 }

@@ -270,7 +270,7 @@ fn compacted_aborted_records_are_not_read_from_the_tail() {
     write(&mut log, &entries);
     log.roll(NOW).unwrap();
     log.flush_now().unwrap();
-    assert!(log.tail_bytes() > 0);
+    assert!(log.tail.size_bytes() > 0);
     for number in 0..2 {
         compact(&mut log, number, true).unwrap();
     }

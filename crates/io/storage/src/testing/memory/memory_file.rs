@@ -37,9 +37,6 @@ impl File for MemoryFile {
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
         self.disk.wait_for_disk(&self.path);
         let _state = self.begin(Operation::Read)?;
-        if !self.mode.read {
-            return Err(io::ErrorKind::PermissionDenied.into());
-        }
         let node = self.node.lock();
         let from = usize::try_from(position).unwrap_or(usize::MAX);
         let rest = node.current.get(from..).unwrap_or_default();

@@ -433,23 +433,15 @@ impl FileSystem for MemoryFileSystem {
         Ok(path.file_name().is_none() || matches!(state.node(path), Ok(Node::Directory(_))))
     }
 
-    fn file_len(&self, path: &Path) -> io::Result<u64> {
+    fn file_stat(&self, path: &Path) -> io::Result<FileStat> {
         self.wait_for_disk(path);
         let mut state = self.begin(Operation::ReadDir, path)?;
-        match state.node(path)? {
-            Node::File(file) => Ok(file.lock().len()),
-            Node::Directory(_) => Err(io::ErrorKind::IsADirectory.into()),
-        }
-    }
-
-    fn file_stat(&self, path: &Path) -> io::Result<FileStat> {
-        let size_bytes = self.file_len(path)?;
-        let Node::File(file) = self.state.lock().node(path)? else {
+        let Node::File(file) = state.node(path)? else {
             return Err(io::ErrorKind::IsADirectory.into());
         };
         let file = file.lock();
         Ok(FileStat {
-            size_bytes,
+            size_bytes: file.len(),
             changed: file.changed,
             created_ns: Some(file.created_ns),
         })
