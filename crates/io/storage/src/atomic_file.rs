@@ -76,6 +76,15 @@ pub fn read_text(file_system: &dyn FileSystem, path: &Path) -> io::Result<Option
     }
 }
 
+/// Like [`read_text`], but a file that isn't UTF-8 or is too large has an empty text. It is for files whose invalid
+/// content must not stop the startup.
+pub(crate) fn read_text_leniently(file_system: &dyn FileSystem, path: &Path) -> io::Result<Option<String>> {
+    match read_text(file_system, path) {
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => Ok(Some(String::new())),
+        other => other,
+    }
+}
+
 /// Creates a directory and its missing ancestors, durably. All ancestors are synced even if the directory exists: an
 /// earlier process may have created it, and died before the sync.
 ///

@@ -33,7 +33,7 @@ pub use file_system::{File, FileLock, FileStat, FileSystem, OpenMode};
 pub use log::{
     AgeCheck, BegunAppend, CachedRead, CleanedGroup, Cleaning, CleaningInput, CleaningStep, DeletionTask, EpochEntry,
     FileRead, FlushTask, Flushed, FlushesEnd, Log, LogContent, LogCopy, OpenInput, PendingAppend, PreparedRead,
-    ReadOutcome, ReadRequest, Retired, SegmentInfo, TailBudget, TimeLookup, TruncateOutcome, read_topic_id,
+    ReadOutcome, ReadRequest, Retired, SegmentInfo, TailBudget, TimeLookup, TruncateOutcome,
 };
 pub use log_config::{CompactionConfig, LogConfig};
 pub use log_error::LogError;

@@ -134,6 +134,14 @@ impl LogError {
     }
 }
 
+/// Turns a temporary error, such as a full disk, into success. It is for writes that the log can do without.
+pub(crate) fn ignore_passing(result: Result<(), LogError>) -> Result<(), LogError> {
+    match result {
+        Err(error) if error.is_passing() => Ok(()),
+        other => other,
+    }
+}
+
 /// Adds the name of the failed operation and the file's path to an I/O error.
 pub(crate) trait StorageContext<T> {
     fn during(self, operation: &'static str, path: &Path) -> Result<T, LogError>;

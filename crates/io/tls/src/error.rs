@@ -21,21 +21,15 @@ impl TlsError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{text}")]
 pub struct HandshakeError {
-    kind: Kind,
+    is_refusal: bool,
     text: String,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Kind {
-    Interrupted,
-    Refusal,
 }
 
 impl HandshakeError {
     /// Whether one side refused the other's certificate or settings, so that a retry won't help.
     #[must_use]
     pub fn is_refusal(&self) -> bool {
-        self.kind == Kind::Refusal
+        self.is_refusal
     }
 
     /// Extracts the peer's TLS alert from an I/O error of a [`crate::Stream`]. With TLS 1.3, a client learns only after
@@ -47,14 +41,14 @@ impl HandshakeError {
 
     pub(crate) fn probe() -> Self {
         Self {
-            kind: Kind::Interrupted,
+            is_refusal: false,
             text: "the connection closed before the TLS handshake".to_owned(),
         }
     }
 
     pub(crate) fn interrupted(cause: impl Display) -> Self {
         Self {
-            kind: Kind::Interrupted,
+            is_refusal: false,
             text: format!("the TLS handshake was interrupted: {cause}"),
         }
     }
@@ -65,7 +59,7 @@ impl HandshakeError {
         const MAX_CHARS: usize = 2000;
         let printable = |c: char| if c.is_control() { char::REPLACEMENT_CHARACTER } else { c };
         Self {
-            kind: Kind::Refusal,
+            is_refusal: true,
             text: text.to_string().chars().take(MAX_CHARS).map(printable).collect(),
         }
     }
@@ -89,7 +83,7 @@ impl HandshakeError {
             }
             _ => {
                 return Self {
-                    kind: Kind::Interrupted,
+                    is_refusal: false,
                     text: format!("the peer sent the TLS alert {alert:?}"),
                 };
             }

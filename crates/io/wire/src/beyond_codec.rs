@@ -21,6 +21,8 @@ use kafka_protocol::messages::write_txn_markers_request::WritableTxnMarker;
 use kafka_protocol::messages::{ApiKey, TopicName};
 use types::{TopicId, Uuid};
 
+use crate::varint;
+
 /// The size of the fields before the metrics in a PushTelemetry request: two ids, `terminating`, the compression type.
 const BEFORE_METRICS: usize = 16 + 4 + 1 + 1;
 
@@ -262,40 +264,26 @@ impl Rewrite {
         self.copy(self.left.len())
     }
 
-    fn uvarint(&mut self) -> Option<u32> {
-        let mut value = 0_u32;
-        for shift in [0, 7, 14, 21, 28] {
-            let byte = self.left.try_get_u8().ok()?;
-            value |= u32::from(byte & 0x7f).checked_shl(shift)?;
-            if byte & 0x80 == 0 {
-                return Some(value);
-            }
-        }
-        None
-    }
-
-    fn put_uvarint(&mut self, mut value: u32) {
-        while value >= 0x80 {
-            self.written.put_u8((value & 0x7f) as u8 | 0x80);
-            value >>= 7;
-        }
-        self.written.put_u8(value as u8);
+    /// Copies a varint, and returns its value.
+    fn varint(&mut self) -> Option<u32> {
+        let value = varint::get(&mut self.left)?;
+        varint::put(&mut self.written, value);
+        Some(value)
     }
 
     /// Copies a compact string or compact bytes, which may be null.
     fn string(&mut self) -> Option<()> {
-        let length = self.uvarint()?;
-        self.put_uvarint(length);
+        let length = self.varint()?;
         self.copy(length.saturating_sub(1) as usize)
     }
 
     fn skip_string(&mut self) -> Option<()> {
-        let length = self.uvarint()?;
+        let length = varint::get(&mut self.left)?;
         self.skip(length.saturating_sub(1) as usize)
     }
 
     fn read_string(&mut self) -> Option<Option<String>> {
-        match self.uvarint()?.checked_sub(1) {
+        match varint::get(&mut self.left)?.checked_sub(1) {
             None => Some(None),
             Some(length) => {
                 let text = self.take(length as usize)?;
@@ -307,7 +295,7 @@ impl Rewrite {
     fn id_to_name(&mut self) -> Option<()> {
         let id = self.take(16)?;
         let name = name_of(Uuid::from_slice(&id).ok()?);
-        self.put_uvarint(u32::try_from(name.len()).ok()?.saturating_add(1));
+        varint::put(&mut self.written, u32::try_from(name.len()).ok()?.saturating_add(1));
         self.written.put_slice(name.as_bytes());
         Some(())
     }
@@ -339,9 +327,9 @@ impl Rewrite {
             topic.tags()
         })?;
         self.copy(4)?;
-        self.put_uvarint(1);
-        self.put_uvarint(TRANSACTION_VERSION_TAG.into());
-        self.put_uvarint(1);
+        varint::put(&mut self.written, 1);
+        varint::put(&mut self.written, TRANSACTION_VERSION_TAG.into());
+        varint::put(&mut self.written, 1);
         self.copy(1)?;
         let end = self.written.len();
         self.tags()?;
@@ -351,19 +339,15 @@ impl Rewrite {
 
     /// Copies a compact array, which may be null. `element` copies each element.
     fn array(&mut self, mut element: impl FnMut(&mut Self) -> Option<()>) -> Option<()> {
-        let count = self.uvarint()?;
-        self.put_uvarint(count);
+        let count = self.varint()?;
         (1..count).try_for_each(|_| element(self))
     }
 
     fn tags(&mut self) -> Option<()> {
-        let count = self.uvarint()?;
-        self.put_uvarint(count);
+        let count = self.varint()?;
         for _ in 0..count {
-            let tag = self.uvarint()?;
-            self.put_uvarint(tag);
-            let length = self.uvarint()?;
-            self.put_uvarint(length);
+            let _tag = self.varint()?;
+            let length = self.varint()?;
             self.copy(length as usize)?;
         }
         Some(())

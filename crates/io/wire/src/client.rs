@@ -16,7 +16,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, timeout_at};
 use types::ErrorCode;
 
-use crate::{ClientError, ConnectError, Connector, FrameError, FrameReader, NotKafka, Opened};
+use crate::{ClientError, ConnectError, Connector, FrameError, FrameReader, NotKafka, Opened, varint};
 
 /// The largest accepted response. Kafka's own clients have no limit. A Metadata response for a hundred thousand
 /// partitions takes 10 MB.
@@ -253,10 +253,8 @@ impl Client {
             }
             Err(_) => return Err(deadline.missed(&self.address, "send")),
         }
-        let read = match timeout_at(deadline.at, self.reader.next(stream)).await {
-            Ok(read) => read,
-            Err(_) => return Err(deadline.missed(&self.address, "receive")),
-        };
+        let read = timeout_at(deadline.at, self.reader.next(stream)).await;
+        let read = read.map_err(|_| deadline.missed(&self.address, "receive"))?;
         let address = || self.address.clone();
         match read {
             Ok(Some(frame)) => Ok(frame),
@@ -362,27 +360,15 @@ fn is_unsupported_version(body: &Bytes) -> bool {
 
 /// Skips the tagged fields of a response header. Kafka doesn't define any yet.
 fn skip_tagged_fields(body: &mut Bytes) -> Option<()> {
-    for _ in 0..unsigned_varint(body)? {
-        unsigned_varint(body)?;
-        let length = usize::try_from(unsigned_varint(body)?).ok()?;
+    for _ in 0..varint::get(body)? {
+        varint::get(body)?;
+        let length = usize::try_from(varint::get(body)?).ok()?;
         if length > body.len() {
             return None;
         }
         body.advance(length);
     }
     Some(())
-}
-
-fn unsigned_varint(body: &mut Bytes) -> Option<u32> {
-    let mut value = 0;
-    for shift in [0, 7, 14, 21, 28] {
-        let byte = body.try_get_u8().ok()?;
-        value |= u32::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            return Some(value);
-        }
-    }
-    None
 }
 
 fn api_name(api_key: i16) -> String {

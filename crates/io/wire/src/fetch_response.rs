@@ -17,6 +17,7 @@ use types::{BrokerId, EpochEnd, ErrorCode, LeaderEpoch, Offset, PartitionIndex, 
 
 use crate::apis::{response_header_version, served_api};
 use crate::response::{EncodeError, ResponseFrame, SIZE_BYTES, frame_size, put_header};
+use crate::varint;
 
 const API_KEY: i16 = ApiKey::Fetch as i16;
 
@@ -216,7 +217,7 @@ impl Chain {
             self.topic(topic)?;
         }
         if self.version >= 16 && !response.node_endpoints.is_empty() {
-            self.unsigned_varint(1);
+            varint::put(&mut self.fields, 1);
             self.node_endpoints(&response.node_endpoints)
         } else {
             self.no_tagged_fields();
@@ -281,7 +282,7 @@ impl Chain {
 
     fn partition_tags(&mut self, partition: &FetchPartition) {
         let tags = [partition.diverging_epoch.is_some(), partition.current_leader.is_some()];
-        self.unsigned_varint(tags.into_iter().map(u32::from).sum());
+        varint::put(&mut self.fields, tags.into_iter().map(u32::from).sum());
         if let Some(end) = partition.diverging_epoch {
             self.tag(0, 4 + 8 + 1);
             self.fields.put_i32(end.epoch.0);
@@ -317,8 +318,8 @@ impl Chain {
     }
 
     fn tag(&mut self, tag: u32, length: usize) {
-        self.unsigned_varint(tag);
-        self.unsigned_varint(u32::try_from(length).unwrap_or(u32::MAX));
+        varint::put(&mut self.fields, tag);
+        varint::put(&mut self.fields, u32::try_from(length).unwrap_or(u32::MAX));
     }
 
     fn no_tagged_fields(&mut self) {
@@ -331,7 +332,7 @@ impl Chain {
     fn array_length(&mut self, length: usize) -> Result<(), EncodeError> {
         let length = frame_size(API_KEY, length)?;
         if self.flexible {
-            self.unsigned_varint(length.unsigned_abs() + 1);
+            varint::put(&mut self.fields, length.unsigned_abs() + 1);
         } else {
             self.fields.put_i32(length);
         }
@@ -344,20 +345,12 @@ impl Chain {
             length_bytes: text.len(),
         })?;
         if self.flexible {
-            self.unsigned_varint(u32::from(length.unsigned_abs()) + 1);
+            varint::put(&mut self.fields, u32::from(length.unsigned_abs()) + 1);
         } else {
             self.fields.put_i16(length);
         }
         self.fields.put_slice(text.as_bytes());
         Ok(())
-    }
-
-    fn unsigned_varint(&mut self, mut value: u32) {
-        while value >= 0x80 {
-            self.fields.put_u8(value.to_le_bytes()[0] | 0x80);
-            value >>= 7;
-        }
-        self.fields.put_u8(value.to_le_bytes()[0]);
     }
 }
 

@@ -26,6 +26,7 @@ mod own_tags;
 mod request;
 mod response;
 mod sasl_client;
+mod varint;
 mod write;
 
 pub use api_versions::api_versions_fallback;

@@ -33,11 +33,7 @@ impl ResponseFrame {
     /// Copies all slices to a single one, for tests and small frames.
     #[must_use]
     pub fn to_bytes(&self) -> Bytes {
-        let mut whole = BytesMut::with_capacity(self.len());
-        for chunk in &self.chunks {
-            whole.extend_from_slice(chunk);
-        }
-        whole.freeze()
+        self.chunks.concat().into()
     }
 }
 

@@ -6,7 +6,7 @@ use std::fmt;
 
 use types::{Offset, PartitionIndex, TopicName, TopicPartition};
 
-use crate::atomic_file::{read_text, write_file_atomically};
+use crate::atomic_file::{read_text_leniently, write_file_atomically};
 use crate::checkpoint_file;
 use crate::directory::directory_error::DirectoryContext;
 use crate::directory::{DirectoryError, LogDirectory};
@@ -83,10 +83,7 @@ impl LogDirectory {
     /// `Storage` if the file can't be read.
     pub fn read_checkpoint(&self, checkpoint: Checkpoint) -> Result<Vec<CheckpointEntry>, DirectoryError> {
         let path = self.path().join(checkpoint.file_name());
-        let text = match read_text(self.file_system(), &path) {
-            Err(error) if error.kind() == std::io::ErrorKind::InvalidData => Some(String::new()),
-            other => other.during("read", &path)?,
-        };
+        let text = read_text_leniently(self.file_system(), &path).during("read", &path)?;
         let Some(text) = text else { return Ok(Vec::new()) };
         Ok(checkpoint_file::decode(&text, parse).unwrap_or_else(|| {
             tracing::warn!(path = %path.display(), "ignoring an invalid checkpoint file");

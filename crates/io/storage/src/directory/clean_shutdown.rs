@@ -3,7 +3,7 @@
 
 use types::BrokerEpoch;
 
-use crate::atomic_file::{ignore_not_found, read_text, write_file_atomically};
+use crate::atomic_file::{ignore_not_found, read_text_leniently, write_file_atomically};
 use crate::directory::directory_error::DirectoryContext;
 use crate::directory::{DirectoryError, LogDirectory};
 
@@ -17,10 +17,7 @@ impl LogDirectory {
     /// `Storage` if the marker can't be read.
     pub fn clean_shutdown(&self) -> Result<Option<BrokerEpoch>, DirectoryError> {
         let path = self.path().join(FILE_NAME);
-        let text = match read_text(self.file_system(), &path) {
-            Err(error) if error.kind() == std::io::ErrorKind::InvalidData => Some(String::new()),
-            other => other.during("read", &path)?,
-        };
+        let text = read_text_leniently(self.file_system(), &path).during("read", &path)?;
         Ok(text.map(|text| parse(&text)))
     }
 
@@ -32,7 +29,7 @@ impl LogDirectory {
     pub fn remove_clean_shutdown(&self) -> Result<(), DirectoryError> {
         let path = self.path().join(FILE_NAME);
         ignore_not_found(self.file_system().remove_file(&path)).during("remove", &path)?;
-        self.file_system().sync_dir(self.path()).during("sync", self.path())
+        self.sync_names()
     }
 
     /// Durably writes the clean-shutdown marker. Call it only after `close_clean` has succeeded for every log, and the

@@ -14,7 +14,7 @@ use std::path::Path;
 
 use types::{BootId, BrokerEpoch};
 
-use crate::atomic_file::{ignore_not_found, read_text, temporary, write_file_atomically};
+use crate::atomic_file::{ignore_not_found, read_text, read_text_leniently, temporary, write_file_atomically};
 use crate::directory::directory_error::DirectoryContext;
 use crate::directory::{DirectoryError, LogDirectory};
 use crate::file_system::{FileSystem, OpenMode};
@@ -58,9 +58,7 @@ impl Incarnation {
             broker_epoch: BrokerEpoch(broker_epoch),
         })
     }
-}
 
-impl Incarnation {
     /// Removes the incarnation file, so that the next startup assumes an unclean shutdown. The caller syncs the
     /// directory.
     pub(crate) fn remove(file_system: &dyn FileSystem, directory: &Path) -> std::io::Result<()> {
@@ -73,10 +71,8 @@ impl Incarnation {
     /// `Storage` if the file can't be read.
     pub fn read(file_system: &dyn FileSystem, directory: &Path) -> Result<Option<Self>, DirectoryError> {
         let path = directory.join(FILE_NAME);
-        match read_text(file_system, &path) {
-            Err(error) if error.kind() == std::io::ErrorKind::InvalidData => Ok(None),
-            other => Ok(other.during("read", &path)?.as_deref().and_then(Self::decode)),
-        }
+        let text = read_text_leniently(file_system, &path).during("read", &path)?;
+        Ok(text.as_deref().and_then(Self::decode))
     }
 }
 

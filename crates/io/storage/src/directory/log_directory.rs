@@ -10,7 +10,7 @@ use crate::atomic_file::{create_dir_durably, ignore_not_found};
 use crate::directory::directory_error::DirectoryContext;
 use crate::directory::{DirectoryError, PartitionDirectory, partition_directory};
 use crate::directory_health::DirectoryHealth;
-use crate::file_names::LEFT;
+use crate::file_names::{LEFT, PARTITION_METADATA};
 use crate::file_system::{FileLock, FileSystem};
 use crate::guarded_file_system::GuardedFileSystem;
 use crate::log::read_topic_id;
@@ -44,10 +44,7 @@ impl DirectoryRemoval {
     /// # Errors
     /// `Storage` if the directory can't be removed.
     pub fn run(self) -> Result<(), DirectoryError> {
-        match self.file_system.remove_dir_all(&self.path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            other => other.during("remove", &self.path),
-        }
+        ignore_not_found(self.file_system.remove_dir_all(&self.path)).during("remove", &self.path)
     }
 }
 
@@ -164,21 +161,7 @@ impl LogDirectory {
             if !self.file_system.is_dir(&path).during("stat", &path)? {
                 continue;
             }
-            let topic_id = match read_topic_id(&*self.file_system, &path) {
-                Ok(topic_id) => topic_id,
-                Err(crate::LogError::Storage {
-                    operation,
-                    path,
-                    source,
-                }) => {
-                    return Err(DirectoryError::Storage {
-                        operation,
-                        path,
-                        source,
-                    });
-                }
-                Err(_) => None,
-            };
+            let topic_id = read_topic_id(&*self.file_system, &path).during("read", &path.join(PARTITION_METADATA))?;
             found.push(PartitionDirectory {
                 partition,
                 topic_id,
@@ -203,7 +186,7 @@ impl LogDirectory {
             .map(|(partition, unique)| self.rename_away(partition, *unique));
         let retired = retired.collect();
         // Sync before any file is removed. Otherwise a power cut could restore the old name with some files missing.
-        self.file_system.sync_dir(&self.path).during("sync", &self.path)?;
+        self.sync_names()?;
         Ok(retired)
     }
 

@@ -61,9 +61,7 @@ impl MetaProperties {
             other => Err(format!("unknown version {other:?}")),
         }
     }
-}
 
-impl MetaProperties {
     /// Reads `meta.properties` without opening the log directory. `None` when the directory is new.
     ///
     /// # Errors

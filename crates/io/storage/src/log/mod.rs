@@ -35,7 +35,7 @@ pub use epoch_cache::EpochEntry;
 pub use flush::{FlushTask, Flushed, FlushesEnd};
 pub use open::OpenInput;
 pub use partition_log::Log;
-pub use partition_metadata::read_topic_id;
+pub(crate) use partition_metadata::read_topic_id;
 pub use read::{CachedRead, FileRead, PreparedRead};
 pub use read_outcome::{ReadOutcome, ReadRequest};
 pub use relocation::{LogContent, LogCopy};

@@ -10,9 +10,10 @@ use std::sync::Arc;
 
 use types::{Offset, TimestampMs, TopicId};
 
-use crate::atomic_file::read_text;
+use crate::atomic_file::read_text_leniently;
 use crate::file_names::{
-    CLEANED, DELETED, INDEX, LEADER_EPOCH_CHECKPOINT, LOG, TIME_INDEX, TXN_INDEX, parse_segment_file,
+    CLEANED, DELETED, INDEX, LEADER_EPOCH_CHECKPOINT, LOG, PARTITION_METADATA, TIME_INDEX, TXN_INDEX,
+    parse_segment_file,
 };
 use crate::file_system::FileSystem;
 use crate::log::aborted_transactions::AbortedIndex;
@@ -165,7 +166,7 @@ impl Log {
 }
 
 fn check_topic_id(fs: &dyn FileSystem, directory: &Path, topic_id: TopicId) -> Result<(), LogError> {
-    match partition_metadata::read_topic_id(fs, directory)? {
+    match partition_metadata::read_topic_id(fs, directory).during("read", &directory.join(PARTITION_METADATA))? {
         Some(found) if found == topic_id => Ok(()),
         Some(found) => Err(LogError::InconsistentTopicId {
             path: directory.to_owned(),
@@ -201,8 +202,6 @@ fn clean_up(files: &LogFiles) -> Result<Vec<Offset>, LogError> {
 /// the whole log.
 fn read_epochs(fs: &dyn FileSystem, directory: &Path) -> Result<Option<EpochCache>, LogError> {
     let path = directory.join(LEADER_EPOCH_CHECKPOINT);
-    match read_text(fs, &path) {
-        Err(error) if error.kind() == std::io::ErrorKind::InvalidData => Ok(None),
-        other => Ok(other.during("read", &path)?.as_deref().and_then(EpochCache::decode)),
-    }
+    let text = read_text_leniently(fs, &path).during("read", &path)?;
+    Ok(text.as_deref().and_then(EpochCache::decode))
 }

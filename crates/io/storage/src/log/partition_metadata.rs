@@ -1,24 +1,18 @@
 //! `partition.metadata`: the id of the topic that a partition's directory belongs to (KIP-516).
 
+use std::io;
 use std::path::Path;
 
 use types::TopicId;
 
-use crate::atomic_file::read_text;
+use crate::atomic_file::read_text_leniently;
 use crate::file_names::PARTITION_METADATA;
 use crate::file_system::{FileSystem, OpenMode};
 use crate::log_error::{LogError, StorageContext};
 
 /// The topic id of a partition's directory. `None` when the file is missing, or invalid after a power cut.
-///
-/// # Errors
-/// `Storage` if the file can't be read.
-pub fn read_topic_id(file_system: &dyn FileSystem, directory: &Path) -> Result<Option<TopicId>, LogError> {
-    let path = directory.join(PARTITION_METADATA);
-    let text = match read_text(file_system, &path) {
-        Err(error) if error.kind() == std::io::ErrorKind::InvalidData => return Ok(None),
-        other => other.during("read", &path)?,
-    };
+pub(crate) fn read_topic_id(file_system: &dyn FileSystem, directory: &Path) -> io::Result<Option<TopicId>> {
+    let text = read_text_leniently(file_system, &directory.join(PARTITION_METADATA))?;
     Ok(text.as_deref().and_then(parse))
 }
 

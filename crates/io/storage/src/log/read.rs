@@ -292,8 +292,7 @@ impl Log {
     /// # Errors
     /// `OffsetOutOfRange` if the offset is below the log start or above the log end. `Storage` if the disk fails.
     /// `Corrupt` if the segment is damaged.
-    pub fn read(&self, request: ReadRequest) -> Result<ReadOutcome, LogError> {
-        let mut request = request;
+    pub fn read(&self, mut request: ReadRequest) -> Result<ReadOutcome, LogError> {
         loop {
             let outcome = self.prepare_read(request)?.run()?;
             match outcome.continue_at {
@@ -307,8 +306,7 @@ impl Log {
     ///
     /// # Errors
     /// As [`Log::read`].
-    pub fn read_cached(&self, request: ReadRequest) -> Result<CachedRead, LogError> {
-        let mut request = request;
+    pub fn read_cached(&self, mut request: ReadRequest) -> Result<CachedRead, LogError> {
         loop {
             let outcome = match self.prepare_read(request)? {
                 PreparedRead::Ready(outcome) => outcome,

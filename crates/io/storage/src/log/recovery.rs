@@ -20,7 +20,7 @@ use types::{LeaderEpoch, Offset};
 use crate::file_names::LOG;
 use crate::log::Log;
 use crate::log::open::OpenInput;
-use crate::log_error::{LogError, StorageContext};
+use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::segment::scan::{SEQUENTIAL_CHUNK_BYTES, SegmentScan};
 use crate::segment::{ActiveSegment, ClosedSegment};
 
@@ -122,12 +122,8 @@ impl Log {
     /// Closes the scanned segment, because another one follows.
     fn close_scanned(&mut self) -> Result<(), LogError> {
         let active = self.segments.active_mut();
-        match active.write_indexes(self.files.fs()) {
-            // Ignore temporary errors, because startup must succeed on a full disk. Without index entries, reads scan
-            // the segment.
-            Err(error) if error.is_passing() => {}
-            written => written?,
-        }
+        // Startup must succeed on a full disk. Without index entries, reads scan the segment.
+        ignore_passing(active.write_indexes(self.files.fs()))?;
         // The placeholder is never used: the caller replaces it by the next segment at once.
         let placeholder = ActiveSegment::bare(&self.files, active.base_offset, active.created);
         self.segments.roll(placeholder);
@@ -224,9 +220,7 @@ impl Log {
     /// Rebuilds the leader epochs from the batch headers of the closed segments. The recovery scan adds the later ones.
     fn derive_closed_epochs(&mut self) -> Result<(), LogError> {
         for segment in self.segments.closed() {
-            let path = self.files.path(segment.base_offset, LOG);
-            let file = self.files.open_log(segment.base_offset)?;
-            let scan = SegmentScan::new(file, path, 0, segment.size_bytes, segment.base_offset);
+            let scan = SegmentScan::open(&self.files, segment.base_offset, segment.size_bytes)?;
             for_each_epoch(scan, segment.base_offset, |epoch, start| {
                 self.epochs.assign(epoch, start)
             })?;

@@ -155,9 +155,7 @@ impl LogCopy {
                 self.complete.insert(segment.base_offset);
             }
         }
-        let left = content.segments.iter();
-        let left = left.map(|segment| segment.size_bytes.saturating_sub(self.copied_of(segment)));
-        Ok((bytes.saturating_sub(budget), left.sum()))
+        Ok((bytes.saturating_sub(budget), self.bytes_left(content)))
     }
 
     /// The base offset of the first segment that isn't copied whole. `None` when all are.
@@ -210,9 +208,7 @@ impl LogCopy {
     /// Whether at most `bytes` of `content` are left to copy. Then appends can be paused while the rest is copied.
     #[must_use]
     pub fn is_near(&self, content: &LogContent, bytes: u64) -> bool {
-        let left = content.segments.iter();
-        let left = left.map(|segment| segment.size_bytes.saturating_sub(self.copied_of(segment)));
-        content.version == self.version && left.sum::<u64>() <= bytes
+        content.version == self.version && self.bytes_left(content) <= bytes
     }
 
     /// Durably marks the old log as moved, so that startup prefers the copy (MOVE-3).
@@ -252,6 +248,11 @@ impl LogCopy {
     pub fn abandon(self) -> Result<(), LogError> {
         let directory = self.to.directory();
         ignore_not_found(self.to.fs().remove_dir_all(directory)).during("remove", directory)
+    }
+
+    fn bytes_left(&self, content: &LogContent) -> u64 {
+        let left_of = |segment: &SegmentInfo| segment.size_bytes.saturating_sub(self.copied_of(segment));
+        content.segments.iter().map(left_of).sum()
     }
 
     fn copied_of(&self, segment: &SegmentInfo) -> u64 {

@@ -27,8 +27,7 @@ impl AgeCheck {
     /// # Errors
     /// `Storage` if a segment or its indexes can't be read.
     pub fn run(self) -> Result<(), LogError> {
-        let learned = self.learn();
-        match learned {
+        match self.learn() {
             // Retention or compaction has removed a segment since this task was created. The next check reads the
             // remaining segments.
             Err(error) if ClosedSegment::is_gone(&error) => Ok(()),

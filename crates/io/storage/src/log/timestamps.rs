@@ -11,7 +11,7 @@
 use records::Batch;
 use types::{Offset, TimestampMs};
 
-use crate::file_names::{LOG, TIME_INDEX};
+use crate::file_names::TIME_INDEX;
 use crate::log::Log;
 use crate::log::partition_log::ContentVersion;
 use crate::log::read::FileRead;
@@ -146,10 +146,9 @@ impl TimeLookup {
         let active = (self.active.base_offset, self.active.size_bytes);
         let mut largest = None;
         for (base_offset, size_bytes) in closed.chain([active]) {
-            let Some(file) = unless_gone(self.files.open_log(base_offset))? else {
+            let Some(mut scan) = unless_gone(SegmentScan::open(&self.files, base_offset, size_bytes))? else {
                 continue;
             };
-            let mut scan = SegmentScan::new(file, self.files.path(base_offset, LOG), 0, size_bytes, base_offset);
             while let Some(located) = scan.next_header()? {
                 let timestamp = located.header.largest_timestamp();
                 let counts = located.header.record_count > 0 && located.header.last_offset() >= self.log_start_offset;

@@ -23,7 +23,7 @@ use crate::file_names::{LEADER_EPOCH_CHECKPOINT, LOG};
 use crate::file_system::OpenMode;
 use crate::log::Log;
 use crate::log::retention::DeletionTask;
-use crate::log_error::{LogError, StorageContext};
+use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::room::is_full;
 use crate::segment::ActiveSegment;
 use crate::segment::scan::SegmentScan;
@@ -83,8 +83,7 @@ impl Log {
             Some((closed, _)) => (closed.base_offset, closed.size_bytes),
             None => (active.base_offset, active.size_bytes),
         };
-        let (file, path) = (self.files.open_log(base_offset)?, self.files.path(base_offset, LOG));
-        let mut scan = SegmentScan::new(file, path, 0, size_bytes, base_offset).sequential();
+        let mut scan = SegmentScan::open(&self.files, base_offset, size_bytes)?.sequential();
         // The log ends with the last kept batch, even if `offset` is in a gap after that batch. A restart would find
         // the same log end.
         let mut kept = KeptEnd {
@@ -175,11 +174,8 @@ impl Log {
         // Write the in-memory index entries first, because reopening the segment reads its indexes from the files.
         let active = self.segments.active_mut();
         if base_offset == active.base_offset {
-            match active.write_indexes(self.files.fs()) {
-                // Ignore temporary errors, such as a full disk. Without index entries, reads scan the segment.
-                Err(error) if error.is_passing() => {}
-                written => written?,
-            }
+            // A full disk doesn't fail the truncation. Without index entries, reads scan the segment.
+            ignore_passing(active.write_indexes(self.files.fs()))?;
         }
         let mut active = ActiveSegment::reopen(&self.files, base_offset, log_end_offset, created)?;
         active.reopen_aborted(self.files.fs(), Some(log_end_offset))?;

@@ -10,8 +10,10 @@ use bytes::Bytes;
 use records::{BATCH_HEADER_BYTES, BatchHeader};
 use types::Offset;
 
+use crate::file_names::LOG;
 use crate::file_system::File;
 use crate::log_error::{LogError, StorageContext};
+use crate::log_files::LogFiles;
 
 /// Read size for a scan of headers. It covers the batches between two index entries.
 const HEADER_CHUNK_BYTES: usize = 8 << 10;
@@ -44,7 +46,6 @@ pub(crate) struct SegmentScan {
 
 impl SegmentScan {
     pub(crate) fn new(file: Arc<dyn File>, path: PathBuf, position: u64, end: u64, expected: Offset) -> Self {
-        let chunk = HEADER_CHUNK_BYTES;
         Self {
             file,
             path,
@@ -53,8 +54,20 @@ impl SegmentScan {
             expected,
             buffer: Vec::new(),
             buffer_position: 0,
-            chunk,
+            chunk: HEADER_CHUNK_BYTES,
         }
+    }
+
+    /// Opens a segment's `.log`, for a scan of its first `size_bytes`.
+    pub(crate) fn open(files: &LogFiles, base_offset: Offset, size_bytes: u64) -> Result<Self, LogError> {
+        let file = files.open_log(base_offset)?;
+        Ok(Self::new(
+            file,
+            files.path(base_offset, LOG),
+            0,
+            size_bytes,
+            base_offset,
+        ))
     }
 
     /// Reads larger chunks, for callers that need every byte.

@@ -108,7 +108,7 @@ impl SegmentTimes {
 
     pub(super) fn read_first(&self, files: &LogFiles, base: Offset, size_bytes: u64) -> Result<(), LogError> {
         if self.first.get().is_none() {
-            let mut scan = SegmentScan::new(files.open_log(base)?, files.path(base, LOG), 0, size_bytes, base);
+            let mut scan = SegmentScan::open(files, base, size_bytes)?;
             let first = match scan.next_header() {
                 Err(LogError::Corrupt { .. }) => None,
                 first => first?.map(|first| first.header.largest_timestamp()),

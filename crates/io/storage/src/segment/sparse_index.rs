@@ -7,7 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::file_system::{File, FileSystem, OpenMode};
-use crate::log_error::{LogError, StorageContext};
+use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::segment::index_entry::IndexEntry;
 
 /// Maximum number of unwritten entries. They take half a KiB, and cover 256 KiB of log at Kafka's index interval.
@@ -57,12 +57,7 @@ impl<E: IndexEntry> SparseIndex<E> {
             }
             entries.push(entry);
         }
-        let mut index = Self {
-            path,
-            written: 0,
-            pending: Vec::new(),
-            last: None,
-        };
+        let mut index = Self::empty(path);
         index.cut(file_system, &entries, content.len())?;
         Ok((index, entries))
     }
@@ -99,12 +94,9 @@ impl<E: IndexEntry> SparseIndex<E> {
         self.pending.push(entry);
         self.last = Some(entry);
         if self.pending.len() >= MAX_PENDING {
-            return match self.write_pending(file_system) {
-                // A temporary error, such as a full disk, doesn't fail the append. The index entries stay in memory,
-                // and the next write overwrites any partly written entry.
-                Err(error) if error.is_passing() => Ok(()),
-                written => written,
-            };
+            // A full disk doesn't fail the append. The index entries stay in memory, and the next write overwrites any
+            // partly written entry.
+            ignore_passing(self.write_pending(file_system))?;
         }
         Ok(())
     }

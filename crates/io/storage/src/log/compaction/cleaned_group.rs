@@ -24,7 +24,7 @@ use crate::log::durability::LogVersion;
 use crate::log::producers::remove_snapshots_below;
 use crate::log::retention::DeletionTask;
 use crate::log_config::LogConfig;
-use crate::log_error::{LogError, StorageContext};
+use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::log_files::LogFiles;
 use crate::segment::scan::SegmentScan;
 use crate::segment::{AbortedTransaction, ActiveSegment, ClosedSegment};
@@ -221,11 +221,7 @@ fn rebuild_indexes(files: &LogFiles, base_offset: Offset) -> Result<Offset, LogE
             Err(error) => return Err(error),
         }
     }
-    match segment.write_indexes(fs) {
-        // Ignore temporary errors, because startup must succeed on a full disk. Without index entries, reads scan the
-        // segment.
-        Err(error) if error.is_passing() => {}
-        written => written?,
-    }
+    // Startup must succeed on a full disk. Without index entries, reads scan the segment.
+    ignore_passing(segment.write_indexes(fs))?;
     Ok(end)
 }

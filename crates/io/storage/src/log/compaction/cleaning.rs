@@ -24,13 +24,13 @@ use records::Batch;
 use types::{Offset, ProducerId, TimestampMs};
 
 use crate::directory_health::RESUME_BYTES;
-use crate::file_names::{LOG, TXN_INDEX};
+use crate::file_names::TXN_INDEX;
 use crate::log::compaction::cleaned_group::{CleanedGroup, Replaced};
 use crate::log::durability::LogVersion;
 use crate::log_config::LogConfig;
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
-use crate::segment::scan::{Located, SegmentScan};
+use crate::segment::scan::SegmentScan;
 use crate::segment::{AbortedTransaction, ActiveSegment, ClosedSegment, aborted_transactions};
 
 /// Size of one write to the compacted segment.
@@ -138,9 +138,7 @@ impl Cleaning {
     }
 
     fn open(&self, segment: &Source) -> Result<SegmentScan, LogError> {
-        let path = self.files.path(segment.base_offset, LOG);
-        let file = self.files.open_log(segment.base_offset)?;
-        Ok(SegmentScan::new(file, path, 0, segment.size_bytes, segment.base_offset).sequential())
+        Ok(SegmentScan::open(&self.files, segment.base_offset, segment.size_bytes)?.sequential())
     }
 
     /// Collects the last offset of each key in the dirty segments.
@@ -399,7 +397,7 @@ impl Cleaning {
 
 /// Reads the next batch and checks its CRC, so that compaction doesn't copy a damaged batch.
 fn next_batch(scan: &mut SegmentScan) -> Result<Option<Batch>, LogError> {
-    let Some(located): Option<Located> = scan.next_checked()? else {
+    let Some(located) = scan.next_checked()? else {
         return Ok(None);
     };
     Ok(Some(Batch {
