@@ -125,7 +125,7 @@ impl Grant {
                 return cached.token.clone();
             }
             // Postpone the next renewal before sending the request. If the request hangs and this login is cancelled,
-            // later logins then use the cached token instead of hanging too.
+            // later logins use the cached token instead of hanging too.
             let pause_ms = RETRY_MS.max((cached.expires_at_ms - now_ms) / 4);
             cached.renew_at_ms = cached.expires_at_ms.min(now_ms + pause_ms);
         }

@@ -39,6 +39,7 @@ impl HandshakeError {
         error.get_ref()?.downcast_ref()
     }
 
+    /// The error for a peer that closes the connection before its ClientHello, as a health check does.
     pub(crate) fn probe() -> Self {
         Self {
             is_refusal: false,

@@ -194,10 +194,10 @@ impl FrameReader {
         }
     }
 
-    /// How many bytes to reserve for the next read: [`GROWTH`] times the received part, clamped between `READ_BYTES`
-    /// and `GROWTH_BYTES_MAX`, and at most the missing part of the frame. Growing the buffer may copy the received
-    /// part. So it should grow in few steps, and not again just for the last bytes of a large frame. Small frames, and
-    /// those of unknown size, get `READ_BYTES`.
+    /// How many bytes to reserve for the next read. Small frames, and those of unknown size, get `READ_BYTES`.
+    ///
+    /// A large frame gets [`GROWTH`] times its received part, between `READ_BYTES` and `GROWTH_BYTES_MAX`, but no more
+    /// than its missing part. The steps are large, because growing the buffer may copy the received part.
     fn room(&mut self) -> Result<usize, FrameError> {
         let arrived = self.buffer.len();
         let Some(size) = self.size()? else {

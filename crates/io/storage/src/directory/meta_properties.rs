@@ -58,7 +58,8 @@ impl MetaProperties {
         match version.as_deref() {
             // Brokers with ZooKeeper wrote version 0, with the same keys.
             Some("0" | "1") => Ok(found),
-            other => Err(format!("unknown version {other:?}")),
+            Some(other) => Err(format!("its version is {other:?}, expected 0 or 1")),
+            None => Err("it has no version".to_owned()),
         }
     }
 

@@ -116,7 +116,7 @@ impl Log {
         self.durability.recovery_point()
     }
 
-    /// The offset below which all records are synced. It is the replication code's name for [`Log::recovery_point`].
+    /// The offset below which all records are synced. The same as [`Log::recovery_point`].
     #[must_use]
     pub fn synced_end(&self) -> Offset {
         self.recovery_point()

@@ -18,8 +18,11 @@ static NODES: OnceCell<mpsc::Sender<Job>> = OnceCell::const_new();
 /// Selects the thread that computes a TLS handshake. Each thread starts at its first job and serves all listeners.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Lane {
+    /// No handshake thread: the caller's task does the work.
     Caller,
+    /// The thread for handshakes with Kafka clients.
     Clients,
+    /// The thread for handshakes between nodes.
     Nodes,
 }
 
