@@ -22,6 +22,7 @@ use types::ClusterId;
 use super::codec::{
     Malformed, entry_from, log_id_from, log_id_to, member_from, member_to, membership_to, vote_from, vote_to,
 };
+use super::files::reading::invalid_data;
 use super::files::snapshots::SnapshotFile;
 use super::members::promises::{Promise, may_vote};
 use super::node::Node;
@@ -356,7 +357,7 @@ impl Node {
     }
 }
 
-fn chunk_answer(next_position: u64, vote: &super::type_config::Vote, installed: bool) -> Reply {
+fn chunk_answer(next_position: u64, vote: &Vote, installed: bool) -> Reply {
     Reply::SnapshotChunk(proto::SnapshotChunkResponse {
         next_position,
         vote: Some(vote_to(vote)),
@@ -372,9 +373,7 @@ fn finish(receiving: Receiving) -> io::Result<SnapshotFile> {
     // the file may contain them.
     let position = |meta: &proto::SnapshotMeta| (meta.last_log_id, meta.offset);
     if snapshot.crc32c != receiving.crc32c || position(&snapshot.meta) != position(&receiving.meta) {
-        return Err(io::Error::new(
-            io::ErrorKind::InvalidData,
-            "the received snapshot differs from the announced one",
+        return Err(invalid_data("the received snapshot differs from the announced one",
         ));
     }
     Ok(snapshot)

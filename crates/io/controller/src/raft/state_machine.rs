@@ -16,6 +16,7 @@ use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use tokio::sync::watch;
 
 use super::applied::{AppliedBatch, AppliedImage, RecentBatches, decode_records};
+use super::files::reading::invalid_data;
 use super::files::snapshots::{SnapshotFile, Snapshots};
 use super::runtime::run_blocking;
 use super::type_config::{LogId, Outcome, Proposal, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
@@ -123,9 +124,7 @@ impl StateMachine {
             return Ok(Outcome::Refused(base_offset));
         }
         let broken = |error: &dyn std::fmt::Display| {
-            io::Error::new(
-                io::ErrorKind::InvalidData,
-                format!("failed to apply the committed records at metadata offset {base_offset}: {error}"),
+            invalid_data(format!("failed to apply the committed records at metadata offset {base_offset}: {error}"),
             )
         };
         let records = decode_records(&proposal.records).map_err(|error| broken(&error))?;
@@ -198,8 +197,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 
     async fn install_snapshot(&mut self, _meta: &SnapshotMeta, snapshot: SnapshotFile) -> Result<(), io::Error> {
         let snapshots = Arc::clone(&self.snapshots);
-        let loaded = blocking(self.inline, move || snapshots.own(&snapshot)?.load()).await?;
-        self.replace(&loaded.meta, loaded.image);
+        let (meta, image) = blocking(self.inline, move || snapshots.own(&snapshot)?.load()).await?;
+        self.replace(&meta, image);
         self.applied.bytes_since_snapshot.store(0, Ordering::Relaxed);
         Ok(())
     }

@@ -21,6 +21,7 @@ use storage::{FileLock, FileSystem};
 use tokio::sync::watch;
 use types::{BrokerId, ClusterId, DirectoryId, Uuid, random_uuid};
 
+use crate::raft::files::reading::invalid_data;
 use crate::raft::files::slot_file::{SlotFile, about};
 use crate::raft::runtime::run_blocking;
 use crate::raft::{QuorumConfig, QuorumError, proto};
@@ -268,15 +269,14 @@ pub(crate) fn stored_node(files: &dyn FileSystem, directory: &Path) -> Result<Op
         return Ok(None);
     }
     let (_, stored) = SlotFile::open(files, &path, true)?;
-    let stored = stored.map(proto::StoredIdentity::decode).transpose();
-    let stored = stored.map_err(|error| std::io::Error::new(ErrorKind::InvalidData, error))?;
+    let stored = stored.map(proto::StoredIdentity::decode).transpose().map_err(invalid_data)?;
     Ok(stored.map(|stored| BrokerId(stored.node_id)))
 }
 
 fn check_stored(config: &QuorumConfig, bytes: Bytes) -> Result<(DirectoryId, proto::StoredIdentity), QuorumError> {
-    let invalid = |what: String| QuorumError::Io(std::io::Error::new(std::io::ErrorKind::InvalidData, what));
-    let stored = proto::StoredIdentity::decode(bytes).map_err(|error| invalid(error.to_string()))?;
-    let directory_id = DirectoryId(Uuid::from_slice(&stored.directory_id).map_err(|error| invalid(error.to_string()))?);
+    let stored = proto::StoredIdentity::decode(bytes).map_err(invalid_data)?;
+    let directory_id = Uuid::from_slice(&stored.directory_id).map_err(|error| invalid_data(error.to_string()))?;
+    let directory_id = DirectoryId(directory_id);
     if stored.node_id != config.node_id.0 || config.directory_id.is_some_and(|configured| configured != directory_id) {
         return Err(QuorumError::ForeignDirectory {
             directory: config.directory.display().to_string(),

@@ -9,12 +9,11 @@ use std::io;
 use std::panic::AssertUnwindSafe;
 use std::path::{Path, PathBuf};
 
-use bytes::Bytes;
 use metadata::MetadataImage;
-use metadata::proto::MetadataRecord;
 use prost::Message;
 use types::MetadataOffset;
 
+use crate::raft::applied::decode_records;
 use crate::raft::codec::{snapshot_meta_from, snapshot_meta_to};
 use crate::raft::proto;
 use crate::raft::type_config::SnapshotMeta;
@@ -128,11 +127,7 @@ fn read(path: &Path) -> io::Result<Option<(SnapshotMeta, MetadataImage)>> {
         return Err(io::Error::other("image cache: checksum mismatch"));
     }
     let meta = proto::SnapshotMeta::decode(encoded.as_ref()).map_err(io::Error::other)?;
-    let mut rest = Bytes::from(bytes);
-    let mut records = Vec::new();
-    while !rest.is_empty() {
-        records.push(MetadataRecord::decode_length_delimited(&mut rest).map_err(io::Error::other)?);
-    }
+    let records = decode_records(&bytes.into()).map_err(io::Error::other)?;
     let image = MetadataImage::from_snapshot(MetadataOffset(meta.offset), records).map_err(io::Error::other)?;
     Ok(Some((snapshot_meta_from(meta)?, image)))
 }

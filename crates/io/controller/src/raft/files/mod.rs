@@ -2,5 +2,6 @@
 
 pub(crate) mod identity;
 pub(crate) mod image_cache;
+pub(crate) mod reading;
 pub(crate) mod slot_file;
 pub(crate) mod snapshots;

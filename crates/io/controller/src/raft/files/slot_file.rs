@@ -11,6 +11,8 @@ use std::sync::Arc;
 use bytes::{Buf, Bytes};
 use storage::{File, FileSystem, OpenMode, is_full};
 
+use super::reading::{invalid_data, read_bytes};
+
 /// Each slot has a sector of its own, so a torn write can't damage the other slot.
 const SLOT_BYTES: usize = 4096;
 const HEADER_BYTES: usize = 16;
@@ -39,10 +41,8 @@ impl SlotFile {
         let length = file.len()?;
         let mut newest: Option<(u64, Bytes)> = None;
         for slot in 0..2 {
-            let mut bytes = vec![0; SLOT_BYTES];
-            let read = file.read_at(&mut bytes, slot * SLOT_BYTES as u64)?;
-            bytes.truncate(read);
-            if let Some(found) = decode(&bytes.into())
+            let bytes = read_bytes(file.as_ref(), slot * SLOT_BYTES as u64, SLOT_BYTES as u64)?;
+            if let Some(found) = decode(&bytes)
                 && newest.as_ref().is_none_or(|(sequence, _)| *sequence < found.0)
             {
                 newest = Some(found);
@@ -50,11 +50,9 @@ impl SlotFile {
         }
         // The second slot is written only after the first is synced. So a file with two invalid slots has lost a value.
         if newest.is_none() && durable && length > SLOT_BYTES as u64 {
-            return Err(io::Error::new(
-                io::ErrorKind::InvalidData,
-                format!(
-                    "{}: both copies are damaged (offsets 0 and {SLOT_BYTES}), so this disk lost acknowledged metadata: \
-                     empty the metadata log directory, so that the node joins again as a new voter",
+            return Err(invalid_data(format!(
+                    "{}: both copies are damaged (offsets 0 and {SLOT_BYTES}), so this disk lost acknowledged \
+                     metadata: empty the metadata log directory, so that the node joins again as a new voter",
                     path.display()
                 ),
             ));

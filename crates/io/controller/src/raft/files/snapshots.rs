@@ -14,13 +14,14 @@ use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
 use metadata::MetadataImage;
-use metadata::proto::MetadataRecord;
 use parking_lot::Mutex;
 use prost::Message;
 use storage::{File, FileSystem, OpenMode};
 use types::MetadataOffset;
 
+use crate::raft::applied::decode_records;
 use crate::raft::codec::{snapshot_meta_from, snapshot_meta_to};
+use crate::raft::files::reading::{invalid_data, read_bytes};
 use crate::raft::files::slot_file::about;
 use crate::raft::proto;
 use crate::raft::type_config::{Snapshot, SnapshotMeta};
@@ -43,12 +44,6 @@ pub(crate) struct SnapshotFile {
     /// Checksum of the whole file.
     pub(crate) crc32c: u32,
     pub(crate) meta: proto::SnapshotMeta,
-}
-
-/// A snapshot in memory.
-pub(crate) struct LoadedSnapshot {
-    pub(crate) meta: SnapshotMeta,
-    pub(crate) image: MetadataImage,
 }
 
 /// The snapshots in the metadata log directory.
@@ -101,9 +96,8 @@ impl Snapshots {
     /// Index up to which the log can be purged. The older of the two snapshots contains the entries up to it.
     pub(crate) fn purgeable(&self) -> Option<u64> {
         let kept = self.kept.lock();
-        (kept.len() >= KEPT)
-            .then(|| kept.first().map(|snapshot| last_index(&snapshot.meta)))
-            .flatten()
+        let older = kept.first().filter(|_| kept.len() >= KEPT)?;
+        Some(last_index(&older.meta))
     }
 
     /// Writes an image as a snapshot. This can take long, so it must not run on a task that other tasks wait for.
@@ -186,11 +180,8 @@ impl Snapshots {
 impl SnapshotFile {
     /// Reads at most `limit` bytes at `position`. Returns no bytes at the end.
     pub(crate) fn read(&self, position: u64, limit: usize) -> io::Result<Bytes> {
-        let left = usize::try_from(self.length.saturating_sub(position)).unwrap_or(usize::MAX);
-        let mut bytes = vec![0; limit.min(left)];
-        let read = self.file.read_at(&mut bytes, position)?;
-        bytes.truncate(read);
-        Ok(bytes.into())
+        let left = self.length.saturating_sub(position);
+        read_bytes(self.file.as_ref(), position, left.min(limit as u64))
     }
 
     /// Converts to openraft's type.
@@ -202,22 +193,13 @@ impl SnapshotFile {
     }
 
     /// Reads the image, and checks the whole file again.
-    pub(crate) fn load(&self) -> io::Result<LoadedSnapshot> {
+    pub(crate) fn load(&self) -> io::Result<(SnapshotMeta, MetadataImage)> {
         let bytes = self.read(0, usize::MAX)?;
-        let (meta, mut records) = split(&self.path, &bytes)?;
-        let mut decoded = Vec::new();
-        while !records.is_empty() {
-            decoded.push(
-                MetadataRecord::decode_length_delimited(&mut records)
-                    .map_err(|error| damaged(&self.path, &error.to_string()))?,
-            );
-        }
+        let (meta, records) = split(&self.path, &bytes)?;
+        let decoded = decode_records(&records).map_err(|error| damaged(&self.path, &error.to_string()))?;
         let image = MetadataImage::from_snapshot(MetadataOffset(meta.offset), decoded)
             .map_err(|error| damaged(&self.path, &error.to_string()))?;
-        Ok(LoadedSnapshot {
-            meta: snapshot_meta_from(meta)?,
-            image,
-        })
+        Ok((snapshot_meta_from(meta)?, image))
     }
 }
 
@@ -226,7 +208,7 @@ pub(crate) fn last_index(meta: &proto::SnapshotMeta) -> u64 {
 }
 
 fn damaged(path: &Path, what: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("{}: {what}", path.display()))
+    invalid_data(format!("{}: {what}", path.display()))
 }
 
 /// Opens and checks a finished snapshot.
@@ -237,10 +219,7 @@ fn open_file(files: &dyn FileSystem, path: &Path) -> io::Result<SnapshotFile> {
 /// Checks an open, finished snapshot.
 pub(crate) fn check(path: &Path, file: Arc<dyn File>) -> io::Result<SnapshotFile> {
     let length = file.len()?;
-    let mut bytes = vec![0; usize::try_from(length).unwrap_or(usize::MAX)];
-    let read = file.read_at(&mut bytes, 0)?;
-    bytes.truncate(read);
-    let bytes = Bytes::from(bytes);
+    let bytes = read_bytes(file.as_ref(), 0, length)?;
     let (meta, _) = split(path, &bytes)?;
     Ok(SnapshotFile {
         path: path.to_owned(),

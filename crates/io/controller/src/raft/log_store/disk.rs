@@ -25,6 +25,7 @@ use tokio::sync::{oneshot, watch};
 use super::frame::segment_header;
 use crate::raft::FatalError;
 use crate::raft::files::slot_file::SlotFile;
+use crate::raft::node::report_fatal;
 use crate::raft::type_config::TypeConfig;
 
 /// Disk space reserved for the metadata log. It is enough for tens of thousands of changes after other data has filled
@@ -182,7 +183,7 @@ impl Disk {
     fn apply(&mut self, operation: Operation) -> Result<(), Box<Operation>> {
         match operation {
             Operation::Create { segment } => {
-                let created = self.sync().and_then(|()| self.attempt(|disk| disk.create(segment)));
+                let created = self.sync_then(|disk| disk.create(segment));
                 if found_disk_full(&created) {
                     return Err(Box::new(Operation::Create { segment }));
                 }
@@ -223,9 +224,7 @@ impl Disk {
                 }
             }
             Operation::Truncate { remove, cut, end, done } => {
-                let result = self
-                    .sync()
-                    .and_then(|()| self.attempt(|disk| disk.truncate(&remove, cut)));
+                let result = self.sync_then(|disk| disk.truncate(&remove, cut));
                 if result.is_ok() {
                     self.durable.fetch_min(end, Ordering::SeqCst);
                 }
@@ -237,9 +236,7 @@ impl Disk {
                 end,
                 done,
             } => {
-                let result = self
-                    .sync()
-                    .and_then(|()| self.attempt(|disk| disk.purge(&purged, &remove)));
+                let result = self.sync_then(|disk| disk.purge(&purged, &remove));
                 if found_disk_full(&result) {
                     return Err(Box::new(Operation::Purge {
                         purged,
@@ -261,9 +258,7 @@ impl Disk {
                 } else {
                     write
                 };
-                let result = self
-                    .sync()
-                    .and_then(|()| self.attempt(|disk| write(&mut disk.vote, &vote)));
+                let result = self.sync_then(|disk| write(&mut disk.vote, &vote));
                 if found_disk_full(&result) {
                     return Err(Box::new(Operation::Vote { vote, done }));
                 }
@@ -271,11 +266,17 @@ impl Disk {
             }
             Operation::Committed { committed } => self.unsynced.committed = Some(committed),
             Operation::Flush { done } => {
-                let result = self.sync().and_then(|()| self.attempt(|disk| disk.committed.sync()));
+                let result = self.sync_then(|disk| disk.committed.sync());
                 let _ = done.send(result);
             }
         }
         Ok(())
+    }
+
+    /// Syncs and acknowledges all earlier appends, and then runs one I/O step.
+    fn sync_then(&mut self, step: impl FnOnce(&mut Self) -> io::Result<()>) -> io::Result<()> {
+        self.sync()?;
+        self.attempt(step)
     }
 
     /// Runs one I/O step, unless an earlier one has failed. After the first failure, all later steps fail, too. A full
@@ -298,11 +299,7 @@ impl Disk {
                 "an I/O operation on the metadata log failed"
             );
             self.broken = Some(reason.clone());
-            self.fatal.send_if_modified(|fatal| {
-                let first = fatal.is_none();
-                fatal.get_or_insert(FatalError(reason));
-                first
-            });
+            report_fatal(&self.fatal, reason);
         })
     }
 

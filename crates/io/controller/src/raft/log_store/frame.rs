@@ -13,6 +13,7 @@ use bytes::{Buf, Bytes};
 use prost::Message;
 
 use crate::raft::codec::{entry_from, entry_to};
+use crate::raft::files::reading::invalid_data;
 use crate::raft::proto;
 use crate::raft::type_config::Entry;
 
@@ -101,8 +102,7 @@ pub(super) fn read_frame(bytes: &Bytes) -> Result<Frame, &'static str> {
 
 /// Decodes a frame's entry.
 pub(super) fn decode_entry(entry: Bytes) -> std::io::Result<Entry> {
-    let message =
-        proto::Entry::decode(entry).map_err(|error| std::io::Error::new(std::io::ErrorKind::InvalidData, error))?;
+    let message = proto::Entry::decode(entry).map_err(invalid_data)?;
     Ok(entry_from(message)?)
 }
 

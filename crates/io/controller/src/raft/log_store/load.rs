@@ -5,23 +5,24 @@
 //! After a failed sync, later ones succeed without writing the data. So these frames are written again and synced
 //! (RAFT-1).
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use storage::{File, FileSystem, OpenMode};
 
 use super::disk::segment_path;
 use super::frame::{SEGMENT_HEADER_BYTES, check_segment_header, decode_entry, read_frame, was_durable};
 use super::index::{LogIndex, Slot};
+use crate::raft::files::reading::{invalid_data, read_bytes};
 use crate::raft::files::slot_file::{about, write_again};
 use crate::raft::type_config::LogId;
 
 /// The metadata log as it was read from its segment files at startup.
 pub(super) struct Loaded {
     pub(super) index: LogIndex,
-    pub(super) files: Vec<(u64, Arc<dyn File>)>,
+    pub(super) files: BTreeMap<u64, Arc<dyn File>>,
 }
 
 /// The stored values that say which entries the log must contain. Loading checks the segments against them.
@@ -62,21 +63,19 @@ pub(super) fn load(files: &dyn FileSystem, directory: &Path, evidence: &Evidence
         index,
         last: None,
     };
-    let mut opened = Vec::new();
+    let mut opened = BTreeMap::new();
     for (at, &number) in numbers.iter().enumerate() {
         let is_last = at + 1 == numbers.len();
         if let Some((file, length)) = loader.segment(number, is_last)? {
             if is_last {
                 loader.index.active = Some((number, length));
             }
-            opened.push((number, file));
+            opened.insert(number, file);
         }
     }
     let end = loader.index.end();
     if end < evidence.synced_end {
-        return Err(io::Error::new(
-            io::ErrorKind::InvalidData,
-            format!(
+        return Err(invalid_data(format!(
                 "{}: the log ends at index {end}, but was synced up to index {}; {REMEDY}",
                 directory.display(),
                 evidence.synced_end
@@ -95,9 +94,7 @@ const REMEDY: &str = "this disk lost acknowledged metadata: empty the metadata l
 impl Loader<'_> {
     fn damage(&self, segment: u64, offset: usize, what: &str) -> io::Error {
         let path = segment_path(self.directory, segment);
-        io::Error::new(
-            io::ErrorKind::InvalidData,
-            format!("{} at offset {offset}: {what}; {REMEDY}", path.display()),
+        invalid_data(format!("{} at offset {offset}: {what}; {REMEDY}", path.display()),
         )
     }
 
@@ -110,7 +107,7 @@ impl Loader<'_> {
     fn segment(&mut self, number: u64, is_last: bool) -> io::Result<Option<(Arc<dyn File>, u64)>> {
         let path = segment_path(self.directory, number);
         let file = self.files.open(&path, OpenMode::READ_WRITE).map_err(about(&path))?;
-        let bytes = read_whole(file.as_ref())?;
+        let bytes = read_bytes(file.as_ref(), 0, file.len()?)?;
         if let Err(what) = check_segment_header(&bytes) {
             // A segment receives frames only after its header was synced. So a damaged header is harmless only in the
             // last segment, if a crash interrupted its creation.
@@ -190,11 +187,4 @@ impl Loader<'_> {
         self.files.sync_dir(self.directory)?;
         Ok(None)
     }
-}
-
-fn read_whole(file: &dyn File) -> io::Result<Bytes> {
-    let mut bytes = vec![0; usize::try_from(file.len()?).unwrap_or(usize::MAX)];
-    let read = file.read_at(&mut bytes, 0)?;
-    bytes.truncate(read);
-    Ok(bytes.into())
 }

@@ -1,6 +1,5 @@
 //! `LogStore`: openraft's log storage over the segments and the vote file.
 
-use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
@@ -15,13 +14,13 @@ use prost::Message;
 use storage::{File, FileSystem};
 use tokio::sync::{oneshot, watch};
 
-use super::disk;
-use super::disk::{Disk, Operation, Room, SegmentFiles, Unsynced};
+use super::disk::{Disk, Done, Operation, Room, SegmentFiles, Unsynced};
 use super::frame::{SEGMENT_HEADER_BYTES, decode_entry, encode_frame, read_frame};
 use super::index::{LogIndex, Slot};
 use super::load::{Evidence, load};
 use super::writer::LogWriter;
 use crate::raft::codec::{log_id_from, log_id_to, vote_from, vote_to};
+use crate::raft::files::reading::{invalid_data, read_bytes};
 use crate::raft::files::slot_file::SlotFile;
 use crate::raft::members::promises::{Extent, Promise, Promises};
 use crate::raft::runtime::run_blocking;
@@ -75,29 +74,23 @@ impl LogStore {
         let purged = purged
             .map(proto::LogId::decode)
             .transpose()
-            .map_err(invalid)?
+            .map_err(invalid_data)?
             .map(log_id_from);
         let committed = committed
             .map(proto::StoredCommitted::decode)
             .transpose()
-            .map_err(invalid)?
+            .map_err(invalid_data)?
             .unwrap_or_default();
-        let loaded = load(
-            files,
-            &directory,
-            &Evidence {
-                purged,
-                synced_end: committed.synced_end,
-            },
-        )?;
+        let synced_end = committed.synced_end;
+        let loaded = load(files, &directory, &Evidence { purged, synced_end })?;
         let mut index = loaded.index;
         index.vote = match vote {
-            Some(bytes) => Some(vote_from(Some(proto::Vote::decode(bytes).map_err(invalid)?))?),
+            Some(bytes) => Some(vote_from(Some(proto::Vote::decode(bytes).map_err(invalid_data)?))?),
             None => None,
         };
         index.committed = committed.committed.map(log_id_from);
         let durable = Arc::new(AtomicU64::new(index.end()));
-        let segments: SegmentFiles = Arc::new(Mutex::new(loaded.files.into_iter().collect::<BTreeMap<_, _>>()));
+        let segments: SegmentFiles = Arc::new(Mutex::new(loaded.files));
         let disk = Disk {
             file_system: Arc::clone(&file_system),
             directory,
@@ -203,7 +196,7 @@ impl LogStore {
             .map(|slot| crate::raft::type_config::log_id(slot.term, at))
     }
 
-    async fn submit_and_wait(&self, operation: impl FnOnce(disk::Done) -> Operation) -> io::Result<()> {
+    async fn submit_and_wait(&self, operation: impl FnOnce(Done) -> Operation) -> io::Result<()> {
         let (done, finished) = oneshot::channel();
         self.0.writer.submit(vec![operation(done)]);
         finished
@@ -318,24 +311,16 @@ impl LogStore {
 }
 
 fn read_stored(file: &dyn File, segment: u64, position: u64, frame_bytes: u64, index: u64) -> io::Result<Entry> {
-    let mut bytes = vec![0; usize::try_from(frame_bytes).unwrap_or(usize::MAX)];
-    let read = file.read_at(&mut bytes, position)?;
-    bytes.truncate(read);
+    let bytes = read_bytes(file, position, frame_bytes)?;
     let damage = |what: &str| {
-        io::Error::new(
-            io::ErrorKind::InvalidData,
-            format!("metadata log segment {segment:020}.raft at offset {position}: {what}"),
+        invalid_data(format!("metadata log segment {segment:020}.raft at offset {position}: {what}"),
         )
     };
-    let frame = read_frame(&Bytes::from(bytes)).map_err(damage)?;
+    let frame = read_frame(&bytes).map_err(damage)?;
     if frame.index != index {
         return Err(damage("the entry there has an unexpected index"));
     }
     decode_entry(frame.entry)
-}
-
-fn invalid(error: prost::DecodeError) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, error)
 }
 
 fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
