@@ -17,7 +17,7 @@ use rpc::DialOutcome;
 use tokio::time::Instant;
 
 use super::codec::{log_id_to, vote_to};
-use super::node::{Node, stopped};
+use super::node::Node;
 use super::proto;
 use super::proto::raft_request::Call;
 use super::proto::raft_response::Reply;
@@ -36,7 +36,6 @@ const REDIAL_FOR: Duration = Duration::from_millis(100);
 /// only triggers elections and heartbeats. So it is disabled while the leader's heartbeats arrive, or while this task
 /// sends them.
 pub(super) async fn watch_leader(node: Arc<Node>) {
-    let mut stop = node.stop_signal();
     let mut leadership = node.leadership.subscribe();
     let started = Instant::now();
     let patience = node.config.patience();
@@ -45,7 +44,7 @@ pub(super) async fn watch_leader(node: Arc<Node>) {
     loop {
         tokio::select! {
             biased;
-            () = stopped(&mut stop) => return,
+            () = node.stopped() => return,
             changed = leadership.changed() => if changed.is_err() {
                 return;
             },
@@ -144,13 +143,8 @@ impl Node {
     /// Whether the leader was restarted: the process at its address says it doesn't lead, or has another directory id.
     async fn was_restarted(&self, leader: u64, member: &Member) -> bool {
         let address = self.wire.address_of(member);
-        let asked = self.wire.call(
-            &address,
-            0,
-            Call::Identify(proto::IdentifyRequest {}),
-            self.config.patience(),
-        );
-        match asked.await {
+        let question = Call::Identify(proto::IdentifyRequest {});
+        match self.wire.call(&address, 0, question, self.config.patience()).await {
             Ok(Reply::Identify(answer)) => {
                 let itself = |of: &Option<proto::Member>| of.as_ref().is_some_and(|of| of.raft_id == leader);
                 !itself(&answer.member) || !itself(&answer.leader)
@@ -180,15 +174,8 @@ impl Node {
                 by_leader: false,
             };
             let deadline = self.config.patience().max(Duration::from_millis(100));
-            let asked = self
-                .wire
-                .call(
-                    &self.wire.address_of(member),
-                    voter,
-                    Call::TransferLeader(request),
-                    deadline,
-                )
-                .await;
+            let (address, call) = (self.wire.address_of(member), Call::TransferLeader(request));
+            let asked = self.wire.call(&address, voter, call, deadline).await;
             if let Ok(Reply::TransferLeader(response)) = asked
                 && response.accepted
             {

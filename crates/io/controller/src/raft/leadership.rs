@@ -9,7 +9,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant, ServerState};
 use types::BrokerId;
 
-use super::node::{Node, stopped};
+use super::node::Node;
 use super::type_config::Metrics;
 use super::{MemberListener, VoterAddress};
 
@@ -37,7 +37,6 @@ const FOLLOWER_LOOK: Duration = Duration::from_secs(1);
 /// Follows Raft's metrics until the node stops. It publishes the leadership, detects a stopped Raft core, and purges
 /// the log.
 pub(super) async fn follow_metrics(node: Arc<Node>) {
-    let mut stop = node.stop_signal();
     let mut metrics = node.raft.metrics();
     let mut purged_up_to = 0;
     let mut silent = BTreeSet::new();
@@ -46,7 +45,7 @@ pub(super) async fn follow_metrics(node: Arc<Node>) {
         if let Err(error) = &current.running_state {
             node.leadership
                 .send_if_modified(|leadership| std::mem::replace(&mut leadership.active, false));
-            if !*stop.borrow() {
+            if !*node.stopping.borrow() {
                 node.report_fatal(format!("raft core: {error}"));
             }
             return;
@@ -69,9 +68,9 @@ pub(super) async fn follow_metrics(node: Arc<Node>) {
         node.keep_log_short(&mut purged_up_to).await;
         tokio::select! {
             biased;
-            () = stopped(&mut stop) => return,
+            () = node.stopped() => return,
             changed = metrics.changed() => if changed.is_err() {
-                if !*stop.borrow() {
+                if !*node.stopping.borrow() {
                     node.report_fatal("raft core is gone".to_owned());
                 }
                 return;

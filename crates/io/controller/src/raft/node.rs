@@ -90,8 +90,18 @@ impl Node {
         self.log.is_blank() && self.snapshots.newest().is_none()
     }
 
-    pub(super) fn stop_signal(&self) -> watch::Receiver<bool> {
-        self.stopping.subscribe()
+    /// Waits until the node stops.
+    pub(super) async fn stopped(&self) {
+        let _ = self.stopping.subscribe().wait_for(|stopping| *stopping).await;
+    }
+
+    /// Runs `work` until it ends or the node stops. `None` if the node has stopped.
+    pub(super) async fn unless_stopped<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        tokio::select! {
+            biased;
+            () = self.stopped() => None,
+            done = work => Some(done),
+        }
     }
 
     pub(super) fn report_fatal(&self, reason: String) {
@@ -110,9 +120,4 @@ pub(super) fn report_fatal(fatal: &watch::Sender<Option<FatalError>>, reason: St
         fatal.get_or_insert(FatalError(reason));
         first
     });
-}
-
-/// Waits until the node stops or is dropped.
-pub(super) async fn stopped(signal: &mut watch::Receiver<bool>) {
-    let _ = signal.wait_for(|stopping| *stopping).await;
 }

@@ -156,7 +156,7 @@ impl MetadataQuorum {
         decided_on: MetadataOffset,
         records: &[MetadataRecord],
     ) -> Result<MetadataOffset, WriteError> {
-        let node = Arc::clone(&self.inner.node);
+        let node = &self.inner.node;
         let encoded = encode_records(records);
         let limit = node.config.max_entry_bytes;
         if encoded.len() > limit {
@@ -165,12 +165,12 @@ impl MetadataQuorum {
                 limit,
             });
         }
-        try_on_image(&node, decided_on, records)?;
+        try_on_image(node, decided_on, records)?;
         let proposal = Proposal {
             decided_on,
             records: encoded,
         };
-        self.on_raft(async move { propose(&node, term, proposal).await })
+        self.on_raft(|node| async move { propose(&node, term, proposal).await })
             .await
             .unwrap_or_else(|| Err(WriteError::Fatal("raft's runtime is gone".to_owned())))
     }
@@ -203,8 +203,7 @@ impl MetadataQuorum {
     /// # Errors
     /// This node isn't the leader, or no majority answered within two election timeouts.
     pub async fn read_barrier(&self) -> Result<MetadataOffset, ReadError> {
-        let node = Arc::clone(&self.inner.node);
-        let read = self.on_raft(async move {
+        let read = self.on_raft(|node| async move {
             if *node.stopping.borrow() {
                 return Err(ReadError::NotLeader);
             }
@@ -221,15 +220,13 @@ impl MetadataQuorum {
 
     /// Handles a request of another member. The other side of [`RaftTransport::call`].
     pub async fn handle(&self, request: Bytes) -> Bytes {
-        let node = Arc::clone(&self.inner.node);
-        self.on_raft(node.handle(request)).await.unwrap_or_default()
+        self.on_raft(|node| node.handle(request)).await.unwrap_or_default()
     }
 
     /// Checks whether the leader is alive, after its connections were closed. If its port refuses connections, another
     /// leader is elected at once. An unnecessary call is safe, because at worst it starts an election.
     pub async fn suspect_leader(&self) {
-        let node = Arc::clone(&self.inner.node);
-        let _ = self.on_raft(async move { node.suspect_leader().await }).await;
+        let _ = self.on_raft(|node| async move { node.suspect_leader().await }).await;
     }
 
     /// Makes a node a voter within `deadline`. Only the leader can do that. The node must be reachable, and first
@@ -245,8 +242,7 @@ impl MetadataQuorum {
         address: Option<VoterAddress>,
         deadline: Duration,
     ) -> Result<(), MembershipError> {
-        let node = Arc::clone(&self.inner.node);
-        let added = self.on_raft(async move { node.add_voter(node_id, directory_id, address, deadline).await });
+        let added = self.on_raft(|node| async move { node.add_voter(node_id, directory_id, address, deadline).await });
         added
             .await
             .unwrap_or_else(|| Err(MembershipError::Rejected("raft's runtime is gone".to_owned())))
@@ -258,8 +254,7 @@ impl MetadataQuorum {
     /// # Errors
     /// See [`MembershipError`].
     pub async fn remove_voter(&self, node_id: BrokerId, directory_id: DirectoryId) -> Result<(), MembershipError> {
-        let node = Arc::clone(&self.inner.node);
-        let removed = self.on_raft(async move { node.remove(node_id, directory_id).await });
+        let removed = self.on_raft(|node| async move { node.remove(node_id, directory_id).await });
         removed
             .await
             .unwrap_or_else(|| Err(MembershipError::Rejected("raft's runtime is gone".to_owned())))
@@ -273,8 +268,7 @@ impl MetadataQuorum {
 
     /// Transfers leadership to the voter with the longest log, before this node stops. A follower does nothing.
     pub async fn resign(&self) {
-        let node = Arc::clone(&self.inner.node);
-        let _ = self.on_raft(async move { node.resign().await }).await;
+        let _ = self.on_raft(|node| async move { node.resign().await }).await;
     }
 
     /// How much longer no other controller can become active. Zero if this node isn't the active controller, or if no
@@ -349,19 +343,20 @@ impl MetadataQuorum {
 
     /// Stops cleanly. Syncs the log after Raft has stopped, and stores the applied image for the next start.
     pub async fn shutdown(&self) {
-        let node = Arc::clone(&self.inner.node);
-        let _ = self.on_raft(async move { node.stop(true).await }).await;
+        let _ = self.on_raft(|node| async move { node.stop(true).await }).await;
     }
 
     /// Stops like a killed process, without a final sync. For the simulator and tests.
     pub async fn kill(&self) {
-        let node = Arc::clone(&self.inner.node);
-        let _ = self.on_raft(async move { node.stop(false).await }).await;
+        let _ = self.on_raft(|node| async move { node.stop(false).await }).await;
     }
 
-    /// Runs a future on Raft's runtime. `None` if the runtime has stopped or the future panicked.
-    async fn on_raft<T: Send + 'static>(&self, work: impl Future<Output = T> + Send + 'static) -> Option<T> {
-        self.inner.handle.spawn(work).await.ok()
+    /// Runs `work` on Raft's runtime. `None` if the runtime has stopped or `work` panicked.
+    async fn on_raft<F>(&self, work: impl FnOnce(Arc<Node>) -> F) -> Option<F::Output>
+    where
+        F: Future<Output: Send + 'static> + Send + 'static,
+    {
+        self.inner.handle.spawn(work(Arc::clone(&self.inner.node))).await.ok()
     }
 }
 

@@ -15,6 +15,7 @@ use super::files::image_cache::ImageCache;
 use super::files::snapshots::Snapshots;
 use super::log_store::LogStore;
 use super::members::bootstrap;
+use super::members::learner_terms::{LearnerTerms, pass_learner_terms};
 use super::network::{Network, Votes, Wire};
 use super::node::Node;
 use super::peers::Peers;
@@ -47,7 +48,7 @@ pub(super) async fn start(
     companion(&node, bootstrap::run(Arc::clone(&node)));
     companion(
         &node,
-        crate::raft::members::learner_terms::pass_learner_terms(Arc::clone(&node)),
+        pass_learner_terms(Arc::clone(&node)),
     );
     if node.is_only_voter() {
         // This node is the only voter, so it starts the election without waiting for a timeout.
@@ -96,7 +97,7 @@ async fn open(
         fatal: fatal.clone(),
         votes: Votes::default(),
         matched: super::answers::Matched::default(),
-        learner_terms: crate::raft::members::learner_terms::LearnerTerms::default(),
+        learner_terms: LearnerTerms::default(),
         log: log.clone(),
     });
     let raft = Raft::new(

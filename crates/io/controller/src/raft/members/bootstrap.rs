@@ -21,7 +21,7 @@ use types::ClusterId;
 
 use crate::raft::codec::{member_from, membership_from};
 use crate::raft::leadership::MAJORITY_REMEDY;
-use crate::raft::node::{Node, stopped};
+use crate::raft::node::Node;
 use crate::raft::proto;
 use crate::raft::proto::join_response::Outcome;
 use crate::raft::proto::raft_request::Call;
@@ -98,15 +98,9 @@ struct WaitLog {
 
 /// Joins or creates a cluster, and keeps this node a member of it. Runs until the node stops.
 pub(crate) async fn run(node: Arc<Node>) {
-    let mut stop = node.stop_signal();
     let mut wait_log = WaitLog::default();
     let mut soon = FIRST_PAUSE;
-    loop {
-        let settled = tokio::select! {
-            biased;
-            () = stopped(&mut stop) => return,
-            settled = node.settle() => settled,
-        };
+    while let Some(settled) = node.unless_stopped(node.settle()).await {
         let pause = match settled {
             Ok(()) => {
                 wait_log = WaitLog::default();
@@ -120,11 +114,7 @@ pub(crate) async fn run(node: Arc<Node>) {
                 pause
             }
         };
-        tokio::select! {
-            biased;
-            () = stopped(&mut stop) => return,
-            () = tokio::time::sleep(pause) => {}
-        }
+        node.unless_stopped(tokio::time::sleep(pause)).await;
     }
 }
 
@@ -185,7 +175,7 @@ impl Node {
         let mut addresses = listed.clone();
         addresses.extend(membership.nodes().map(|(_, member)| self.wire.address_of(member)));
         addresses.retain(|address| !self.is_own(address));
-        let asked = addresses.iter().map(|address| self.ask(address));
+        let asked = addresses.iter().map(|address| async move { (address.clone(), self.identify_at(address).await) });
         let answers: Answers = futures::future::join_all(asked).await.into_iter().collect();
         self.refuse_strangers(&listed, &answers)?;
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
@@ -236,10 +226,6 @@ impl Node {
             Some(node) => node == self.node_id(),
             None => address.host == self.config.host && address.port == self.config.port,
         }
-    }
-
-    async fn ask(&self, address: &VoterAddress) -> (VoterAddress, Answer) {
-        (address.clone(), self.identify_at(address).await)
     }
 
     /// Asks the process at an address for its identity.

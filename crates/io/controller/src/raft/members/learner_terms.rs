@@ -22,7 +22,7 @@ use openraft::raft::VoteRequest;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::raft::node::{Node, stopped};
+use crate::raft::node::Node;
 use crate::raft::type_config::{Vote, log_id};
 
 /// Minimum time between two elections that the leader starts to get above a learner's term.
@@ -57,24 +57,15 @@ fn is_in_reach(own: u64, learner: u64) -> bool {
 
 /// Runs until the node stops. Raises the leader's term above the terms that learners report.
 pub(crate) async fn pass_learner_terms(node: Arc<Node>) {
-    let mut stop = node.stop_signal();
     let mut out_of_reach = BTreeSet::new();
-    loop {
-        tokio::select! {
-            biased;
-            () = stopped(&mut stop) => return,
-            () = node.wire.learner_terms.changed.notified() => {}
-        }
+    let reported = &node.wire.learner_terms.changed;
+    while node.unless_stopped(reported.notified()).await.is_some() {
         let pause = if node.pass_reported_terms(&mut out_of_reach).await {
             ELECTION_INTERVAL
         } else {
             node.link_timeout()
         };
-        tokio::select! {
-            biased;
-            () = stopped(&mut stop) => return,
-            () = tokio::time::sleep(pause) => {}
-        }
+        node.unless_stopped(tokio::time::sleep(pause)).await;
     }
 }
 

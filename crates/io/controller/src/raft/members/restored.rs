@@ -40,14 +40,7 @@ impl Node {
         let until = Instant::now() + self.config.heartbeat;
         let mut metrics = self.raft.metrics();
         // Wait until openraft publishes the membership from the log, which happens shortly after startup.
-        while metrics
-            .borrow_watched()
-            .membership_config
-            .membership()
-            .nodes()
-            .next()
-            .is_none()
-        {
+        while metrics.borrow_watched().membership_config.nodes().next().is_none() {
             if !matches!(timeout_at(until, metrics.changed()).await, Ok(Ok(()))) {
                 return false;
             }
@@ -83,16 +76,8 @@ impl Node {
             return false;
         };
         let request = Call::Replace(proto::ReplaceRequest {});
-        let leave = self
-            .wire
-            .call(
-                &self.wire.address_of(&leader),
-                leader.raft_id(),
-                request,
-                LEAVE_DEADLINE,
-            )
-            .await;
-        match leave {
+        let (address, to) = (self.wire.address_of(&leader), leader.raft_id());
+        match self.wire.call(&address, to, request, LEAVE_DEADLINE).await {
             Ok(Reply::Replace(answer)) if answer.granted => true,
             Ok(Reply::Replace(answer)) => {
                 tracing::warn!(
