@@ -17,12 +17,6 @@ pub struct FirstUsers {
     reported: Once,
 }
 
-impl Default for FirstUsers {
-    fn default() -> Self {
-        Self::new(&[], Uuid::nil)
-    }
-}
-
 impl FirstUsers {
     /// Generates a random salt for each user.
     pub fn new(users: &[FirstUser], mut random_salt: impl FnMut() -> Uuid) -> Self {

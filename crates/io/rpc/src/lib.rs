@@ -24,7 +24,7 @@ pub mod proto {
     tonic::include_proto!("klamm.internal");
 }
 
-pub use address::{PeerAddress, PeerAddressError};
+pub use address::PeerAddress;
 pub use connections::{ConnectionLimits, ConnectionSlot, Limits};
 pub use grpc::{GrpcNetwork, GrpcServer, NodeLogin, PUSHES_BYTES, Permission};
 pub use image_check::ImageCheck;

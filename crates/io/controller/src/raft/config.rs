@@ -6,7 +6,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use types::{BrokerId, ClusterId, DirectoryId};
+use types::{BrokerId, ClusterId};
 
 /// The address of a controller.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -73,8 +73,6 @@ pub struct QuorumConfig {
     pub listener_name: String,
     /// The metadata log directory. It is created if it doesn't exist.
     pub directory: PathBuf,
-    /// The directory id in `meta.properties`. With `None`, the id stored in `directory` is used, or a new one is made.
-    pub directory_id: Option<DirectoryId>,
     /// The configured cluster id. A new cluster gets this id, and the node refuses any other cluster.
     pub cluster_id: Option<ClusterId>,
     /// The cluster that the node's log directories belong to. If set, the node neither joins another cluster nor
@@ -131,7 +129,6 @@ impl QuorumConfig {
             listener_name: String::new(),
             image_cache: Some(directory.join("image-cache")),
             directory,
-            directory_id: None,
             cluster_id: None,
             registered_in: None,
             formatted_for: None,

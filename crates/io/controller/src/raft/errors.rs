@@ -24,7 +24,7 @@ pub enum QuorumError {
         /// The cluster id from the configuration.
         configured: ClusterId,
     },
-    /// The directory belongs to another node, or its directory id differs from `meta.properties`.
+    /// The directory belongs to another node.
     #[error(
         "{directory} belongs to node {stored} (directory id {stored_directory}), not to node {configured}; \
          give each node a directory of its own, or restore this node's node.id"

@@ -74,11 +74,7 @@ impl Identity {
         let (file, bytes) = SlotFile::open(files.as_ref(), &config.directory.join("identity"), true)?;
         let found = bytes.map(|bytes| check_stored(config, bytes)).transpose()?;
         let blank = found.is_none();
-        let new = || {
-            config
-                .directory_id
-                .unwrap_or_else(|| DirectoryId(new_uuid(config.seed)))
-        };
+        let new = || DirectoryId(new_uuid(config.seed));
         let (directory_id, stored) = found.unwrap_or_else(|| (new(), proto::StoredIdentity::default()));
         let cluster_id = Some(stored.cluster_id.clone())
             .filter(|id| !id.is_empty())
@@ -277,7 +273,7 @@ fn check_stored(config: &QuorumConfig, bytes: Bytes) -> Result<(DirectoryId, pro
     let stored = proto::StoredIdentity::decode(bytes).map_err(invalid_data)?;
     let directory_id = Uuid::from_slice(&stored.directory_id).map_err(|error| invalid_data(error.to_string()))?;
     let directory_id = DirectoryId(directory_id);
-    if stored.node_id != config.node_id.0 || config.directory_id.is_some_and(|configured| configured != directory_id) {
+    if stored.node_id != config.node_id.0 {
         return Err(QuorumError::ForeignDirectory {
             directory: config.directory.display().to_string(),
             stored: BrokerId(stored.node_id),

@@ -20,7 +20,7 @@ impl Clock for NoClock {
 
 fn start_writer(quorum: &MetadataQuorum) -> WriterHandle {
     let config = ControllerConfig {
-        first_users: crate::FirstUsers::default(),
+        first_users: crate::FirstUsers::new(&[], types::Uuid::nil),
         token_check_interval: None,
         session_timeout: Duration::from_secs(2),
         heartbeat_interval: Duration::from_millis(250),
