@@ -8,7 +8,7 @@ use std::time::Duration;
 use config::QuotaConfig;
 use metadata::control::{ConfigRules, ControlDefaults};
 use metadata::proto::control_request::Request;
-use metadata::proto::{BootstrapRequest, ControlRequest, RebalanceLeadersRequest};
+use metadata::proto::{BootstrapRequest, RebalanceLeadersRequest};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use types::{BrokerId, Clock};
 
@@ -60,7 +60,7 @@ impl Controller {
     /// Watches the quorum's leadership until the node stops. Starts the active controller's work whenever this node
     /// becomes active.
     pub(crate) async fn watch_leadership(self: Arc<Self>) {
-        let mut leadership = self.quorum().leadership();
+        let mut leadership = self.quorum.leadership();
         let mut acting: Option<(u64, tokio::task::JoinHandle<()>)> = None;
         let mut before: Option<BrokerId> = None;
         loop {
@@ -71,7 +71,7 @@ impl Controller {
             if acting.as_ref().map(|(term, _)| *term) != term {
                 if let Some((_, task)) = acting.take() {
                     task.abort();
-                    self.sessions().end_all();
+                    self.sessions.end_all();
                 }
                 if let Some(term) = term {
                     tracing::info!(term, "this node is the active controller");
@@ -89,21 +89,21 @@ impl Controller {
 
     /// Acts as the active controller for one term. `before` is the previous active controller.
     async fn act(self: Arc<Self>, term: u64, before: Option<BrokerId>) {
-        let heard = |node| Instant::now().checked_sub(self.quorum().last_contact(node)?);
+        let heard = |node| Instant::now().checked_sub(self.quorum.last_contact(node)?);
         let deposed = before.and_then(|node| Some((node, heard(node)?)));
-        self.sessions().begin_term(deposed);
+        self.sessions.begin_term(deposed);
         self.bootstrap().await;
         let image = self.image();
         for broker in image.brokers().filter(|broker| !broker.fenced) {
             // No broker has a session yet, so connect to each broker's port. A refused connection fences the broker.
             self.spawn_watch(broker.id, broker.epoch, term);
         }
-        self.config().first_users.report_missing(&image);
+        self.config.first_users.report_missing(&image);
         tokio::join!(biased; self.rebalance_leaders(), self.remove_expired_tokens());
     }
 
     async fn rebalance_leaders(&self) {
-        let Some(every) = self.config().rebalance_interval else {
+        let Some(every) = self.config.rebalance_interval else {
             return;
         };
         let mut ticks = interval(every);
@@ -121,7 +121,7 @@ impl Controller {
                 let request = Request::RebalanceLeaders(RebalanceLeadersRequest {
                     max_moves: REBALANCE_MOVES,
                 });
-                let _ = self.writer().submit(ControlRequest::from(request)).await;
+                let _ = self.submit(request).await;
             }
         }
     }
@@ -129,7 +129,7 @@ impl Controller {
     /// Writes the first records of a new cluster. No broker can register without them, so a failed write is repeated.
     async fn bootstrap(&self) {
         while self.image().cluster_id().is_none() {
-            if let Some(cluster_id) = self.quorum().status().cluster_id {
+            if let Some(cluster_id) = self.quorum.status().cluster_id {
                 let releases = self
                     .member_releases()
                     .await
@@ -141,7 +141,7 @@ impl Controller {
                 let request = Request::Bootstrap(BootstrapRequest {
                     cluster_id: cluster_id.0,
                     level,
-                    first_users: self.config().first_users.to_records(),
+                    first_users: self.config.first_users.to_records(),
                 });
                 match self.submit(request).await {
                     Ok(_) => return,

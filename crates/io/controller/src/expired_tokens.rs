@@ -14,13 +14,13 @@ impl Controller {
     /// Removes expired tokens periodically while this controller is active. The next round retries a failed write.
     pub(crate) async fn remove_expired_tokens(&self) {
         loop {
-            let now = self.config().clock.now();
+            let now = self.config.clock.now();
             if self.image().delegation_tokens().any(|token| token.is_expired(now)) {
                 let _ = self
                     .submit(Request::RemoveExpiredTokens(RemoveExpiredTokensRequest {}))
                     .await;
             }
-            tokio::time::sleep(self.config().token_check_interval.unwrap_or(DEFAULT_INTERVAL)).await;
+            tokio::time::sleep(self.config.token_check_interval.unwrap_or(DEFAULT_INTERVAL)).await;
         }
     }
 }

@@ -67,7 +67,7 @@ impl Controller {
             config,
             writer,
             write_totals,
-            sessions: Sessions::new(),
+            sessions: Sessions::default(),
             log_ends: LogEnds::default(),
             refused_addresses: RefusedAddresses::default(),
             image_check: ImageCheck::default(),
@@ -91,18 +91,6 @@ impl Controller {
 
     pub(crate) fn image(&self) -> Arc<MetadataImage> {
         Arc::clone(&self.quorum.images().borrow().image)
-    }
-
-    pub(crate) fn config(&self) -> &ControllerConfig {
-        &self.config
-    }
-
-    pub(crate) fn writer(&self) -> &WriterHandle {
-        &self.writer
-    }
-
-    pub(crate) fn sessions(&self) -> &Sessions {
-        &self.sessions
     }
 
     pub(crate) fn not_active(&self) -> NotActive {
@@ -169,10 +157,8 @@ impl Controller {
 #[async_trait]
 impl RaftService for Controller {
     async fn call(&self, call: RaftCall) -> Result<RaftReply, CallRefused> {
-        self.identity
-            .check_release(call.header.as_ref())
-            .and_then(|header| self.check_level(header))
-            .map_err(|refusal| CallRefused(refusal.to_string()))?;
+        let header = self.identity.check_release(call.header.as_ref())?;
+        self.check_level(header)?;
         Ok(RaftReply {
             payload: self.quorum.handle(call.payload).await,
         })
@@ -183,8 +169,7 @@ impl RaftService for Controller {
 impl ControllerService for Controller {
     async fn call(&self, call: ControlCall) -> Result<ControlReply, CallRefused> {
         self.identity
-            .check(call.header.as_ref())
-            .map_err(|refusal| CallRefused(refusal.to_string()))?;
+            .check(call.header.as_ref())?;
         let Some(mut request) = call.request else {
             return Err(CallRefused("the call carries no request".to_owned()));
         };
@@ -207,37 +192,28 @@ impl ControllerService for Controller {
         if let Some(Request::UpdateFeatures(update)) = &mut request.request {
             update.controllers = self.member_releases().await;
         }
-        match self.submit(request).await {
+        let outcome = match self.submit(request).await {
             Ok(mut response) => {
                 if sender == Sender::Client {
                     let left = self.applied_everywhere(MetadataOffset(response.metadata_offset)).await;
                     response.apply_wait_left_ms = u32::try_from(left.as_millis()).unwrap_or(0);
                 }
-                Ok(ControlReply {
-                    outcome: Some(Outcome::Response(response)),
-                })
+                Outcome::Response(response)
             }
-            Err(WriteFailure::NotActive) => Ok(ControlReply {
-                outcome: Some(Outcome::NotActive(self.not_active())),
+            Err(WriteFailure::NotActive) => Outcome::NotActive(self.not_active()),
+            Err(WriteFailure::Unknown) => Outcome::Response(ControlResponse {
+                error_code: i32::from(ErrorCode::RequestTimedOut.code()),
+                error_message: "the active controller changed, so it is unknown whether the request was carried out"
+                    .to_owned(),
+                ..ControlResponse::default()
             }),
-            Err(WriteFailure::Unknown) => {
-                let response = ControlResponse {
-                    error_code: i32::from(ErrorCode::RequestTimedOut.code()),
-                    error_message:
-                        "the active controller changed, so it is unknown whether the request was carried out".to_owned(),
-                    ..ControlResponse::default()
-                };
-                Ok(ControlReply {
-                    outcome: Some(Outcome::Response(response)),
-                })
-            }
-        }
+        };
+        Ok(ControlReply { outcome: Some(outcome) })
     }
 
     async fn quorum_status(&self, call: QuorumStatusCall) -> Result<QuorumStatusReply, CallRefused> {
         self.identity
-            .check_cluster(call.header.as_ref())
-            .map_err(|refusal| CallRefused(refusal.to_string()))?;
+            .check_cluster(call.header.as_ref())?;
         Ok(QuorumStatusReply {
             digest: self.digest_at(call.digest_offset).await,
             ..self.describe_quorum()
@@ -246,8 +222,7 @@ impl ControllerService for Controller {
 
     async fn change_voters(&self, call: ChangeVotersCall) -> Result<ChangeVotersReply, CallRefused> {
         self.identity
-            .check(call.header.as_ref())
-            .map_err(|refusal| CallRefused(refusal.to_string()))?;
+            .check(call.header.as_ref())?;
         Ok(self.change_quorum(call).await)
     }
 

@@ -43,21 +43,14 @@ struct State {
 }
 
 /// The sessions of the current term.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Sessions {
     state: Mutex<State>,
     /// Signals every change of a broker's applied offset or liveness.
-    progress: watch::Sender<u64>,
+    progress: watch::Sender<()>,
 }
 
 impl Sessions {
-    pub(crate) fn new() -> Self {
-        Self {
-            state: Mutex::default(),
-            progress: watch::Sender::new(0),
-        }
-    }
-
     /// Opens a session, which replaces the broker's older one. Returns the number of the new heartbeat stream.
     pub(crate) fn begin(&self, broker: BrokerId, broker_epoch: BrokerEpoch, applied: MetadataOffset) -> u64 {
         let mut state = self.state.lock();
@@ -91,7 +84,7 @@ impl Sessions {
         }
         drop(state);
         if progressed {
-            self.progress.send_modify(|count| *count += 1);
+            self.progress.send_replace(());
         }
         true
     }
@@ -109,7 +102,7 @@ impl Sessions {
         };
         session.open = false;
         drop(state);
-        self.progress.send_modify(|count| *count += 1);
+        self.progress.send_replace(());
         true
     }
 
@@ -143,7 +136,7 @@ impl Sessions {
             state.sessions.remove(&broker);
         }
         drop(state);
-        self.progress.send_modify(|count| *count += 1);
+        self.progress.send_replace(());
     }
 
     /// Begins a term as the active controller, without sessions. `deposed` is the broker on the previous active
@@ -181,7 +174,7 @@ impl Sessions {
     /// Removes all broker sessions, when this node stops being the active controller.
     pub(crate) fn end_all(&self) {
         self.state.lock().sessions.clear();
-        self.progress.send_modify(|count| *count += 1);
+        self.progress.send_replace(());
     }
 
     /// Whether the broker may be fenced at once when its port refuses connections, without waiting for the session
@@ -210,7 +203,7 @@ impl Sessions {
     }
 
     /// A receiver that is notified when any session changes.
-    pub(crate) fn progress(&self) -> watch::Receiver<u64> {
+    pub(crate) fn progress(&self) -> watch::Receiver<()> {
         self.progress.subscribe()
     }
 }

@@ -116,16 +116,16 @@ impl Waiting {
 pub(crate) struct Writer {
     quorum: MetadataQuorum,
     config: Arc<ControllerConfig>,
-    random: Mutex<StdRng>,
-    mutations: Mutex<MutationQuotas>,
+    random: StdRng,
+    mutations: MutationQuotas,
     pub(crate) totals: Arc<Mutex<WriteTotals>>,
 }
 
 impl Writer {
     pub(crate) fn new(quorum: MetadataQuorum, config: Arc<ControllerConfig>) -> Self {
-        let random = Mutex::new(StdRng::seed_from_u64(config.seed));
+        let random = StdRng::seed_from_u64(config.seed);
         let windows = config.mutation_windows;
-        let mutations = Mutex::new(MutationQuotas::new(Windows::new(windows.windows, windows.window)));
+        let mutations = MutationQuotas::new(Windows::new(windows.windows, windows.window));
         Self {
             quorum,
             config,
@@ -136,18 +136,14 @@ impl Writer {
     }
 
     /// Handles the queued requests in batches, until all senders of `requests` are dropped.
-    pub(crate) async fn run(self, mut requests: mpsc::Receiver<WriteRequest>) {
+    pub(crate) async fn run(mut self, mut requests: mpsc::Receiver<WriteRequest>) {
         let mut waiting = Vec::new();
-        loop {
-            let received = requests.recv_many(&mut waiting, BATCH_REQUESTS).await;
-            if received == 0 {
-                return;
-            }
+        while requests.recv_many(&mut waiting, BATCH_REQUESTS).await > 0 {
             self.write(std::mem::take(&mut waiting)).await;
         }
     }
 
-    async fn write(&self, batch: Vec<WriteRequest>) {
+    async fn write(&mut self, batch: Vec<WriteRequest>) {
         let (requests, replies): (Vec<ControlRequest>, Vec<oneshot::Sender<Answer>>) = batch
             .into_iter()
             .map(|waiting| (waiting.request, waiting.reply))
@@ -166,14 +162,11 @@ impl Writer {
             let decision = run_blocking(|| self.decide(&applied.image, rest));
             let decided = decision.responses.len().max(1);
             let outcome = if decision.records.is_empty() {
-                self.quorum
-                    .read_barrier()
-                    .await
-                    .map(|_| ())
-                    .map_err(|error| match error {
-                        ReadError::NotLeader => WriteFailure::NotActive,
-                        ReadError::Fatal(_) => WriteFailure::Unknown,
-                    })
+                match self.quorum.read_barrier().await {
+                    Ok(_) => Ok(()),
+                    Err(ReadError::NotLeader) => Err(WriteFailure::NotActive),
+                    Err(ReadError::Fatal(_)) => Err(WriteFailure::Unknown),
+                }
             } else {
                 self.commit(leadership.term, applied.offset, &decision).await
             };
@@ -218,14 +211,13 @@ impl Writer {
         Ok(())
     }
 
-    fn decide(&self, image: &metadata::MetadataImage, requests: &[ControlRequest]) -> BatchDecision {
-        let mut random = self.random.lock();
+    fn decide(&mut self, image: &metadata::MetadataImage, requests: &[ControlRequest]) -> BatchDecision {
         let mut context = ControlContext {
             now: self.config.clock.now(),
             defaults: &self.config.defaults,
-            random: &mut || random.next_u64(),
+            random: &mut || self.random.next_u64(),
             config_rules: self.config.config_rules.as_ref(),
-            mutations: &mut *self.mutations.lock(),
+            mutations: &mut self.mutations,
             account: MutationAccount::default(),
         };
         decide_batch(image, requests, &mut context)

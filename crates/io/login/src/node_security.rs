@@ -91,12 +91,9 @@ impl NodeSecurity {
         }
         // Like Kafka, check that the broker trusts its own certificate. In a rolling restart, this finds most mistakes
         // at the first broker.
-        security
-            .to_brokers
-            .tls
-            .as_ref()
-            .map(tls::check_trusts_itself)
-            .transpose()?;
+        if let Some(settings) = &security.to_brokers.tls {
+            tls::check_trusts_itself(settings)?;
+        }
         node.network = GrpcNetwork::with_logins(greeter(to_controllers, secret), greeter(to_brokers, secret));
         Ok(node)
     }

@@ -34,13 +34,13 @@ pub(crate) struct BrokerRole<P: Ports> {
 
 impl<P: Ports> BrokerRole<P> {
     /// Opens the logs, serves the listeners and begins to register with the controller. The session with the controller
-    /// runs on `session_runtime`, or on the current runtime if that is `None`.
+    /// runs on `session_runtime`.
     pub(crate) async fn start(
         config: &Arc<ServerConfig>,
         environment: &NodeEnvironment,
         ports: &P,
         identity: &PeerIdentity,
-        session_runtime: Option<Handle>,
+        session_runtime: Handle,
     ) -> Result<Self, NodeError> {
         let bound = ports.bind(&config.listeners.broker).await.map_err(NodeError::Port)?;
         let controllers = voters(config);
@@ -70,10 +70,7 @@ impl<P: Ports> BrokerRole<P> {
         };
         let serving = ports.serve_broker(bound, broker.context(), services);
         let state = session.state();
-        match session_runtime {
-            Some(runtime) => drop(runtime.spawn(session.run())),
-            None => drop(tokio::spawn(session.run())),
-        }
+        session_runtime.spawn(session.run());
         Ok(Self {
             broker,
             serving,

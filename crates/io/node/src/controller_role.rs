@@ -24,7 +24,7 @@ pub(crate) async fn start<P: Ports>(
     ports: &Arc<P>,
     identity: &PeerIdentity,
     named: NamedCluster,
-) -> Result<(MetadataQuorum, Arc<Controller>), NodeError> {
+) -> Result<Arc<Controller>, NodeError> {
     let listeners = &config.listeners.controller;
     let advertised = controller_listeners(config, &environment.host_name);
     let first = advertised.first().ok_or(NodeError::NoControllerListener)?;
@@ -72,7 +72,7 @@ pub(crate) async fn start<P: Ports>(
         Ok(controller)
     });
     let controller = serving.await.map_err(io::Error::from).flatten();
-    Ok((quorum, controller.map_err(NodeError::Serve)?))
+    controller.map_err(NodeError::Serve)
 }
 
 fn controller_config(config: &ServerConfig, environment: &NodeEnvironment) -> ControllerConfig {

@@ -7,6 +7,7 @@ use config::ServerConfig;
 use controller::Controller;
 use controller::raft::{MetadataQuorum, VoterAddress};
 use rpc::PeerIdentity;
+use tokio::runtime::Handle;
 use tokio::time::sleep;
 
 use crate::addresses::voters;
@@ -20,7 +21,6 @@ use crate::{controller_role, directories};
 #[derive(Debug)]
 pub struct Node<P: Ports> {
     ports: Arc<P>,
-    quorum: Option<MetadataQuorum>,
     controller: Option<Arc<Controller>>,
     voters: Vec<VoterAddress>,
     broker: Option<BrokerRole<P>>,
@@ -43,23 +43,22 @@ impl<P: Ports> Node<P> {
         let identity = PeerIdentity::new(config.node_id, known).with_release(environment.release.clone());
         let mut node = Self {
             ports,
-            quorum: None,
             controller: None,
             voters: voters(&config),
             broker: None,
         };
         if config.roles.controller {
             let started = controller_role::start(&config, &environment, &node.ports, &identity, named).await?;
-            node.quorum = Some(started.0);
-            node.controller = Some(started.1);
+            node.controller = Some(started);
         }
         if config.roles.broker {
+            let quorum = node.controller.as_deref().map(Controller::quorum);
             // The broker's session runs on the quorum's runtime, if any, so that client load can't delay its
             // heartbeats.
-            let session_runtime = node.quorum.as_ref().map(MetadataQuorum::runtime);
+            let session_runtime = quorum.map_or_else(Handle::current, MetadataQuorum::runtime);
             let broker =
                 BrokerRole::start(&config, &environment, node.ports.as_ref(), &identity, session_runtime).await?;
-            if let Some(quorum) = &node.quorum {
+            if let Some(quorum) = quorum {
                 let (quorum, session) = (quorum.clone(), broker.session.clone());
                 // When the broker's connection to the active controller closes, that controller may have died. Tell
                 // this node's Raft member at once, so that it needn't wait for two missed heartbeats.
@@ -71,7 +70,7 @@ impl<P: Ports> Node<P> {
             let broker = &*node.broker.insert(broker);
             let patience = config.sessions.initial_registration_timeout;
             tokio::select! {
-                fault = fault(node.quorum.as_ref(), Some(broker)) => return Err(fault.into()),
+                fault = fault(quorum, Some(broker)) => return Err(fault.into()),
                 registered = broker.registered(&identity) => registered?,
                 () = sleep(patience) => return Err(NodeError::NotRegistered(patience)),
             }
@@ -81,7 +80,8 @@ impl<P: Ports> Node<P> {
 
     /// Waits for a fault that is fatal for this node. The process must end then.
     pub async fn fault(&self) -> NodeFault {
-        let of_roles = fault(self.quorum.as_ref(), self.broker.as_ref());
+        let quorum = self.controller.as_deref().map(Controller::quorum);
+        let of_roles = fault(quorum, self.broker.as_ref());
         // Only a node without a broker checks its release here. A broker's release is checked when it registers.
         let (Some(controller), None) = (&self.controller, &self.broker) else {
             return of_roles.await;
@@ -101,7 +101,7 @@ impl<P: Ports> Node<P> {
         if let Some(broker) = self.broker {
             broker.stop(&self.ports).await?;
         }
-        if let Some(quorum) = self.quorum {
+        if let Some(quorum) = self.controller.as_deref().map(Controller::quorum) {
             quorum.resign().await;
             quorum.shutdown().await;
         }

@@ -4,9 +4,9 @@
 //! clusters often connect by mistake, for example with two compose files in one network. So the error names both
 //! cluster ids and a remedy.
 
+use std::sync::{Arc, OnceLock};
+
 use metadata::levels::{LevelMismatch, Release};
-use parking_lot::RwLock;
-use std::sync::Arc;
 use thiserror::Error;
 use types::{BrokerEpoch, BrokerId, ClusterId};
 
@@ -21,7 +21,7 @@ const PROTOCOL_VERSION: u32 = 2;
 pub struct PeerIdentity {
     node_id: BrokerId,
     release: Arc<Release>,
-    cluster_id: Arc<RwLock<Option<ClusterId>>>,
+    cluster_id: Arc<OnceLock<ClusterId>>,
 }
 
 /// Why the call of a peer is refused.
@@ -56,7 +56,7 @@ impl PeerIdentity {
         Self {
             node_id,
             release: Arc::new(Release::current()),
-            cluster_id: Arc::new(RwLock::new(cluster_id)),
+            cluster_id: Arc::new(cluster_id.map(OnceLock::from).unwrap_or_default()),
         }
     }
 
@@ -84,20 +84,13 @@ impl PeerIdentity {
     /// The cluster id, if it is known.
     #[must_use]
     pub fn cluster_id(&self) -> Option<ClusterId> {
-        self.cluster_id.read().clone()
+        self.cluster_id.get().cloned()
     }
 
     /// Sets the cluster id. Returns false if another one is already set.
     #[must_use]
     pub fn learn_cluster(&self, cluster_id: &ClusterId) -> bool {
-        let mut known = self.cluster_id.write();
-        match &*known {
-            Some(known) => known == cluster_id,
-            None => {
-                *known = Some(cluster_id.clone());
-                true
-            }
-        }
+        self.cluster_id.get_or_init(|| cluster_id.clone()) == cluster_id
     }
 
     /// The header that identifies this node in its calls to other nodes.
@@ -143,7 +136,7 @@ impl PeerIdentity {
     pub fn check_cluster<'a>(&self, header: Option<&'a PeerHeader>) -> Result<&'a PeerHeader, PeerRefusal> {
         let header = header.ok_or(PeerRefusal::NoHeader)?;
         let node = BrokerId(header.node_id);
-        match &*self.cluster_id.read() {
+        match self.cluster_id.get() {
             Some(ours) if !header.cluster_id.is_empty() && header.cluster_id != ours.0 => {
                 Err(PeerRefusal::OtherCluster {
                     node,

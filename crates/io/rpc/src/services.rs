@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use thiserror::Error;
 
 use crate::link::Link;
+use crate::peer::PeerRefusal;
 use crate::proto::{
     BrokerToController, ChangeVotersCall, ChangeVotersReply, ControlCall, ControlReply, ControllerToBroker,
     FollowerToLeader, LeaderToFollower, QuorumStatusCall, QuorumStatusReply, RaftCall, RaftReply, TransactionCall,
@@ -17,6 +18,12 @@ use crate::proto::{
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("{0}")]
 pub struct CallRefused(pub String);
+
+impl From<PeerRefusal> for CallRefused {
+    fn from(refusal: PeerRefusal) -> Self {
+        Self(refusal.to_string())
+    }
+}
 
 /// Handles the Raft messages of the metadata quorum.
 #[async_trait]

@@ -151,10 +151,8 @@ macro_rules! sized {
 impl Network for GrpcNetwork {
     async fn raft(&self, to: &PeerAddress, call: RaftCall, deadline: Duration) -> Result<RaftReply, NetworkError> {
         let mut client = sized!(RaftClient::new(self.channel(to, Purpose::Raft)?));
-        Ok(self
-            .within(to, Purpose::Raft, deadline, client.call(call))
-            .await?
-            .into_inner())
+        let reply = self.within(to, Purpose::Raft, deadline, client.call(call));
+        Ok(reply.await?.into_inner())
     }
 
     async fn control(
@@ -164,10 +162,8 @@ impl Network for GrpcNetwork {
         deadline: Duration,
     ) -> Result<ControlReply, NetworkError> {
         let mut client = sized!(ControllerClient::new(self.channel(to, Purpose::Control)?));
-        Ok(self
-            .within(to, Purpose::Control, deadline, client.call(call))
-            .await?
-            .into_inner())
+        let reply = self.within(to, Purpose::Control, deadline, client.call(call));
+        Ok(reply.await?.into_inner())
     }
 
     async fn quorum_status(
@@ -177,10 +173,8 @@ impl Network for GrpcNetwork {
         deadline: Duration,
     ) -> Result<QuorumStatusReply, NetworkError> {
         let mut client = sized!(ControllerClient::new(self.channel(to, Purpose::Control)?));
-        Ok(self
-            .within(to, Purpose::Control, deadline, client.quorum_status(call))
-            .await?
-            .into_inner())
+        let reply = self.within(to, Purpose::Control, deadline, client.quorum_status(call));
+        Ok(reply.await?.into_inner())
     }
 
     async fn change_voters(
@@ -190,10 +184,8 @@ impl Network for GrpcNetwork {
         deadline: Duration,
     ) -> Result<ChangeVotersReply, NetworkError> {
         let mut client = sized!(ControllerClient::new(self.channel(to, Purpose::Control)?));
-        Ok(self
-            .within(to, Purpose::Control, deadline, client.change_voters(call))
-            .await?
-            .into_inner())
+        let reply = self.within(to, Purpose::Control, deadline, client.change_voters(call));
+        Ok(reply.await?.into_inner())
     }
 
     async fn session(
@@ -230,18 +222,10 @@ impl Network for GrpcNetwork {
     ) -> Result<Link<TransactionCall, TransactionReply>, NetworkError> {
         let mut client = sized!(TransactionsClient::new(self.channel(to, Purpose::Transactions)?));
         let (tx, rx) = mpsc::channel(Link::<TransactionCall, ()>::DEPTH);
-        let stream = self
-            .within(
-                to,
-                Purpose::Transactions,
-                deadline,
-                client.calls(ReceiverStream::new(rx)),
-            )
-            .await?;
-        Ok(Link {
-            tx,
-            rx: LinkReceiver::of_stream(stream.into_inner()),
-        })
+        let call = client.calls(ReceiverStream::new(rx));
+        let stream = self.within(to, Purpose::Transactions, deadline, call).await?;
+        let rx = LinkReceiver::of_stream(stream.into_inner());
+        Ok(Link { tx, rx })
     }
 
     async fn dial(&self, to: &PeerAddress, deadline: Duration) -> DialOutcome {

@@ -122,8 +122,8 @@ impl GrpcServer {
     }
 }
 
-fn refused(refusal: CallRefused) -> Status {
-    Status::failed_precondition(refusal.0)
+fn respond<T>(reply: Result<T, CallRefused>) -> Result<Response<T>, Status> {
+    reply.map(Response::new).map_err(|refusal| Status::failed_precondition(refusal.0))
 }
 
 type Outgoing<Out> = Pin<Box<dyn Stream<Item = Result<Out, Status>> + Send>>;
@@ -138,11 +138,7 @@ struct RaftShell(Arc<dyn RaftService>);
 #[tonic::async_trait]
 impl Raft for RaftShell {
     async fn call(&self, request: Request<RaftCall>) -> Result<Response<RaftReply>, Status> {
-        self.0
-            .call(request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(refused)
+        respond(self.0.call(request.into_inner()).await)
     }
 }
 
@@ -151,27 +147,15 @@ struct ControllerShell(Arc<dyn ControllerService>);
 #[tonic::async_trait]
 impl Controller for ControllerShell {
     async fn call(&self, request: Request<ControlCall>) -> Result<Response<ControlReply>, Status> {
-        self.0
-            .call(request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(refused)
+        respond(self.0.call(request.into_inner()).await)
     }
 
     async fn quorum_status(&self, request: Request<QuorumStatusCall>) -> Result<Response<QuorumStatusReply>, Status> {
-        self.0
-            .quorum_status(request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(refused)
+        respond(self.0.quorum_status(request.into_inner()).await)
     }
 
     async fn change_voters(&self, request: Request<ChangeVotersCall>) -> Result<Response<ChangeVotersReply>, Status> {
-        self.0
-            .change_voters(request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(refused)
+        respond(self.0.change_voters(request.into_inner()).await)
     }
 
     type SessionStream = Outgoing<ControllerToBroker>;
