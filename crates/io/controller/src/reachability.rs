@@ -104,7 +104,8 @@ impl Controller {
                     }
                     DialOutcome::Accepted => {
                         if self.refused_addresses.remove(id, epoch, &text) {
-                            tracing::info!(broker = %id, address = text, "an advertised address accepts connections again");
+                            tracing::info!(broker = %id, address = text,
+                                "an advertised address accepts connections again");
                         }
                         if address.inter_broker {
                             self.mark(broker, false).await;
@@ -168,7 +169,8 @@ impl Controller {
             unreachable,
         };
         if let Err(failure) = self.submit(Request::BrokerReachability(request)).await {
-            tracing::info!(broker = %broker.id, error = ?failure, unreachable, "failed to record whether the broker is reachable");
+            tracing::info!(broker = %broker.id, error = ?failure, unreachable,
+                "failed to record whether the broker is reachable");
         }
     }
 }

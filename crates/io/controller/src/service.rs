@@ -141,8 +141,9 @@ impl Controller {
                     if self.active_term().is_none() {
                         return Duration::ZERO;
                     }
-                    tracing::warn!(lagging_brokers = ?laggards, metadata_offset = %offset, effect = "the request is answered anyway",
-                "timed out waiting for brokers to apply a metadata change");
+                    tracing::warn!(lagging_brokers = ?laggards, metadata_offset = %offset,
+                        effect = "the request is answered anyway",
+                        "timed out waiting for brokers to apply a metadata change");
                     return Duration::ZERO;
                 }
             }

@@ -338,7 +338,8 @@ impl Controller {
             .iter()
             .any(|directory| heartbeat.offline_directory_ids.contains(&uuid_bytes(directory.0)));
         if lost_directory || !heartbeat.offline_replicas.is_empty() {
-            tracing::warn!(%broker, offline_replica_count = heartbeat.offline_replicas.len(), "the broker has offline log directories");
+            tracing::warn!(%broker, offline_replica_count = heartbeat.offline_replicas.len(),
+                "the broker has offline log directories");
             let request = DirectoriesOfflineRequest {
                 broker_id: broker.0,
                 broker_epoch: epoch.0,

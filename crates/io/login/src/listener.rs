@@ -236,7 +236,10 @@ impl SecuredListener {
         self.metrics.count_login(&self.name, mechanism, result);
         let (listener, user) = (&self.name, attempt.user.as_deref());
         // The reason may quote the client. It is logged as a string, so that control characters are escaped.
-        let log = |failure: Failure| tracing::info!(%address, %listener, %mechanism, user, reason = failure.to_string(), "failed authentication");
+        let log = |failure: Failure| {
+            tracing::info!(%address, %listener, %mechanism, user, reason = failure.to_string(),
+                "failed authentication");
+        };
         outcome.map_err(log).ok()
     }
 }

@@ -68,7 +68,8 @@ impl NodeSecurity {
         let verdict = timeout(greeting::DEADLINE, self.rules.judge(&mut peer, address.ip(), images)).await;
         if let Err(refusal) = verdict.ok()?? {
             self.metrics.count_login(listener, "node", "failure");
-            tracing::info!(%address, %listener, reason = refusal.to_string(), "refused a call to the internal services");
+            tracing::info!(%address, %listener, reason = refusal.to_string(),
+                "refused a call to the internal services");
             return None;
         }
         let Authenticated {

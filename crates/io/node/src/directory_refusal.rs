@@ -20,8 +20,8 @@ pub enum DirectoryRefusal {
     Damaged(String),
     /// The directory holds the data of another node.
     #[error(
-        "{directory} belongs to node {found} (file {file}), this is node {ours}: give each node a log.dirs of its own, or set \
-         node.id={found}",
+        "{directory} belongs to node {found} (file {file}), this is node {ours}: give each node a log.dirs of its \
+         own, or set node.id={found}",
         directory = directory.display(), file = directory.join("meta.properties").display()
     )]
     OtherNode {
@@ -34,8 +34,8 @@ pub enum DirectoryRefusal {
     },
     /// The directory holds the data of another cluster.
     #[error(
-        "{directory} belongs to cluster {found} (file {file}), but cluster.id is {configured}: set cluster.id={found}, or \
-         empty the directory to join {configured}",
+        "{directory} belongs to cluster {found} (file {file}), but cluster.id is {configured}: set \
+         cluster.id={found}, or empty the directory to join {configured}",
         directory = directory.display(), file = directory.join("meta.properties").display()
     )]
     OtherCluster {
@@ -64,8 +64,8 @@ pub enum DirectoryRefusal {
     },
     /// The directory holds a metadata log of Apache Kafka, which Klamm can't read.
     #[error(
-        "{} is the metadata log of an Apache Kafka node, which Klamm can't read. Nothing was changed. Start Klamm with an empty \
-         directory, and copy the topics while both clusters run",
+        "{} is the metadata log of an Apache Kafka node, which Klamm can't read. Nothing was changed. Start Klamm \
+         with an empty directory, and copy the topics while both clusters run",
         .0.display()
     )]
     KafkasMetadata(PathBuf),

@@ -70,8 +70,8 @@ pub enum NodeFault {
     },
     /// Another process is registered with this node's id.
     #[error(
-        "the controller rejects this broker: {code}: {reason}. Another process runs with node.id={node}: give each its own, or \
-         stop one of them"
+        "the controller rejects this broker: {code}: {reason}. Another process runs with node.id={node}: give each \
+         its own, or stop one of them"
     )]
     Rejected {
         /// The controller's error code.

@@ -61,7 +61,7 @@ impl<P: Ports> Node<P> {
             if let Some(quorum) = quorum {
                 let (quorum, session) = (quorum.clone(), broker.session.clone());
                 // When the broker's connection to the active controller closes, that controller may have died. Tell
-                // this node's Raft member at once, so that it needn't wait for two missed heartbeats.
+                // this node's Raft member at once, so that it needn't wait for a missed heartbeat.
                 tokio::spawn(whenever_closed(session, move || {
                     let quorum = quorum.clone();
                     async move { quorum.suspect_leader().await }

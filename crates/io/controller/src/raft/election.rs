@@ -219,6 +219,7 @@ impl Node {
         true
     }
 
+    /// Starts an election without waiting for the leader's lease, unless this node lost data in a restore (RAFT-8).
     pub(super) async fn stand(&self, vote: Vote, last_log_id: Option<LogId>) {
         if self.wire.owed().is_some() {
             return;

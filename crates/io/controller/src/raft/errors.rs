@@ -130,7 +130,8 @@ pub enum MembershipError {
     AlreadyVoter(BrokerId),
     /// The node is unreachable, so it can't become a voter.
     #[error(
-        "node {node} can't become a voter: {why}; start it with process.roles=controller and these controllers, then try again"
+        "node {node} can't become a voter: {why}; start it with process.roles=controller and these controllers, \
+         then try again"
     )]
     Unreachable {
         /// The node.

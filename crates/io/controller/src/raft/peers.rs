@@ -19,7 +19,8 @@ pub(super) struct Peers {
     contact: Notify,
 }
 
-/// Maximum number of tracked members, more than any real quorum has had. Beyond it the oldest is dropped.
+/// Maximum number of tracked members. No real quorum is this large. Beyond it, the member that has been silent the
+/// longest is dropped.
 const MAX_PEERS: usize = 1024;
 
 impl Peers {

@@ -346,7 +346,7 @@ impl MetadataQuorum {
         let _ = self.on_raft(|node| async move { node.stop(true).await }).await;
     }
 
-    /// Stops like a killed process, without a final sync. For the simulator and tests.
+    /// Stops like a killed process, without a final sync. For tests.
     pub async fn kill(&self) {
         let _ = self.on_raft(|node| async move { node.stop(false).await }).await;
     }

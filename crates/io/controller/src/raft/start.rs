@@ -188,7 +188,8 @@ pub(super) fn check_history(log: &LogStore, snapshots: &Snapshots) -> Result<(),
     Ok(())
 }
 
-/// Whether the cached image matches this node's log or newest snapshot (RAFT-5).
+/// Keeps the cached image only if it matches this node's log or newest snapshot, and isn't older than that snapshot
+/// (RAFT-5).
 fn usable(
     cached: Option<(SnapshotMeta, MetadataImage)>,
     log: &LogStore,

@@ -15,7 +15,8 @@ use super::VoterAddress;
 /// Why a call has no response.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum TransportError {
-    /// No process listens at the address, or the connection broke before the request was sent.
+    /// No process listens at the address, or the connection broke. In the second case the member may have handled the
+    /// request.
     #[error("unreachable: {0}")]
     Unreachable(String),
     /// No response arrived before the deadline. The member may have handled the request.

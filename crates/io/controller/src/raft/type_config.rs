@@ -1,4 +1,4 @@
-//! openraft's types with concrete parameters. No other file in this folder spells out the generics.
+//! openraft's types with concrete parameters.
 
 use bytes::Bytes;
 use openraft::impls::leader_id_std;

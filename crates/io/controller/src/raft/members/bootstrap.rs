@@ -304,8 +304,8 @@ impl Node {
                 .map(|(cluster, address)| format!("{address} to {cluster}"))
                 .collect();
             return Err(format!(
-                "the listed controllers belong to different clusters, so this node joins none: {}; give each cluster addresses \
-                 of its own",
+                "the listed controllers belong to different clusters, so this node joins none: {}; give each \
+                 cluster addresses of its own",
                 names.join(", ")
             ));
         }

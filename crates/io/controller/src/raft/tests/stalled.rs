@@ -40,7 +40,8 @@ fn start_writer(quorum: &MetadataQuorum) -> WriterHandle {
     writer
 }
 
-/// A short stall may begin at any point of a write. The client gets the correct response, or an error that allows a retry.
+/// A short stall may begin at any point of a write. The client gets the correct response, or an error that allows a
+/// retry.
 #[tokio::test(start_paused = true)]
 async fn a_change_in_flight_at_a_controller_that_stalls_is_answered_truly() {
     let (mut written, mut discarded) = (0, 0);
