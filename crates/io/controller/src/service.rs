@@ -169,8 +169,7 @@ impl RaftService for Controller {
 #[async_trait]
 impl ControllerService for Controller {
     async fn call(&self, call: ControlCall) -> Result<ControlReply, CallRefused> {
-        self.identity
-            .check(call.header.as_ref())?;
+        self.identity.check(call.header.as_ref())?;
         let Some(mut request) = call.request else {
             return Err(CallRefused("the call carries no request".to_owned()));
         };
@@ -213,8 +212,7 @@ impl ControllerService for Controller {
     }
 
     async fn quorum_status(&self, call: QuorumStatusCall) -> Result<QuorumStatusReply, CallRefused> {
-        self.identity
-            .check_cluster(call.header.as_ref())?;
+        self.identity.check_cluster(call.header.as_ref())?;
         Ok(QuorumStatusReply {
             digest: self.digest_at(call.digest_offset).await,
             ..self.describe_quorum()
@@ -222,8 +220,7 @@ impl ControllerService for Controller {
     }
 
     async fn change_voters(&self, call: ChangeVotersCall) -> Result<ChangeVotersReply, CallRefused> {
-        self.identity
-            .check(call.header.as_ref())?;
+        self.identity.check(call.header.as_ref())?;
         Ok(self.change_quorum(call).await)
     }
 

@@ -373,8 +373,7 @@ fn finish(receiving: Receiving) -> io::Result<SnapshotFile> {
     // the file may contain them.
     let position = |meta: &proto::SnapshotMeta| (meta.last_log_id, meta.offset);
     if snapshot.crc32c != receiving.crc32c || position(&snapshot.meta) != position(&receiving.meta) {
-        return Err(invalid_data("the received snapshot differs from the announced one",
-        ));
+        return Err(invalid_data("the received snapshot differs from the announced one"));
     }
     Ok(snapshot)
 }

@@ -46,10 +46,7 @@ pub(super) async fn start(
     companion(&node, leadership::follow_metrics(Arc::clone(&node)));
     companion(&node, election::watch_leader(Arc::clone(&node)));
     companion(&node, bootstrap::run(Arc::clone(&node)));
-    companion(
-        &node,
-        pass_learner_terms(Arc::clone(&node)),
-    );
+    companion(&node, pass_learner_terms(Arc::clone(&node)));
     if node.is_only_voter() {
         // This node is the only voter, so it starts the election without waiting for a timeout.
         let _ = node.raft.trigger().elect(false).await;

@@ -124,8 +124,9 @@ impl StateMachine {
             return Ok(Outcome::Refused(base_offset));
         }
         let broken = |error: &dyn std::fmt::Display| {
-            invalid_data(format!("failed to apply the committed records at metadata offset {base_offset}: {error}"),
-            )
+            invalid_data(format!(
+                "failed to apply the committed records at metadata offset {base_offset}: {error}"
+            ))
         };
         let records = decode_records(&proposal.records).map_err(|error| broken(&error))?;
         let image = Arc::make_mut(&mut self.image);

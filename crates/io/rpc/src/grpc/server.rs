@@ -123,7 +123,9 @@ impl GrpcServer {
 }
 
 fn respond<T>(reply: Result<T, CallRefused>) -> Result<Response<T>, Status> {
-    reply.map(Response::new).map_err(|refusal| Status::failed_precondition(refusal.0))
+    reply
+        .map(Response::new)
+        .map_err(|refusal| Status::failed_precondition(refusal.0))
 }
 
 type Outgoing<Out> = Pin<Box<dyn Stream<Item = Result<Out, Status>> + Send>>;

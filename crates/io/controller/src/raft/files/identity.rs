@@ -265,7 +265,10 @@ pub(crate) fn stored_node(files: &dyn FileSystem, directory: &Path) -> Result<Op
         return Ok(None);
     }
     let (_, stored) = SlotFile::open(files, &path, true)?;
-    let stored = stored.map(proto::StoredIdentity::decode).transpose().map_err(invalid_data)?;
+    let stored = stored
+        .map(proto::StoredIdentity::decode)
+        .transpose()
+        .map_err(invalid_data)?;
     Ok(stored.map(|stored| BrokerId(stored.node_id)))
 }
 

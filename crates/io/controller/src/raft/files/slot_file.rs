@@ -51,11 +51,10 @@ impl SlotFile {
         // The second slot is written only after the first is synced. So a file with two invalid slots has lost a value.
         if newest.is_none() && durable && length > SLOT_BYTES as u64 {
             return Err(invalid_data(format!(
-                    "{}: both copies are damaged (offsets 0 and {SLOT_BYTES}), so this disk lost acknowledged \
-                     metadata: empty the metadata log directory, so that the node joins again as a new voter",
-                    path.display()
-                ),
-            ));
+                "{}: both copies are damaged (offsets 0 and {SLOT_BYTES}), so this disk lost acknowledged \
+                 metadata: empty the metadata log directory, so that the node joins again as a new voter",
+                path.display()
+            )));
         }
         let sequence = newest.as_ref().map_or(0, |(sequence, _)| *sequence);
         let value = newest.map(|(_, value)| value);

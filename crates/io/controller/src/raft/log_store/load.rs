@@ -76,11 +76,10 @@ pub(super) fn load(files: &dyn FileSystem, directory: &Path, evidence: &Evidence
     let end = loader.index.end();
     if end < evidence.synced_end {
         return Err(invalid_data(format!(
-                "{}: the log ends at index {end}, but was synced up to index {}; {REMEDY}",
-                directory.display(),
-                evidence.synced_end
-            ),
-        ));
+            "{}: the log ends at index {end}, but was synced up to index {}; {REMEDY}",
+            directory.display(),
+            evidence.synced_end
+        )));
     }
     Ok(Loaded {
         index: loader.index,
@@ -94,8 +93,7 @@ const REMEDY: &str = "this disk lost acknowledged metadata: empty the metadata l
 impl Loader<'_> {
     fn damage(&self, segment: u64, offset: usize, what: &str) -> io::Error {
         let path = segment_path(self.directory, segment);
-        invalid_data(format!("{} at offset {offset}: {what}; {REMEDY}", path.display()),
-        )
+        invalid_data(format!("{} at offset {offset}: {what}; {REMEDY}", path.display()))
     }
 
     /// The index that the next frame must have.

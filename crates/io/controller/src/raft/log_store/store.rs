@@ -313,8 +313,9 @@ impl LogStore {
 fn read_stored(file: &dyn File, segment: u64, position: u64, frame_bytes: u64, index: u64) -> io::Result<Entry> {
     let bytes = read_bytes(file, position, frame_bytes)?;
     let damage = |what: &str| {
-        invalid_data(format!("metadata log segment {segment:020}.raft at offset {position}: {what}"),
-        )
+        invalid_data(format!(
+            "metadata log segment {segment:020}.raft at offset {position}: {what}"
+        ))
     };
     let frame = read_frame(&bytes).map_err(damage)?;
     if frame.index != index {

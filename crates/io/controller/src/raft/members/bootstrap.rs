@@ -175,7 +175,9 @@ impl Node {
         let mut addresses = listed.clone();
         addresses.extend(membership.nodes().map(|(_, member)| self.wire.address_of(member)));
         addresses.retain(|address| !self.is_own(address));
-        let asked = addresses.iter().map(|address| async move { (address.clone(), self.identify_at(address).await) });
+        let asked = addresses
+            .iter()
+            .map(|address| async move { (address.clone(), self.identify_at(address).await) });
         let answers: Answers = futures::future::join_all(asked).await.into_iter().collect();
         self.refuse_strangers(&listed, &answers)?;
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
