@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow};
 use wire::messages::metadata_request::MetadataRequestTopic;
-use wire::messages::{DescribeClusterRequest, MetadataRequest, MetadataResponse};
+use wire::messages::{DescribeClusterRequest, DescribeClusterResponse, MetadataRequest, MetadataResponse};
 use wire::protocol::Request;
 use wire::{ApiRange, Client, Connector};
 
-use super::connection::{CLIENT_ID, Connection, host_port};
+use super::connection::{CLIENT_ID, Cluster, Connection, host_port};
 use super::error_advice::accepted;
+use super::message_fields::topic_name;
 
 /// The brokers of a cluster. A connection is opened when it is first used.
 #[derive(Debug)]
@@ -29,15 +30,12 @@ impl Brokers {
 
     /// Discovers the cluster's brokers, without requesting any topics.
     pub async fn reach(connection: &Connection) -> Result<Self> {
-        let (brokers, _) = Self::asking(connection, Some(Vec::new())).await?;
+        let (brokers, _) = Self::asking(connection, Some(&[])).await?;
         Ok(brokers)
     }
 
-    async fn asking(
-        connection: &Connection,
-        topics: Option<Vec<MetadataRequestTopic>>,
-    ) -> Result<(Self, MetadataResponse)> {
-        let metadata = connection.connect().await?.call(&metadata_request(topics)).await?;
+    async fn asking(connection: &Connection, topics: Option<&[&str]>) -> Result<(Self, MetadataResponse)> {
+        let metadata = connection.call(&metadata_request(topics)).await?;
         let brokers = Self {
             addresses: addresses(&metadata)?,
             clients: BTreeMap::new(),
@@ -48,7 +46,7 @@ impl Brokers {
     }
 
     /// Updates the list of brokers, and returns the Metadata response for `topics`. `None` means all topics.
-    pub async fn refresh(&mut self, topics: Option<Vec<MetadataRequestTopic>>) -> Result<MetadataResponse> {
+    pub async fn refresh(&mut self, topics: Option<&[&str]>) -> Result<MetadataResponse> {
         let metadata = self.call_any(&metadata_request(topics)).await?;
         // Keep the known brokers if the response lists none. Otherwise no broker would be left to ask.
         if !metadata.brokers.is_empty() {
@@ -80,30 +78,14 @@ impl Brokers {
 
     /// Sends a request to the first reachable broker. Use it for requests that any broker can answer.
     pub async fn call_any<R: Request>(&mut self, request: &R) -> Result<R::Response> {
-        let connected = self.clients.keys().next().copied();
-        let mut failure = None;
-        for broker in connected.into_iter().chain(self.ids()) {
-            // Try the next broker only if connecting fails. A request that was sent may have taken effect, even without
-            // a response.
-            match self.connect(broker).await {
-                Ok(()) => return self.call(broker, request).await,
-                Err(error) => failure = Some(error),
-            }
-        }
-        Err(failure.unwrap_or_else(|| anyhow!("the Metadata response lists no brokers")))
+        let broker = self.first_reachable().await?;
+        self.call(broker, request).await
     }
 
     /// The newest version of `R` that both the client and the first reachable broker support.
-    pub async fn version_of_any<R: Request>(&mut self) -> Result<Option<i16>> {
-        let connected = self.clients.keys().next().copied();
-        let mut failure = None;
-        for broker in connected.into_iter().chain(self.ids()) {
-            match self.version_of::<R>(broker).await {
-                Ok(version) => return Ok(version),
-                Err(error) => failure = Some(error),
-            }
-        }
-        Err(failure.unwrap_or_else(|| anyhow!("the Metadata response lists no brokers")))
+    pub(crate) async fn version_of_any<R: Request>(&mut self) -> Result<Option<i16>> {
+        let broker = self.first_reachable().await?;
+        self.version_of::<R>(broker).await
     }
 
     /// Sends a request to one broker.
@@ -113,9 +95,12 @@ impl Brokers {
 
     /// Sends a request to one broker, in version `version_max` at most.
     pub async fn call_up_to<R: Request>(&mut self, broker: i32, request: &R, version_max: i16) -> Result<R::Response> {
-        self.connect(broker).await?;
-        let client = self.clients.get_mut(&broker).context("no connection")?;
-        let answer = client.call_up_to(request, version_max, self.timeout).await;
+        let timeout = self.timeout;
+        let answer = self
+            .client(broker)
+            .await?
+            .call_up_to(request, version_max, timeout)
+            .await;
         if answer.is_err() {
             self.clients.remove(&broker);
         }
@@ -124,32 +109,45 @@ impl Brokers {
 
     /// The API versions that the broker supports.
     pub async fn ranges(&mut self, broker: i32) -> Result<&[ApiRange]> {
-        self.connect(broker).await?;
-        let client = self.clients.get(&broker).context("no connection")?;
-        Ok(client.ranges())
+        Ok(self.client(broker).await?.ranges())
     }
 
     /// The newest version of `R` that both the client and the broker support.
     pub async fn version_of<R: Request>(&mut self, broker: i32) -> Result<Option<i16>> {
-        self.connect(broker).await?;
-        let client = self.clients.get(&broker).context("no connection")?;
-        Ok(client.version_of::<R>(i16::MAX))
+        Ok(self.client(broker).await?.version_of::<R>(i16::MAX))
     }
 
-    async fn connect(&mut self, broker: i32) -> Result<()> {
+    /// The first broker that is connected or accepts a connection. Only connecting is tried on several brokers, because
+    /// a request that was sent may have taken effect, even without a response.
+    async fn first_reachable(&mut self) -> Result<i32> {
+        let connected = self.clients.keys().next().copied();
+        let mut failure = None;
+        for broker in connected.into_iter().chain(self.ids()) {
+            match self.client(broker).await {
+                Ok(_) => return Ok(broker),
+                Err(error) => failure = Some(error),
+            }
+        }
+        Err(failure.unwrap_or_else(|| anyhow!("the Metadata response lists no brokers")))
+    }
+
+    /// The connection to a broker. It is opened if there is none yet.
+    async fn client(&mut self, broker: i32) -> Result<&mut Client> {
         if !self.clients.contains_key(&broker) {
             let address = self.addresses.get(&broker);
             let address = address.with_context(|| format!("broker {broker} is not in the cluster"))?;
             let client = Client::connect_with(&self.connector, address, CLIENT_ID, self.timeout).await?;
             self.clients.insert(broker, client);
         }
-        Ok(())
+        self.clients.get_mut(&broker).context("no connection")
     }
 }
 
-fn metadata_request(topics: Option<Vec<MetadataRequestTopic>>) -> MetadataRequest {
+/// A Metadata request for these topics, or for all. It doesn't create missing topics.
+pub fn metadata_request(topics: Option<&[&str]>) -> MetadataRequest {
+    let named = |name: &&str| MetadataRequestTopic::default().with_name(Some(topic_name(name)));
     MetadataRequest::default()
-        .with_topics(topics)
+        .with_topics(topics.map(|names| names.iter().map(named).collect()))
         .with_allow_auto_topic_creation(false)
 }
 
@@ -163,10 +161,19 @@ fn addresses(metadata: &MetadataResponse) -> Result<BTreeMap<i32, String>> {
 
 /// The ids of the unfenced brokers, as one bootstrap server knows them.
 pub async fn unfenced_brokers(connection: &Connection) -> Result<Vec<i32>> {
-    let cluster = connection
-        .connect()
-        .await?
-        .call(&DescribeClusterRequest::default())
-        .await?;
+    let cluster = connection.call(&DescribeClusterRequest::default()).await?;
     Ok(cluster.brokers.iter().map(|broker| broker.broker_id.0).collect())
+}
+
+/// The cluster's id and its brokers. `with_fenced` also asks for fenced brokers.
+pub async fn describe_cluster(cluster: &mut Cluster, with_fenced: bool) -> Result<DescribeClusterResponse> {
+    /// The endpoint type of brokers.
+    const BROKERS: i8 = 1;
+    let request = DescribeClusterRequest::default()
+        .with_endpoint_type(BROKERS)
+        .with_include_fenced_brokers(with_fenced);
+    let response = cluster.call(&request).await?;
+    let what = "describing the cluster";
+    accepted(what, response.error_code, response.error_message.as_deref())?;
+    Ok(response)
 }

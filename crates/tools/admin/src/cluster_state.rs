@@ -7,25 +7,18 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, anyhow, bail};
 use tokio::runtime::Runtime;
 use types::ErrorCode;
-use wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use wire::messages::delete_topics_request::DeleteTopicState;
-use wire::messages::describe_quorum_request::{PartitionData, TopicData};
 use wire::messages::describe_quorum_response::PartitionData as QuorumState;
-use wire::messages::metadata_request::MetadataRequestTopic;
-use wire::messages::{
-    CreateTopicsRequest, DeleteTopicsRequest, DescribeQuorumRequest, FindCoordinatorRequest, MetadataRequest,
-    MetadataResponse, TopicName,
-};
-use wire::protocol::StrBytes;
+use wire::messages::{CreateTopicsRequest, FindCoordinatorRequest, MetadataResponse};
+use wire::protocol::Request;
 
+use super::brokers::metadata_request;
 use super::connection::Connection;
 use super::duration::deadline_in;
-use super::error_advice::{accepted, refusal};
+use super::error_advice::accepted;
+use super::message_fields::str_bytes;
+use super::quorum::quorum_request;
+use super::topics::{creatable_topic, delete_topics};
 
-/// Kafka's name of the metadata log.
-const METADATA_TOPIC: &str = "__cluster_metadata";
-/// From this version of DeleteTopics on, a request can name a topic by its id.
-const VERSION_WITH_STATES: i16 = 6;
 /// FindCoordinator's key type for transactional ids.
 const TRANSACTION_KEY: i8 = 1;
 /// The pause between two requests while waiting for the cluster to reach a state.
@@ -54,36 +47,20 @@ impl ClusterState {
         replication_factor: Option<i16>,
         asked: &[(String, String)],
     ) -> Result<()> {
-        let config = |name: &str, value: &str| {
-            CreatableTopicConfig::default()
-                .with_name(text(name))
-                .with_value(Some(text(value)))
-        };
         // Disable retention, so that the test run's records aren't deleted.
         let mut configs = BTreeMap::from([("retention.ms", "-1"), ("retention.bytes", "-1")]);
         if replication_factor.is_some_and(|factor| factor >= 3) {
             configs.insert("min.insync.replicas", "2");
         }
         configs.extend(asked.iter().map(|(name, value)| (name.as_str(), value.as_str())));
-        let configs = configs.into_iter().map(|(name, value)| config(name, value)).collect();
-        let topic = CreatableTopic::default()
-            .with_name(TopicName(text(topic)))
-            .with_num_partitions(i32::try_from(partitions)?)
-            .with_replication_factor(replication_factor.unwrap_or(-1))
-            .with_configs(configs);
+        let topic = creatable_topic(topic, Some(i32::try_from(partitions)?), replication_factor, configs);
         let request = CreateTopicsRequest::default()
             .with_topics(vec![topic])
             .with_timeout_ms(self.connection.timeout_ms());
-        let attempt = || {
-            self.runtime.block_on(async {
-                let mut cluster = self.connection.connect().await?;
-                cluster.call(&request).await
-            })
-        };
         // Retry once, because a new cluster with a busy disk may take longer than one request timeout.
-        let first = attempt();
+        let first = self.call(&request);
         let unanswered = first.is_err();
-        let response = first.or_else(|_| attempt())?;
+        let response = first.or_else(|_| self.call(&request))?;
         for topic in response.topics {
             if topic.error_code == ErrorCode::TopicAlreadyExists.code() {
                 if unanswered {
@@ -102,25 +79,15 @@ impl ClusterState {
 
     /// Deletes the topic.
     pub fn delete_topic(&self, topic: &str) -> Result<()> {
-        let name = TopicName(text(topic));
-        let response = self.runtime.block_on(async {
+        let results = self.runtime.block_on(async {
             let mut cluster = self.connection.connect().await?;
-            let by_state = cluster
-                .version_of::<DeleteTopicsRequest>()
-                .is_some_and(|newest| newest >= VERSION_WITH_STATES);
-            let request = DeleteTopicsRequest::default().with_timeout_ms(self.connection.timeout_ms());
-            let request = if by_state {
-                request.with_topics(vec![DeleteTopicState::default().with_name(Some(name))])
-            } else {
-                request.with_topic_names(vec![name])
-            };
-            cluster.call(&request).await
+            delete_topics(&mut cluster, &[topic.to_owned()], self.connection.timeout_ms()).await
         })?;
-        let failed = response.responses.iter().find_map(|topic| {
+        for result in results {
             let what = "deleting the run's topic";
-            refusal(what, topic.error_code, topic.error_message.as_deref())
-        });
-        failed.map_or(Ok(()), Err)
+            accepted(what, result.error_code, result.error_message.as_deref())?;
+        }
+        Ok(())
     }
 
     /// Waits until the cluster is healthy. That is, `brokers` brokers are registered, all partitions of these topics
@@ -213,25 +180,15 @@ impl ClusterState {
     }
 
     fn quorum(&self) -> Result<QuorumState> {
-        let topic = TopicData::default()
-            .with_topic_name(TopicName(text(METADATA_TOPIC)))
-            .with_partitions(vec![PartitionData::default().with_partition_index(0)]);
-        let request = DescribeQuorumRequest::default().with_topics(vec![topic]);
-        let response = self.runtime.block_on(async {
-            let mut cluster = self.connection.connect().await?;
-            cluster.call(&request).await
-        })?;
+        let response = self.call(&quorum_request())?;
         let partition = response.topics.into_iter().flat_map(|topic| topic.partitions).next();
         partition.ok_or_else(|| anyhow!("the response doesn't contain the metadata quorum"))
     }
 
     /// The current coordinator of a group.
     pub fn coordinator(&self, group: &str) -> Result<i32> {
-        let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![text(group)]);
-        let response = self.runtime.block_on(async {
-            let mut cluster = self.connection.connect().await?;
-            cluster.call(&request).await
-        })?;
+        let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![str_bytes(group)]);
+        let response = self.call(&request)?;
         let found = response.coordinators.first();
         found
             .filter(|found| found.error_code == 0)
@@ -244,19 +201,18 @@ impl ClusterState {
     pub fn transaction_coordinator(&self, id: &str, within: Duration) -> Result<i32> {
         let request = FindCoordinatorRequest::default()
             .with_key_type(TRANSACTION_KEY)
-            .with_coordinator_keys(vec![text(id)]);
+            .with_coordinator_keys(vec![str_bytes(id)]);
         let began = Instant::now();
         loop {
-            let found = self.runtime.block_on(async {
-                let mut response = self.connection.connect().await?.call(&request).await?;
-                response.coordinators.pop().context("the response names no coordinator")
-            });
+            let found = self
+                .call(&request)
+                .and_then(|mut response| response.coordinators.pop().context("the response names no coordinator"));
             let unavailable = ErrorCode::CoordinatorNotAvailable.code();
             if began.elapsed() >= within || found.as_ref().is_ok_and(|found| found.error_code != unavailable) {
                 let found = found?;
                 let what = "finding a transaction coordinator";
-                return refusal(what, found.error_code, found.error_message.as_deref())
-                    .map_or(Ok(found.node_id.0), Err);
+                accepted(what, found.error_code, found.error_message.as_deref())?;
+                return Ok(found.node_id.0);
             }
             std::thread::park_timeout(PAUSE);
         }
@@ -275,17 +231,11 @@ impl ClusterState {
     }
 
     fn metadata(&self, topics: &[&str]) -> Result<MetadataResponse> {
-        let topics = topics
-            .iter()
-            .map(|name| MetadataRequestTopic::default().with_name(Some(TopicName(text(name)))))
-            .collect();
-        let request = MetadataRequest::default()
-            .with_topics(Some(topics))
-            .with_allow_auto_topic_creation(false);
-        self.runtime.block_on(async {
-            let mut cluster = self.connection.connect().await?;
-            cluster.call(&request).await
-        })
+        self.call(&metadata_request(Some(topics)))
+    }
+
+    fn call<R: Request>(&self, request: &R) -> Result<R::Response> {
+        self.runtime.block_on(self.connection.call(request))
     }
 }
 
@@ -361,10 +311,6 @@ fn lagging_voter(quorum: &QuorumState, since: &mut i64) -> Option<String> {
         "voter {} of the metadata quorum isn't caught up",
         behind.replica_id.0
     ))
-}
-
-fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
 }
 
 #[cfg(test)]

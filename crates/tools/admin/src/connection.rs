@@ -137,6 +137,11 @@ impl Connection {
         i32::try_from(self.timeout - margin).unwrap_or(i32::MAX)
     }
 
+    /// Sends one request over a new connection. The caller checks the response for errors.
+    pub async fn call<R: Request>(&self, request: &R) -> Result<R::Response> {
+        self.connect().await?.call(request).await
+    }
+
     /// Connects to all bootstrap servers at the same time and keeps the first that responds. So an unresponsive server
     /// doesn't delay the command.
     pub async fn connect(&self) -> Result<Cluster> {

@@ -64,6 +64,12 @@ pub fn accepted(what: &str, code: i16, message: Option<&str>) -> Result<(), Erro
     refusal(what, code, message).map_or(Ok(()), Err)
 }
 
+/// Whether the error is a [`refusal`] with this error code.
+pub fn is_refused_with(error: &Error, code: ErrorCode) -> bool {
+    let refusal = error.downcast_ref::<Refusal>();
+    refusal.is_some_and(|refusal| refusal.code == code.code())
+}
+
 fn advice(error: ErrorCode) -> Option<&'static str> {
     #[expect(
         clippy::wildcard_enum_match_arm,

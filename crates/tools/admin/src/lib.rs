@@ -2,6 +2,7 @@
 //!
 //! * `connection`, `brokers`, `error_advice`: connect through bootstrap servers, send requests, explain errors.
 //! * `topics`, `groups`, `configs`, `quorum`, `partitions`, `cluster_state`, `acls`, `users`: requests by subject.
+//! * `message_fields`: the conversions that building requests and reading responses need.
 //! * `clients`: librdkafka's producers and consumers.
 //! * `command_config`, `relay`, `local_security`: TLS and SASL for the commands, for librdkafka, and for local
 //!   clusters.
@@ -25,6 +26,7 @@ pub mod explain;
 pub mod file_limit;
 pub mod groups;
 pub mod local_security;
+pub mod message_fields;
 pub mod output;
 pub mod pair;
 pub mod partitions;

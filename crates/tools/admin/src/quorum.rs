@@ -4,18 +4,16 @@ use std::collections::BTreeMap;
 
 use anyhow::{Result, anyhow, bail};
 use metadata::StopVoter;
+use metadata::record::CLUSTER_METADATA_TOPIC;
 use serde::Serialize;
 use types::{BrokerId, DirectoryId};
+use wire::messages::DescribeQuorumRequest;
 use wire::messages::describe_quorum_request::{PartitionData, TopicData};
 use wire::messages::describe_quorum_response::{Node as QuorumNode, PartitionData as QuorumState};
-use wire::messages::{DescribeQuorumRequest, TopicName};
-use wire::protocol::StrBytes;
 
 use crate::connection::{Cluster, host_port};
 use crate::error_advice::accepted;
-
-/// Kafka's name of the metadata log.
-const METADATA_TOPIC: &str = "__cluster_metadata";
+use crate::message_fields::topic_name;
 
 /// The metadata quorum's leader, voters and observers.
 #[derive(Debug, Serialize)]
@@ -92,14 +90,17 @@ impl QuorumRole {
     }
 }
 
+/// A DescribeQuorum request for the metadata log.
+pub fn quorum_request() -> DescribeQuorumRequest {
+    let topic = TopicData::default()
+        .with_topic_name(topic_name(CLUSTER_METADATA_TOPIC))
+        .with_partitions(vec![PartitionData::default().with_partition_index(0)]);
+    DescribeQuorumRequest::default().with_topics(vec![topic])
+}
+
 /// The quorum's state and the addresses of its nodes.
 pub async fn quorum_state(cluster: &mut Cluster) -> Result<(QuorumState, Vec<QuorumNode>)> {
-    let topic = TopicData::default()
-        .with_topic_name(TopicName(StrBytes::from_static_str(METADATA_TOPIC)))
-        .with_partitions(vec![PartitionData::default().with_partition_index(0)]);
-    let response = cluster
-        .call(&DescribeQuorumRequest::default().with_topics(vec![topic]))
-        .await?;
+    let response = cluster.call(&quorum_request()).await?;
     let what = "describing the metadata quorum";
     accepted(what, response.error_code, response.error_message.as_deref())?;
     let partition = response.topics.into_iter().flat_map(|topic| topic.partitions).next();

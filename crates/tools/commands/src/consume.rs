@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use admin::clients::{NO_GROUP, Printed, Quiet, is_group_refused, is_passing};
 use admin::connection::{CLIENT_ID, Cluster, Connection};
+use admin::message_fields::str_bytes;
 use admin::output::{Output, note};
 use admin::pair::parse_pair;
 use admin::topics::describe_topics;
@@ -19,7 +20,6 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::{BorrowedMessage, Message as _};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 use wire::messages::FindCoordinatorRequest;
-use wire::protocol::StrBytes;
 
 use crate::partition_faults::{TopicHealth, missing_partition};
 use crate::record_format::{RecordFormat, json_of};
@@ -273,7 +273,7 @@ impl ConsumeArgs {
 
 /// Prints why a group has no coordinator, because librdkafka retries without reporting the reason.
 async fn note_missing_coordinator(cluster: &mut Cluster, group: &str) {
-    let key = StrBytes::from_string(group.to_owned());
+    let key = str_bytes(group);
     let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![key]);
     let Ok(response) = cluster.call(&request).await else {
         return;

@@ -7,14 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use admin::brokers::Brokers;
 use admin::connection::Connection;
-use admin::error_advice::Refusal;
+use admin::error_advice::{Refusal, is_refused_with};
 use admin::partitions::describe_log_dirs;
-use admin::topics::{PartitionDescription, TopicDescription, describe_one, topic_values};
+use admin::topics::{PartitionDescription, TopicDescription, describe_one, min_isr_of};
 use anyhow::Result;
 use types::ErrorCode;
 use wire::messages::DescribeLogDirsRequest;
 
-const MIN_ISR: &str = "min.insync.replicas";
 /// The maximum number of partition faults that one error message lists.
 const NAMED: usize = 5;
 
@@ -35,8 +34,8 @@ impl TopicHealth {
     pub(super) async fn ask(connection: &Connection, name: &str) -> Result<Self> {
         let mut cluster = connection.connect().await?;
         let topic = describe_one(&mut cluster, name).await?;
-        let values = topic_values(&mut cluster, std::slice::from_ref(&topic), MIN_ISR).await;
-        let min_isr = values.ok().and_then(|values| values.get(name)?.parse().ok());
+        let values = min_isr_of(&mut cluster, std::slice::from_ref(&topic)).await;
+        let min_isr = values.ok().and_then(|values| values.get(name).copied());
         let mut health = Self {
             topic,
             min_isr,
@@ -145,17 +144,12 @@ pub(super) fn explain_failed_write(connection: &Connection, faults: Result<Vec<S
             let named: Vec<&str> = faults.iter().take(NAMED).map(String::as_str).collect();
             format!(": {}{more}\n{next}", named.join("; "))
         }
-        Err(error) if is_unknown_topic(&error) => {
+        Err(error) if is_refused_with(&error, ErrorCode::UnknownTopicOrPartition) => {
             format!(": the topic doesn't exist; `klamm topic list` shows the topics\n{next}")
         }
         Err(error) if error.is::<Refusal>() => format!(": {error:#}\n{next}"),
         Err(error) => format!(": {error:#}"),
     }
-}
-
-fn is_unknown_topic(error: &anyhow::Error) -> bool {
-    let code = error.downcast_ref::<Refusal>().map(Refusal::code);
-    code == Some(ErrorCode::UnknownTopicOrPartition.code())
 }
 
 #[cfg(test)]

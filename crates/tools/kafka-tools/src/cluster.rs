@@ -2,12 +2,13 @@
 
 use std::process::ExitCode;
 
+use admin::brokers::describe_cluster;
 use admin::connection::Connection;
 use admin::error_advice::accepted;
 use admin::output::write_line;
 use anyhow::{Result, bail};
 use wire::messages::describe_cluster_response::DescribeClusterBroker;
-use wire::messages::{BrokerId, DescribeClusterRequest, DescribeClusterResponse, UnregisterBrokerRequest};
+use wire::messages::{BrokerId, DescribeClusterResponse, UnregisterBrokerRequest};
 
 use crate::toolkit::columns::{padded, width};
 use crate::toolkit::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection_with};
@@ -52,15 +53,7 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode> {
 }
 
 async fn describe(connection: &Connection, fenced: bool) -> Result<DescribeClusterResponse> {
-    /// The endpoint type of brokers.
-    const BROKERS: i8 = 1;
-    let mut cluster = connection.connect().await?;
-    let request = DescribeClusterRequest::default()
-        .with_endpoint_type(BROKERS)
-        .with_include_fenced_brokers(fenced);
-    let mut response = cluster.call(&request).await?;
-    let what = "describing the cluster";
-    accepted(what, response.error_code, response.error_message.as_deref())?;
+    let mut response = describe_cluster(&mut connection.connect().await?, fenced).await?;
     response.brokers.sort_by_key(|broker| broker.broker_id.0);
     Ok(response)
 }

@@ -105,7 +105,7 @@ async fn create(options: &Options, connection: &Connection) -> Result<()> {
             .with_owner_principal_type(Some(owner.kind))
             .with_owner_principal_name(Some(owner.name));
     }
-    let token = connection.connect().await?.call(&request).await?;
+    let token = connection.call(&request).await?;
     accepted("creating a token", token.error_code, None)?;
     write_line(&format!(
         "Created delegation token with tokenId : {}\n{}",
@@ -142,7 +142,7 @@ async fn describe(options: &Options, connection: &Connection) -> Result<()> {
     });
     // Without owners, send null, which selects all tokens. An empty list would select none.
     let request = DescribeDelegationTokenRequest::default().with_owners((owners.len() > 0).then(|| owners.collect()));
-    let response = connection.connect().await?.call(&request).await?;
+    let response = connection.call(&request).await?;
     accepted("describing tokens", response.error_code, None)?;
     write_line(&format!(
         "Total number of tokens : {}{}",

@@ -5,8 +5,10 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use admin::brokers::Brokers;
-use admin::groups::{TopicPartition, leaders, topic_name};
+use admin::groups::TopicPartition;
+use admin::message_fields::topic_name;
 use admin::output::write_line;
+use admin::partitions::leaders;
 use admin::text_files::{parse_json, read_text};
 use anyhow::{Context as _, Result, bail};
 use serde::Deserialize;

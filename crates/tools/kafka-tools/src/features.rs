@@ -5,6 +5,7 @@ use std::process::ExitCode;
 
 use admin::brokers::Brokers;
 use admin::error_advice::{accepted, refusal};
+use admin::message_fields::str_bytes;
 use admin::output::write_line;
 use anyhow::{Result, anyhow, bail};
 use wire::messages::update_features_request::FeatureUpdateKey;
@@ -112,7 +113,7 @@ async fn update(command: &str, options: &Options) -> Result<ExitCode> {
     };
     let updates = wanted.iter().map(|(feature, level)| {
         FeatureUpdateKey::default()
-            .with_feature(StrBytes::from_string(feature.clone()))
+            .with_feature(str_bytes(feature))
             .with_max_version_level(*level)
             .with_upgrade_type(kind)
     });

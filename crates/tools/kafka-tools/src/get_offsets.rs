@@ -5,8 +5,9 @@ use std::process::ExitCode;
 
 use admin::brokers::Brokers;
 use admin::connection::Connection;
-use admin::groups::{EARLIEST, LATEST, TopicPartition, leaders, offsets_at};
+use admin::groups::{EARLIEST, LATEST, TopicPartition, offsets_at};
 use admin::output::{note, write_line};
+use admin::partitions::leaders;
 use anyhow::{Error, Result, bail};
 
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};

@@ -3,13 +3,12 @@
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use admin::connection::Cluster;
-use admin::error_advice::accepted;
+use admin::brokers::describe_cluster;
+use admin::connection::host_port;
 use admin::output::write_line;
 use admin::quorum::quorum_state;
 use anyhow::{Context as _, Result, bail};
 use types::DirectoryId;
-use wire::messages::DescribeClusterRequest;
 use wire::messages::describe_quorum_response::{Node, PartitionData, ReplicaState};
 
 use crate::toolkit::columns::tabbed;
@@ -60,19 +59,10 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode> {
         let now = human_readable.then(|| i64::try_from(now).unwrap_or(i64::MAX));
         write_line(&replication_table(&quorum, now)?)?;
     } else {
-        let id = cluster_id(&mut cluster).await?;
+        let id = describe_cluster(&mut cluster, false).await?.cluster_id;
         write_line(&status_lines(&id, &quorum, &nodes)?)?;
     }
     Ok(ExitCode::SUCCESS)
-}
-
-async fn cluster_id(cluster: &mut Cluster) -> Result<String> {
-    let response = cluster
-        .call(&DescribeClusterRequest::default().with_endpoint_type(1))
-        .await?;
-    let what = "describing the cluster";
-    accepted(what, response.error_code, response.error_message.as_deref())?;
-    Ok(response.cluster_id.to_string())
 }
 
 fn leader(quorum: &PartitionData) -> Result<&ReplicaState> {
@@ -126,13 +116,8 @@ fn replicas(replicas: &[ReplicaState], nodes: &[Node]) -> String {
         let node = nodes.iter().find(|node| node.node_id == replica.replica_id);
         let endpoints = node.map(|node| node.listeners.as_slice()).unwrap_or_default();
         let endpoints = endpoints.iter().map(|listener| {
-            let host = listener.host.as_str();
-            let host = if host.contains(':') {
-                format!("[{host}]")
-            } else {
-                host.to_owned()
-            };
-            format!("\"{}://{host}:{}\"", listener.name.as_str(), listener.port)
+            let address = host_port(&listener.host, listener.port.into());
+            format!("\"{}://{address}\"", listener.name.as_str())
         });
         let endpoints: Vec<String> = endpoints.collect();
         if !endpoints.is_empty() {

@@ -13,6 +13,7 @@ use wire::protocol::StrBytes;
 use super::resource::{ConfigResource, ResourceType};
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
+use crate::message_fields::str_bytes;
 
 /// The number of resources in one DescribeConfigs request. The response has some kilobytes for each.
 const RESOURCES_AT_ONCE: usize = 500;
@@ -100,7 +101,7 @@ pub async fn describe_each(brokers: &mut Brokers, resources: &[ConfigResource]) 
             let asked = part.iter().map(|resource| {
                 DescribeConfigsResource::default()
                     .with_resource_type(resource.code())
-                    .with_resource_name(text(resource.name()))
+                    .with_resource_name(str_bytes(resource.name()))
                     .with_configuration_keys(None)
             });
             let request = DescribeConfigsRequest::default()
@@ -127,17 +128,17 @@ pub async fn describe_each(brokers: &mut Brokers, resources: &[ConfigResource]) 
         .collect())
 }
 
-/// An operation on a configuration.
+/// An operation on a configuration, with Kafka's number for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ConfigOperation {
     /// Set the value.
-    Set,
+    Set = 0,
     /// Remove the value, so that the default applies.
-    Delete,
+    Delete = 1,
     /// Append to a list.
-    Append,
+    Append = 2,
     /// Remove from a list.
-    Subtract,
+    Subtract = 3,
 }
 
 /// A change of one configuration.
@@ -171,16 +172,10 @@ impl ConfigChange {
     }
 
     fn on_the_wire(&self) -> AlterableConfig {
-        let operation = match self.operation {
-            ConfigOperation::Set => 0,
-            ConfigOperation::Delete => 1,
-            ConfigOperation::Append => 2,
-            ConfigOperation::Subtract => 3,
-        };
         AlterableConfig::default()
-            .with_name(text(&self.key))
-            .with_config_operation(operation)
-            .with_value(self.value.as_deref().map(text))
+            .with_name(str_bytes(&self.key))
+            .with_config_operation(self.operation as i8)
+            .with_value(self.value.as_deref().map(str_bytes))
     }
 }
 
@@ -194,7 +189,7 @@ pub async fn alter_configs(
     for (resource, changes) in resources {
         let asked = AlterConfigsResource::default()
             .with_resource_type(resource.code())
-            .with_resource_name(text(resource.name()))
+            .with_resource_name(str_bytes(resource.name()))
             .with_configs(changes.iter().map(ConfigChange::on_the_wire).collect());
         let request = IncrementalAlterConfigsRequest::default()
             .with_resources(vec![asked])
@@ -232,8 +227,4 @@ pub async fn config_resources(brokers: &mut Brokers, kind: ResourceType) -> Resu
     let mut names: Vec<String> = names.map(|resource| resource.resource_name.to_string()).collect();
     names.sort_unstable();
     Ok(Some(names))
-}
-
-fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
 }

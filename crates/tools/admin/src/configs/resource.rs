@@ -3,7 +3,7 @@
 use clap::ValueEnum;
 
 /// The type of a config resource. Kafka's broker loggers are missing, because they set log4j levels.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum ResourceType {
     /// A topic.
     #[value(alias = "topics")]
@@ -44,7 +44,7 @@ impl ResourceType {
 /// A config resource. A broker's name is its id, or empty for the defaults of all brokers.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ConfigResource {
-    code: i8,
+    kind: ResourceType,
     name: String,
 }
 
@@ -52,14 +52,14 @@ impl ConfigResource {
     /// A resource with this name.
     pub fn new(kind: ResourceType, name: impl Into<String>) -> Self {
         Self {
-            code: kind.code(),
+            kind,
             name: name.into(),
         }
     }
 
     /// Kafka's number for its type.
     pub fn code(&self) -> i8 {
-        self.code
+        self.kind.code()
     }
 
     /// The name. It is empty for the defaults of all brokers.
@@ -69,18 +69,26 @@ impl ConfigResource {
 
     /// For a broker resource, the broker that must get the request. Only that broker knows its own properties file.
     pub fn broker(&self) -> Option<i32> {
-        let is_broker = self.code == ResourceType::Broker.code();
+        let is_broker = self.kind == ResourceType::Broker;
         is_broker.then(|| self.name.parse().ok()).flatten()
     }
 
     /// Describes the resource for error messages, as in `topic orders`.
     pub fn title(&self) -> String {
-        let kinds = ResourceType::value_variants();
-        let kind = kinds.iter().find(|kind| kind.code() == self.code);
-        match (kind, self.name.as_str()) {
-            (Some(ResourceType::Broker), "") => "all brokers".to_owned(),
-            (Some(kind), name) => format!("{} {name}", kind.name()),
-            (None, name) => name.to_owned(),
+        match (self.kind, self.name.as_str()) {
+            (ResourceType::Broker, "") => "all brokers".to_owned(),
+            (kind, name) => format!("{} {name}", kind.name()),
+        }
+    }
+
+    /// The DescribeConfigs source of the values that are set on this resource itself.
+    pub fn own_source(&self) -> &'static str {
+        match self.kind {
+            ResourceType::Topic => "DYNAMIC_TOPIC_CONFIG",
+            ResourceType::Broker if self.name.is_empty() => "DYNAMIC_DEFAULT_BROKER_CONFIG",
+            ResourceType::Broker => "DYNAMIC_BROKER_CONFIG",
+            ResourceType::Group => "DYNAMIC_GROUP_CONFIG",
+            ResourceType::ClientMetrics => "DYNAMIC_CLIENT_METRICS_CONFIG",
         }
     }
 }

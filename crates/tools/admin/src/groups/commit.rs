@@ -3,35 +3,35 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
+use wire::messages::OffsetCommitRequest;
 use wire::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
-use wire::messages::{GroupId, OffsetCommitRequest};
 use wire::protocol::StrBytes;
 
 use super::coordinator::at_coordinator;
-use super::offsets::{TopicPartition, topic_name};
+use super::offsets::TopicPartition;
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
+use crate::message_fields::{by_topic, group_id, topic_name};
 
 /// The newest OffsetCommit version to send. Newer versions identify topics by id only.
 const COMMIT_VERSION_MAX: i16 = 9;
 
 /// Commits offsets for a group without members.
 pub async fn commit_offsets(brokers: &mut Brokers, group: &str, offsets: &BTreeMap<TopicPartition, i64>) -> Result<()> {
-    let mut topics: BTreeMap<&str, Vec<OffsetCommitRequestPartition>> = BTreeMap::new();
-    for ((topic, index), offset) in offsets {
+    let partitions = offsets.iter().map(|(place, offset)| {
         let partition = OffsetCommitRequestPartition::default()
-            .with_partition_index(*index)
+            .with_partition_index(place.1)
             .with_committed_offset(*offset)
             .with_committed_metadata(Some(StrBytes::default()));
-        topics.entry(topic).or_default().push(partition);
-    }
-    let topics = topics.into_iter().map(|(name, partitions)| {
+        (place, partition)
+    });
+    let topics = by_topic(partitions).into_iter().map(|(name, partitions)| {
         OffsetCommitRequestTopic::default()
             .with_name(topic_name(name))
             .with_partitions(partitions)
     });
     let request = OffsetCommitRequest::default()
-        .with_group_id(GroupId(StrBytes::from_string(group.to_owned())))
+        .with_group_id(group_id(group))
         .with_generation_id_or_member_epoch(-1)
         .with_topics(topics.collect());
     at_coordinator(brokers, group, async |brokers, coordinator| {

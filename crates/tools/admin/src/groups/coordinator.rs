@@ -2,11 +2,11 @@
 
 use anyhow::{Context as _, Result};
 use wire::messages::FindCoordinatorRequest;
-use wire::protocol::StrBytes;
 
 use super::retry::retrying;
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
+use crate::message_fields::str_bytes;
 
 /// The key types of FindCoordinator, each with its name for error messages.
 const GROUP: (i8, &str) = (0, "group");
@@ -40,7 +40,7 @@ pub async fn at_transaction_coordinator<T>(
 }
 
 async fn coordinator_of(brokers: &mut Brokers, (key_type, kind): (i8, &str), id: &str) -> Result<i32> {
-    let key = StrBytes::from_string(id.to_owned());
+    let key = str_bytes(id);
     let request = FindCoordinatorRequest::default()
         .with_key_type(key_type)
         .with_coordinator_keys(vec![key]);

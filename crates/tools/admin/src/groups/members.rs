@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use anyhow::Result;
 use bytes::{Buf as _, Bytes};
 use serde::Serialize;
-use wire::messages::{ConsumerGroupDescribeRequest, DescribeGroupsRequest, GroupId};
-use wire::protocol::StrBytes;
+use wire::messages::{ConsumerGroupDescribeRequest, DescribeGroupsRequest};
 
 use super::coordinator::at_coordinator;
 use super::listing::ListedGroup;
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
+use crate::message_fields::group_id;
 
 /// A member of a group, with its assigned partitions.
 #[derive(Debug, Clone, Serialize)]
@@ -39,7 +39,7 @@ pub async fn members_of(brokers: &mut Brokers, group: &ListedGroup) -> Result<Ve
 }
 
 async fn describe(brokers: &mut Brokers, coordinator: i32, group: &ListedGroup) -> Result<Vec<GroupMember>> {
-    let id = GroupId(StrBytes::from_string(group.group.clone()));
+    let id = group_id(&group.group);
     let what = format!("describing group {}", group.group);
     if group.kind == "consumer" {
         let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![id]);

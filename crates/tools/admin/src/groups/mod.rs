@@ -2,6 +2,7 @@
 
 mod commit;
 mod coordinator;
+mod delete;
 mod listing;
 mod members;
 mod offsets;
@@ -9,10 +10,11 @@ mod retry;
 
 pub use commit::commit_offsets;
 pub use coordinator::{at_coordinator, at_transaction_coordinator};
+pub use delete::delete_group;
 pub use listing::{ListedGroup, listed_groups};
 pub use members::{GroupMember, classic_assignment, members_of};
 pub use offsets::{
     CommittedOffset, EARLIEST, FoundOffsets, LATEST, TopicPartition, age_ms, committed_offsets, current_leaders,
-    leaders, offsets_at, topic_name,
+    offsets_at,
 };
 pub use retry::{ensure_coordinator_ready, retrying};

@@ -8,15 +8,14 @@ use records::BatchHeader;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
-use wire::messages::{
-    BrokerId, FetchRequest, GroupId, ListOffsetsRequest, MetadataResponse, OffsetFetchRequest, TopicName,
-};
-use wire::protocol::StrBytes;
+use wire::messages::{BrokerId, FetchRequest, ListOffsetsRequest, OffsetFetchRequest};
 
 use super::coordinator::at_coordinator;
 use super::retry::retrying;
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
+use crate::message_fields::{group_id, topic_name};
+use crate::partitions::leaders;
 
 /// A topic's name and a partition's number.
 pub type TopicPartition = (String, i32);
@@ -33,11 +32,6 @@ const OFFSET_FETCH_VERSION_MAX: i16 = 9;
 const FETCH_VERSION_MAX: i16 = 12;
 /// The replica id of a client.
 const NO_REPLICA: BrokerId = BrokerId(-1);
-
-/// A topic name in the type that requests need.
-pub fn topic_name(name: &str) -> TopicName {
-    TopicName(StrBytes::from_string(name.to_owned()))
-}
 
 /// An offset that a group has committed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,7 +59,7 @@ async fn fetch_offsets(
     group: &str,
 ) -> Result<BTreeMap<TopicPartition, CommittedOffset>> {
     let asked = OffsetFetchRequestGroup::default()
-        .with_group_id(GroupId(StrBytes::from_string(group.to_owned())))
+        .with_group_id(group_id(group))
         .with_topics(None);
     let request = OffsetFetchRequest::default().with_groups(vec![asked]);
     let response = brokers
@@ -97,20 +91,6 @@ async fn fetch_offsets(
 /// broker died while the command waited, the partitions that it led also have new leaders by then.
 pub async fn current_leaders(brokers: &mut Brokers) -> Result<BTreeMap<TopicPartition, i32>> {
     retrying(brokers, async |brokers| Ok(leaders(&brokers.refresh(None).await?))).await
-}
-
-/// The leader of each partition.
-pub fn leaders(metadata: &MetadataResponse) -> BTreeMap<TopicPartition, i32> {
-    let topics = metadata
-        .topics
-        .iter()
-        .filter_map(|topic| Some((topic.name.as_ref()?, topic)));
-    topics
-        .flat_map(|(name, topic)| {
-            let partitions = topic.partitions.iter();
-            partitions.map(move |one| ((name.to_string(), one.partition_index), one.leader_id.0))
-        })
-        .collect()
 }
 
 /// The offset of each partition's first record at or after `timestamp`, which can also be [`EARLIEST`] or [`LATEST`].
@@ -172,16 +152,8 @@ pub async fn age_ms(brokers: &mut Brokers, leader: i32, place: &TopicPartition, 
         .with_max_bytes(1)
         .with_topics(vec![topic]);
     let response = brokers.call_up_to(leader, &request, FETCH_VERSION_MAX).await?;
-    let partition = response
-        .responses
-        .into_iter()
-        .next()
-        .context("the Fetch response is empty")?;
-    let partition = partition
-        .partitions
-        .into_iter()
-        .next()
-        .context("the Fetch response is empty")?;
+    let partition = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
+    let partition = partition.context("the Fetch response is empty")?;
     let header = partition
         .records
         .as_ref()

@@ -23,7 +23,7 @@ pub async fn retrying<T>(brokers: &mut Brokers, mut attempt: impl AsyncFnMut(&mu
             result => return result,
         }
         sleep(BACKOFF).await;
-        if let Err(error) = brokers.refresh(Some(Vec::new())).await {
+        if let Err(error) = brokers.refresh(Some(&[])).await {
             tracing::debug!(%error, "retrying with the previous list of brokers");
         }
     }

@@ -6,10 +6,10 @@ use types::ErrorCode;
 use wire::messages::ElectLeadersRequest;
 use wire::messages::elect_leaders_request::TopicPartitions;
 
-use super::reassignments::by_topic;
 use crate::brokers::Brokers;
-use crate::error_advice::{Refusal, accepted, refusal};
-use crate::groups::{TopicPartition, topic_name};
+use crate::error_advice::{accepted, is_refused_with, refusal};
+use crate::groups::TopicPartition;
+use crate::message_fields::{by_topic, topic_name};
 
 /// The type of an election.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -63,7 +63,7 @@ pub async fn elect_leaders(
             let what = format!("electing the leader of {}-{}", place.0, place.1);
             let election = match refusal(&what, partition.error_code, partition.error_message.as_deref()) {
                 None => Election::Elected,
-                Some(error) if is_not_needed(&error) => Election::NotNeeded,
+                Some(error) if is_refused_with(&error, ErrorCode::ElectionNotNeeded) => Election::NotNeeded,
                 Some(error) => Election::Failed(error),
             };
             elections.push((place, election));
@@ -71,9 +71,4 @@ pub async fn elect_leaders(
     }
     elections.sort_by(|one, other| one.0.cmp(&other.0));
     Ok(elections)
-}
-
-fn is_not_needed(error: &Error) -> bool {
-    let refusal = error.downcast_ref::<Refusal>();
-    refusal.is_some_and(|refusal| refusal.code() == ErrorCode::ElectionNotNeeded.code())
 }

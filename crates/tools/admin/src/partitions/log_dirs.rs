@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
 use wire::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
-use wire::messages::{AlterReplicaLogDirsRequest, DescribeLogDirsRequest, DescribeLogDirsResponse, TopicName};
-use wire::protocol::StrBytes;
+use wire::messages::{AlterReplicaLogDirsRequest, DescribeLogDirsRequest, DescribeLogDirsResponse};
 
 use crate::brokers::Brokers;
 use crate::error_advice::accepted;
 use crate::groups::TopicPartition;
+use crate::message_fields::{str_bytes, topic_name};
 
 /// A log directory of a broker.
 #[derive(Debug, Clone)]
@@ -84,10 +84,10 @@ pub async fn alter_log_dirs(
         let directories = wanted.iter().filter(|((holder, _), _)| *holder == broker);
         let directories = directories.map(|((_, (topic, partition)), path)| {
             let topic = AlterReplicaLogDirTopic::default()
-                .with_name(TopicName(StrBytes::from_string(topic.clone())))
+                .with_name(topic_name(topic))
                 .with_partitions(vec![*partition]);
             AlterReplicaLogDir::default()
-                .with_path(StrBytes::from_string((*path).to_owned()))
+                .with_path(str_bytes(path))
                 .with_topics(vec![topic])
         });
         let request = AlterReplicaLogDirsRequest::default().with_dirs(directories.collect());

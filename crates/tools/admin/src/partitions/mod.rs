@@ -4,12 +4,14 @@ mod drain_plan;
 mod elections;
 mod log_dirs;
 mod moves;
+mod partition_metadata;
 mod reassign_plan;
 mod reassignments;
 
 pub use drain_plan::{Candidate, DrainPlan, PlacedPartition, Stuck, plan_drain};
 pub use elections::{Election, ElectionType, elect_leaders};
 pub use log_dirs::{LogDir, LogDirReplica, all_log_dirs, alter_log_dirs, describe_log_dirs, log_dirs_of};
-pub use moves::{Moved, Moves, carry_out, replicas_of};
+pub use moves::{Moved, Moves, carry_out};
+pub use partition_metadata::{leaders, replicas_of};
 pub use reassign_plan::{ANY_LOG_DIR, PlannedReplicas, as_targets, parse_move, parse_place, read_plan_file};
 pub use reassignments::{Reassignment, alter_reassignments, list_reassignments, reassignments_by_place};

@@ -9,13 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use anyhow::{Error, Result, anyhow};
-use wire::messages::metadata_request::MetadataRequestTopic;
-use wire::messages::{AlterPartitionReassignmentsRequest, MetadataRequest, MetadataResponse};
+use wire::messages::AlterPartitionReassignmentsRequest;
 
+use super::partition_metadata::replicas_of;
 use super::reassignments::{alter_reassignments, list_reassignments};
-use crate::brokers::Brokers;
+use crate::brokers::{Brokers, metadata_request};
 use crate::connection::Connection;
-use crate::groups::{TopicPartition, topic_name};
+use crate::groups::TopicPartition;
 use crate::output::join_ids;
 use crate::progress::Progress;
 
@@ -188,28 +188,8 @@ async fn replicas_now(
     places: impl Iterator<Item = &TopicPartition>,
 ) -> Result<BTreeMap<TopicPartition, Vec<i32>>> {
     let topics: BTreeSet<&str> = places.map(|place| place.0.as_str()).collect();
-    let topics = topics
-        .into_iter()
-        .map(|topic| MetadataRequestTopic::default().with_name(Some(topic_name(topic))));
-    let request = MetadataRequest::default()
-        .with_topics(Some(topics.collect()))
-        .with_allow_auto_topic_creation(false);
-    Ok(replicas_of(&connection.connect().await?.call(&request).await?))
-}
-
-/// The replicas by partition. Topics with an error are left out.
-pub fn replicas_of(metadata: &MetadataResponse) -> BTreeMap<TopicPartition, Vec<i32>> {
-    let topics = metadata
-        .topics
-        .iter()
-        .filter_map(|topic| Some((topic.name.as_ref()?, topic)));
-    topics
-        .flat_map(|(name, topic)| topic.partitions.iter().map(move |one| (name.to_string(), one)))
-        .map(|(topic, partition)| {
-            let replicas = partition.replica_nodes.iter().map(|node| node.0).collect();
-            ((topic, partition.partition_index), replicas)
-        })
-        .collect()
+    let request = metadata_request(Some(&Vec::from_iter(topics)));
+    Ok(replicas_of(&connection.call(&request).await?))
 }
 
 #[cfg(test)]

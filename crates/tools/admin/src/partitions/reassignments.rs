@@ -11,7 +11,8 @@ use wire::messages::{AlterPartitionReassignmentsRequest, BrokerId, ListPartition
 use crate::brokers::Brokers;
 use crate::connection::Connection;
 use crate::error_advice::{accepted, refusal};
-use crate::groups::{TopicPartition, topic_name};
+use crate::groups::TopicPartition;
+use crate::message_fields::{broker_ids, by_topic, topic_name};
 
 /// The time limit for the controller's response.
 const TIMEOUT_MS: i32 = 60_000;
@@ -74,9 +75,9 @@ pub async fn list_reassignments(brokers: &mut Brokers, places: Option<&[TopicPar
         found.extend(topic.partitions.into_iter().map(|partition| Reassignment {
             topic: topic.name.to_string(),
             partition: partition.partition_index,
-            replicas: ids(&partition.replicas),
-            adding: ids(&partition.adding_replicas),
-            removing: ids(&partition.removing_replicas),
+            replicas: broker_ids(&partition.replicas),
+            adding: broker_ids(&partition.adding_replicas),
+            removing: broker_ids(&partition.removing_replicas),
         }));
     }
     found.sort_by(|one, other| (&one.topic, one.partition).cmp(&(&other.topic, other.partition)));
@@ -131,20 +132,7 @@ pub async fn alter_reassignments(
     Ok(refused)
 }
 
-/// Groups the values by topic.
-pub(super) fn by_topic<'a, T>(places: impl IntoIterator<Item = (&'a TopicPartition, T)>) -> BTreeMap<&'a str, Vec<T>> {
-    let mut topics: BTreeMap<&str, Vec<T>> = BTreeMap::new();
-    for (place, item) in places {
-        topics.entry(&place.0).or_default().push(item);
-    }
-    topics
-}
-
 fn without(replicas: &[i32], gone: &[i32]) -> Vec<i32> {
     let left = replicas.iter().filter(|replica| !gone.contains(replica));
     left.copied().collect()
-}
-
-fn ids(nodes: &[BrokerId]) -> Vec<i32> {
-    nodes.iter().map(|node| node.0).collect()
 }

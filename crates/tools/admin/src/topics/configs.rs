@@ -1,47 +1,47 @@
-//! The effective value of one configuration for many topics.
+//! DescribeConfigs for many topics at once.
 
 use std::collections::BTreeMap;
 
 use anyhow::Result;
 use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
-use wire::protocol::StrBytes;
 
-use super::description::{TOPIC_RESOURCE, TopicDescription};
+use super::description::TopicDescription;
+use crate::configs::ResourceType;
 use crate::connection::Cluster;
 use crate::error_advice::accepted;
+use crate::message_fields::str_bytes;
 
-/// Returns the value of the configuration `key` for each topic. Topics that were deleted in the meantime are left out.
-pub async fn topic_values(
-    cluster: &mut Cluster,
-    topics: &[TopicDescription],
-    key: &'static str,
-) -> Result<BTreeMap<String, String>> {
+/// The configuration that sets a topic's min ISR.
+pub const MIN_ISR: &str = "min.insync.replicas";
+
+/// The effective `min.insync.replicas` of each topic. Topics that were deleted in the meantime are left out.
+pub async fn min_isr_of(cluster: &mut Cluster, topics: &[TopicDescription]) -> Result<BTreeMap<String, usize>> {
     if topics.is_empty() {
         return Ok(BTreeMap::new());
     }
-    let resources = topics
-        .iter()
-        .map(|topic| {
-            DescribeConfigsResource::default()
-                .with_resource_type(TOPIC_RESOURCE)
-                .with_resource_name(StrBytes::from_string(topic.topic.clone()))
-                .with_configuration_keys(Some(vec![StrBytes::from_static_str(key)]))
-        })
-        .collect();
-    let response = cluster
-        .call(&DescribeConfigsRequest::default().with_resources(resources))
-        .await?;
+    let response = cluster.call(&configs_request(topics, Some(MIN_ISR))).await?;
     let mut values = BTreeMap::new();
     for result in response.results {
         let name = result.resource_name.to_string();
         if result.error_code == types::ErrorCode::UnknownTopicOrPartition.code() {
             continue;
         }
-        let what = format!("reading {key} of {name}");
+        let what = format!("reading {MIN_ISR} of {name}");
         accepted(&what, result.error_code, result.error_message.as_deref())?;
         let value = result.configs.into_iter().find_map(|config| config.value);
-        values.extend(value.map(|value| (name, value.to_string())));
+        values.extend(value.and_then(|value| Some((name, value.parse().ok()?))));
     }
     Ok(values)
+}
+
+/// A request for the configuration `key` of each topic, or for all its configurations.
+pub(super) fn configs_request(topics: &[TopicDescription], key: Option<&str>) -> DescribeConfigsRequest {
+    let resources = topics.iter().map(|topic| {
+        DescribeConfigsResource::default()
+            .with_resource_type(ResourceType::Topic.code())
+            .with_resource_name(str_bytes(&topic.topic))
+            .with_configuration_keys(key.map(|key| vec![str_bytes(key)]))
+    });
+    DescribeConfigsRequest::default().with_resources(resources.collect())
 }

@@ -7,24 +7,20 @@ use std::collections::BTreeMap;
 
 use anyhow::{Result, anyhow};
 use serde::Serialize;
-use types::{ErrorCode, TopicId};
-use wire::messages::describe_configs_request::DescribeConfigsResource;
+use types::ErrorCode;
 use wire::messages::describe_topic_partitions_request::{Cursor, TopicRequest};
-use wire::messages::metadata_request::MetadataRequestTopic;
-use wire::messages::{BrokerId, DescribeConfigsRequest, DescribeTopicPartitionsRequest, MetadataRequest};
-use wire::protocol::StrBytes;
+use wire::messages::{BrokerId, DescribeConfigsRequest, DescribeTopicPartitionsRequest};
 
+use super::configs::configs_request;
+use crate::brokers::metadata_request;
 use crate::connection::Cluster;
 use crate::error_advice::{accepted, refusal};
-use crate::groups::topic_name;
+use crate::message_fields::{broker_ids, topic_id_text, topic_name};
 use crate::output::note;
 use crate::partitions::Reassignment;
 
 /// The number of partitions in one page. It is the default limit of Kafka's brokers.
 const PAGE_PARTITIONS: i32 = 2000;
-
-/// The resource type code for a topic in configuration requests.
-pub(super) const TOPIC_RESOURCE: i8 = 2;
 
 /// The DescribeConfigs source code for a configuration that is set on the topic itself.
 const DYNAMIC_TOPIC_CONFIG: i8 = 1;
@@ -139,11 +135,11 @@ async fn by_pages(cluster: &mut Cluster, names: &[String]) -> Result<Vec<TopicDe
                     partition: partition.partition_index,
                     leader: live(partition.leader_id),
                     leader_epoch: partition.leader_epoch,
-                    replicas: ids(&partition.replica_nodes),
-                    isr: ids(&partition.isr_nodes),
-                    elr: Some(ids(&partition.eligible_leader_replicas.unwrap_or_default())),
-                    last_known_elr: Some(ids(&partition.last_known_elr.unwrap_or_default())),
-                    offline_replicas: ids(&partition.offline_replicas),
+                    replicas: broker_ids(&partition.replica_nodes),
+                    isr: broker_ids(&partition.isr_nodes),
+                    elr: Some(broker_ids(&partition.eligible_leader_replicas.unwrap_or_default())),
+                    last_known_elr: Some(broker_ids(&partition.last_known_elr.unwrap_or_default())),
+                    offline_replicas: broker_ids(&partition.offline_replicas),
                 }));
         }
         let Some(next) = response.next_cursor else { break };
@@ -158,13 +154,8 @@ async fn by_pages(cluster: &mut Cluster, names: &[String]) -> Result<Vec<TopicDe
 }
 
 async fn by_metadata(cluster: &mut Cluster, names: &[String]) -> Result<Vec<TopicDescription>> {
-    let asked = names
-        .iter()
-        .map(|name| MetadataRequestTopic::default().with_name(Some(topic_name(name))))
-        .collect();
-    let request = MetadataRequest::default()
-        .with_topics(if names.is_empty() { None } else { Some(asked) })
-        .with_allow_auto_topic_creation(false);
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    let request = metadata_request((!names.is_empty()).then_some(&names[..]));
     let response = cluster.call(&request).await?;
     let mut topics = Vec::new();
     for topic in response.topics {
@@ -177,11 +168,11 @@ async fn by_metadata(cluster: &mut Cluster, names: &[String]) -> Result<Vec<Topi
                 partition: partition.partition_index,
                 leader: live(partition.leader_id),
                 leader_epoch: partition.leader_epoch,
-                replicas: ids(&partition.replica_nodes),
-                isr: ids(&partition.isr_nodes),
+                replicas: broker_ids(&partition.replica_nodes),
+                isr: broker_ids(&partition.isr_nodes),
                 elr: None,
                 last_known_elr: None,
-                offline_replicas: ids(&partition.offline_replicas),
+                offline_replicas: broker_ids(&partition.offline_replicas),
             }));
         topics.push(description);
     }
@@ -190,11 +181,9 @@ async fn by_metadata(cluster: &mut Cluster, names: &[String]) -> Result<Vec<Topi
 
 /// Fails on a topic's error code. LEADER_NOT_AVAILABLE is accepted, so that topics without leaders are described, too.
 fn check(name: &str, code: i16) -> Result<()> {
-    let code = if code == ErrorCode::LeaderNotAvailable.code() {
-        0
-    } else {
-        code
-    };
+    if code == ErrorCode::LeaderNotAvailable.code() {
+        return Ok(());
+    }
     accepted(&format!("describing topic {name}"), code, None)
 }
 
@@ -203,19 +192,7 @@ pub async fn add_configs(cluster: &mut Cluster, topics: &mut [TopicDescription])
     if topics.is_empty() || cluster.version_of::<DescribeConfigsRequest>().is_none() {
         return Ok(());
     }
-    let resources = topics
-        .iter()
-        .map(|topic| {
-            DescribeConfigsResource::default()
-                .with_resource_type(TOPIC_RESOURCE)
-                .with_resource_name(StrBytes::from_string(topic.topic.clone()))
-                .with_configuration_keys(None)
-        })
-        .collect();
-    let response = cluster
-        .call(&DescribeConfigsRequest::default().with_resources(resources))
-        .await?;
-    for result in response.results {
+    for result in cluster.call(&configs_request(topics, None)).await?.results {
         let Some(topic) = topics
             .iter_mut()
             .find(|topic| topic.topic == result.resource_name.as_str())
@@ -242,9 +219,7 @@ impl TopicDescription {
     pub fn new(topic: String, topic_id: types::Uuid, internal: bool) -> Self {
         Self {
             topic,
-            topic_id: Some(TopicId(topic_id))
-                .filter(|id| *id != TopicId::ZERO)
-                .map(|id| id.to_string()),
+            topic_id: topic_id_text(topic_id),
             internal,
             partition_count: 0,
             replication_factor: 0,
@@ -256,10 +231,6 @@ impl TopicDescription {
 
 fn live(leader: BrokerId) -> Option<i32> {
     Some(leader.0).filter(|leader| *leader >= 0)
-}
-
-fn ids(nodes: &[BrokerId]) -> Vec<i32> {
-    nodes.iter().map(|node| node.0).collect()
 }
 
 /// Describes one topic.

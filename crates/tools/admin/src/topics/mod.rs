@@ -1,7 +1,11 @@
 //! Topics with their partitions and configurations.
 
+mod changes;
 mod configs;
 mod description;
+mod listing;
 
-pub use configs::topic_values;
+pub use changes::{creatable_topic, delete_topics};
+pub use configs::{MIN_ISR, min_isr_of};
 pub use description::{PartitionDescription, TopicDescription, add_configs, describe_one, describe_topics};
+pub use listing::{ListedTopic, list_topics};

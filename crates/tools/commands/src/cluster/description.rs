@@ -4,13 +4,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use admin::brokers::describe_cluster;
 use admin::connection::{CLIENT_ID, Cluster, Connection, host_port};
-use admin::error_advice::{Refusal, accepted};
+use admin::error_advice::is_refused_with;
 use admin::groups::TopicPartition;
 use admin::output::note;
 use admin::partitions::{LogDir, Reassignment, all_log_dirs, log_dirs_of, reassignments_by_place};
 use admin::quorum::{QuorumDescription, QuorumReplica, describe_quorum};
-use admin::topics::{TopicDescription, describe_topics, topic_values};
+use admin::topics::{TopicDescription, describe_topics, min_isr_of};
 use anyhow::Result;
 use serde::Serialize;
 use tokio::task::JoinSet;
@@ -22,11 +23,6 @@ use super::care::{Care, needs_care};
 
 /// The first version of DescribeCluster that can include fenced brokers.
 const VERSION_WITH_FENCED: i16 = 2;
-
-/// The endpoint type of brokers in DescribeCluster.
-const BROKERS: i8 = 1;
-
-const MIN_ISR: &str = "min.insync.replicas";
 
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -235,12 +231,7 @@ async fn describe_brokers(cluster: &mut Cluster) -> Result<ClusterDescription> {
     let fenced = cluster
         .version_of::<DescribeClusterRequest>()
         .is_some_and(|newest| newest >= VERSION_WITH_FENCED);
-    let request = DescribeClusterRequest::default()
-        .with_endpoint_type(BROKERS)
-        .with_include_fenced_brokers(fenced);
-    let response = cluster.call(&request).await?;
-    let what = "describing the cluster";
-    accepted(what, response.error_code, response.error_message.as_deref())?;
+    let response = describe_cluster(cluster, fenced).await?;
     let nodes = response.brokers.into_iter().map(|broker| NodeDescription {
         id: broker.broker_id.0,
         roles: vec!["broker"],
@@ -259,15 +250,12 @@ async fn describe_brokers(cluster: &mut Cluster) -> Result<ClusterDescription> {
 
 /// Whether the error means that no controller is active.
 pub(crate) fn is_leaderless(error: &anyhow::Error) -> bool {
-    let code = error.downcast_ref::<Refusal>().map(Refusal::code);
-    [ErrorCode::NotController, ErrorCode::RequestTimedOut]
-        .iter()
-        .any(|leaderless| code == Some(leaderless.code()))
+    is_refused_with(error, ErrorCode::NotController) || is_refused_with(error, ErrorCode::RequestTimedOut)
 }
 
 async fn describe_partitions(connection: &Connection, cluster: &mut Cluster) -> Result<PartitionHealth> {
     let topics = describe_topics(cluster, &[]).await?;
-    let min_isr = topic_values(cluster, &topics, MIN_ISR).await.unwrap_or_else(|error| {
+    let min_isr = min_isr_of(cluster, &topics).await.unwrap_or_else(|error| {
         note(&format!("note: partitions under their min ISR aren't known: {error:#}"));
         BTreeMap::new()
     });
@@ -281,7 +269,7 @@ async fn describe_partitions(connection: &Connection, cluster: &mut Cluster) -> 
 impl PartitionHealth {
     fn of(
         topics: &[TopicDescription],
-        min_isr: &BTreeMap<String, String>,
+        min_isr: &BTreeMap<String, usize>,
         moving: &BTreeMap<TopicPartition, Reassignment>,
     ) -> Self {
         let mut health = Self {
@@ -290,10 +278,7 @@ impl PartitionHealth {
         };
         for topic in topics {
             health.partitions += topic.partitions.len();
-            let min_isr: usize = min_isr
-                .get(&topic.topic)
-                .and_then(|value| value.parse().ok())
-                .unwrap_or(1);
+            let min_isr = min_isr.get(&topic.topic).copied().unwrap_or(1);
             for partition in &topic.partitions {
                 let name = || format!("{}-{}", topic.topic, partition.partition);
                 let moving = moving.get(&(topic.topic.clone(), partition.partition));

@@ -31,7 +31,7 @@ fn partitions_are_listed_under_their_faults() {
         // min.insync.replicas above the number of replicas requires all of them.
         (Some(1), &[1], &[1]),
     ])];
-    let min_isr = BTreeMap::from([("t".to_owned(), "2".to_owned())]);
+    let min_isr = BTreeMap::from([("t".to_owned(), 2)]);
     let health = PartitionHealth::of(&topics, &min_isr, &BTreeMap::new());
     assert_eq!(health.under_replicated, ["t-1", "t-2"]);
     assert_eq!(health.under_min_isr, ["t-2"]);

@@ -2,19 +2,18 @@
 //!
 //! It uses only Kafka's protocol, so it also works with Apache Kafka. The exit code is 0 when stopping is safe.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use admin::connection::{Cluster, Connection};
 use admin::output::{Output, table};
 use admin::quorum::{QuorumDescription, QuorumReplica, describe_quorum};
-use admin::topics::{TopicDescription, describe_topics, topic_values};
+use admin::topics::{MIN_ISR, TopicDescription, describe_topics, min_isr_of};
 use anyhow::{Result, bail};
 use clap::Args;
 use metadata::{StopPartition, StopRisks, StopVoter, risks_of_stopping};
 use serde::Serialize;
 use types::BrokerId;
 
-const MIN_ISR: &str = "min.insync.replicas";
 /// The most partitions that the text output names. The JSON output has all of them.
 const NAMED: usize = 20;
 
@@ -99,11 +98,7 @@ struct State {
 impl State {
     async fn ask(cluster: &mut Cluster) -> Result<Self> {
         let topics = describe_topics(cluster, &[]).await?;
-        let mut min_isr: BTreeMap<String, usize> = topic_values(cluster, &topics, MIN_ISR)
-            .await?
-            .into_iter()
-            .filter_map(|(topic, value)| Some((topic, value.parse().ok()?)))
-            .collect();
+        let mut min_isr = min_isr_of(cluster, &topics).await?;
         let quorum = describe_quorum(cluster).await?;
         let mut nodes: BTreeSet<i32> = quorum.replicas.iter().map(|replica| replica.node).collect();
         nodes.extend(

@@ -53,7 +53,7 @@ impl FinishArgs {
         let request = UpdateFeaturesRequest::default()
             .with_timeout_ms(self.connection.timeout_ms())
             .with_feature_updates(vec![update]);
-        let response = self.connection.connect().await?.call(&request).await?;
+        let response = self.connection.call(&request).await?;
         match refusal(
             "finishing the upgrade",
             response.error_code,

@@ -6,16 +6,14 @@ use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::error_advice::refusal;
 use admin::output::{Output, join_ids, table};
+use admin::quorum::quorum_request;
 use anyhow::{Result, anyhow};
 use clap::Args;
 use metadata::levels::Level;
 use metadata::proto::{ClusterVersions, Message};
-use metadata::record::CLUSTER_METADATA_TOPIC;
 use serde::Serialize;
 
 use wire::VERSIONS_TAG;
-use wire::messages::describe_quorum_request::{PartitionData, TopicData};
-use wire::messages::{DescribeQuorumRequest, TopicName};
 
 /// `klamm cluster versions`.
 #[derive(Debug, Args)]
@@ -75,12 +73,7 @@ impl VersionsArgs {
 impl Versions {
     /// Asks the brokers in turn until one reports the versions. Brokers of release 0.1 can't report them.
     pub(super) async fn ask(brokers: &mut Brokers) -> Result<Self> {
-        let topic = TopicData::default()
-            .with_topic_name(TopicName(CLUSTER_METADATA_TOPIC.into()))
-            .with_partitions(vec![PartitionData::default()]);
-        let request = DescribeQuorumRequest::default()
-            .with_topics(vec![topic])
-            .with_unknown_tagged_field(VERSIONS_TAG, "".into());
+        let request = quorum_request().with_unknown_tagged_field(VERSIONS_TAG, "".into());
         let mut failure = None;
         for broker in brokers.ids() {
             match brokers.call(broker, &request).await {

@@ -9,7 +9,7 @@ use clap::Args;
 use serde::Serialize;
 
 use super::config_command::Subject;
-use crate::topic::{ConfigAssignment, parse_config};
+use crate::topic::parse_config;
 
 /// `klamm config alter`.
 #[derive(Debug, Args)]
@@ -18,16 +18,16 @@ pub struct AlterArgs {
     subject: Subject,
     /// A configuration to set; may be given more than once
     #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = parse_config)]
-    configs: Vec<ConfigAssignment>,
+    configs: Vec<(String, String)>,
     /// A configuration to delete, so that the more general value applies; may be given more than once
     #[arg(long = "delete-config", value_name = "KEY")]
     delete_configs: Vec<String>,
     /// Items to add to a list; may be given more than once
     #[arg(long = "append-config", value_name = "KEY=VALUE", value_parser = parse_config)]
-    append_configs: Vec<ConfigAssignment>,
+    append_configs: Vec<(String, String)>,
     /// Items to remove from a list; may be given more than once
     #[arg(long = "subtract-config", value_name = "KEY=VALUE", value_parser = parse_config)]
-    subtract_configs: Vec<ConfigAssignment>,
+    subtract_configs: Vec<(String, String)>,
     /// Check the changes without making them
     #[arg(long)]
     dry_run: bool,
@@ -67,23 +67,20 @@ impl AlterArgs {
             changes: changes.iter().map(describe).collect(),
             altered: !self.dry_run,
         };
+        let title = resource.title();
         alter_configs(&mut brokers, &[(resource, changes)], self.dry_run).await?;
         self.output.write(&result, |result| {
             let done = if result.altered { "altered" } else { "would alter" };
-            let resource = match (result.kind, result.name.as_str()) {
-                ("broker", "") => "all brokers".to_owned(),
-                (kind, name) => format!("{kind} {name}"),
-            };
-            format!("{done} {resource}: {}", result.changes.join(", "))
+            format!("{done} {title}: {}", result.changes.join(", "))
         })
     }
 
     fn changes(&self) -> Vec<ConfigChange> {
         let with = |operation| {
-            move |assignment: &ConfigAssignment| ConfigChange {
-                key: assignment.key.clone(),
+            move |(key, value): &(String, String)| ConfigChange {
+                key: key.clone(),
                 operation,
-                value: Some(assignment.value.clone()),
+                value: Some(value.clone()),
             }
         };
         let set = self.configs.iter().map(with(ConfigOperation::Set));

@@ -44,16 +44,10 @@ impl DescribeArgs {
             Some(one) => (Brokers::reach(&self.connection).await?, vec![one.name().to_owned()]),
             None => names(&self.connection, kind).await?,
         };
-        let own = own_source(kind);
         let resources: Vec<ConfigResource> = names.into_iter().map(|name| ConfigResource::new(kind, name)).collect();
         let mut described = Vec::new();
         for (resource, mut configs) in resources.iter().zip(describe_each(&mut brokers, &resources).await?) {
-            let own = if kind == ResourceType::Broker && resource.name().is_empty() {
-                "DYNAMIC_DEFAULT_BROKER_CONFIG"
-            } else {
-                own
-            };
-            configs.retain(|config| self.all || config.source == own);
+            configs.retain(|config| self.all || config.source == resource.own_source());
             described.push(DescribedResource {
                 kind: kind.name(),
                 name: resource.name().to_owned(),
@@ -61,16 +55,6 @@ impl DescribeArgs {
             });
         }
         self.output.write(&described, |described| render(described))
-    }
-}
-
-/// The DescribeConfigs source that marks a configuration as set on the resource itself.
-fn own_source(kind: ResourceType) -> &'static str {
-    match kind {
-        ResourceType::Topic => "DYNAMIC_TOPIC_CONFIG",
-        ResourceType::Broker => "DYNAMIC_BROKER_CONFIG",
-        ResourceType::Group => "DYNAMIC_GROUP_CONFIG",
-        ResourceType::ClientMetrics => "DYNAMIC_CLIENT_METRICS_CONFIG",
     }
 }
 

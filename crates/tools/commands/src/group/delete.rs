@@ -2,14 +2,11 @@
 
 use admin::brokers::Brokers;
 use admin::connection::Connection;
-use admin::error_advice::refusal;
-use admin::groups::at_coordinator;
+use admin::groups::delete_group;
 use admin::output::Output;
 use anyhow::Result;
 use clap::Args;
 use serde::Serialize;
-use wire::messages::{DeleteGroupsRequest, GroupId};
-use wire::protocol::StrBytes;
 
 /// `klamm group delete`.
 #[derive(Debug, Args)]
@@ -33,17 +30,7 @@ impl DeleteArgs {
     pub(crate) async fn run(self) -> Result<()> {
         let (mut brokers, _) = Brokers::of(&self.connection).await?;
         for name in &self.names {
-            let group = GroupId(StrBytes::from_string(name.clone()));
-            let request = DeleteGroupsRequest::default().with_groups_names(vec![group]);
-            let what = format!("deleting group {name}");
-            at_coordinator(&mut brokers, name, async |brokers, coordinator| {
-                let results = brokers.call(coordinator, &request).await?.results;
-                let refused = results
-                    .iter()
-                    .find_map(|result| refusal(&what, result.error_code, None));
-                refused.map_or(Ok(()), Err)
-            })
-            .await?;
+            delete_group(&mut brokers, name).await?;
         }
         let result = DeletedGroups { deleted: self.names };
         self.output

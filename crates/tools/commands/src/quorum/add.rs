@@ -2,6 +2,7 @@
 
 use admin::connection::Connection;
 use admin::error_advice::accepted;
+use admin::message_fields::str_bytes;
 use admin::output::Output;
 use admin::quorum::{describe_quorum, directory_of};
 use anyhow::{Result, anyhow};
@@ -81,7 +82,7 @@ fn listener(address: &str) -> Result<Listener> {
     }
     Ok(Listener::default()
         .with_name(StrBytes::from_static_str(LISTENER))
-        .with_host(StrBytes::from_string(host.to_owned()))
+        .with_host(str_bytes(host))
         .with_port(port))
 }
 

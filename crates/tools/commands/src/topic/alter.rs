@@ -4,16 +4,16 @@ use admin::brokers::Brokers;
 use admin::configs::{ConfigChange, ConfigResource, ResourceType, alter_configs};
 use admin::connection::{Cluster, Connection};
 use admin::error_advice::accepted;
+use admin::message_fields::topic_name;
 use admin::output::Output;
 use admin::topics::describe_one;
 use anyhow::{Result, bail};
 use clap::Args;
 use serde::Serialize;
+use wire::messages::CreatePartitionsRequest;
 use wire::messages::create_partitions_request::CreatePartitionsTopic;
-use wire::messages::{CreatePartitionsRequest, TopicName};
-use wire::protocol::StrBytes;
 
-use super::topic_command::{ConfigAssignment, parse_config};
+use super::topic_command::parse_config;
 
 /// `klamm topic alter`.
 #[derive(Debug, Args)]
@@ -25,7 +25,7 @@ pub struct AlterArgs {
     partitions: Option<i32>,
     /// A configuration to set; may be given more than once
     #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = parse_config)]
-    configs: Vec<ConfigAssignment>,
+    configs: Vec<(String, String)>,
     /// A configuration to delete, so that the cluster's value applies; may be given more than once
     #[arg(long = "delete-config", value_name = "KEY")]
     delete_configs: Vec<String>,
@@ -68,7 +68,7 @@ impl AlterArgs {
             configs_set: self
                 .configs
                 .iter()
-                .map(|config| format!("{}={}", config.key, config.value))
+                .map(|(key, value)| format!("{key}={value}"))
                 .collect(),
             configs_deleted: self.delete_configs.clone(),
             altered: !self.dry_run,
@@ -84,10 +84,7 @@ impl AlterArgs {
     }
 
     async fn alter_configs(&self) -> Result<()> {
-        let set = self
-            .configs
-            .iter()
-            .map(|config| ConfigChange::set(&config.key, &config.value));
+        let set = self.configs.iter().map(|(key, value)| ConfigChange::set(key, value));
         let delete = self.delete_configs.iter().map(ConfigChange::delete);
         let topic = ConfigResource::new(ResourceType::Topic, &self.name);
         let mut brokers = Brokers::reach(&self.connection).await?;
@@ -101,7 +98,7 @@ impl AlterArgs {
             return Ok(());
         }
         let topic = CreatePartitionsTopic::default()
-            .with_name(TopicName(StrBytes::from_string(self.name.clone())))
+            .with_name(topic_name(&self.name))
             .with_count(count)
             .with_assignments(None);
         let request = CreatePartitionsRequest::default()

@@ -2,16 +2,16 @@
 
 use admin::connection::Connection;
 use admin::error_advice::refusal;
+use admin::message_fields::topic_id_text;
 use admin::output::{Output, table};
+use admin::topics::creatable_topic;
 use anyhow::{Result, anyhow};
 use clap::Args;
 use serde::Serialize;
-use types::{ErrorCode, TopicId};
-use wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use wire::messages::{CreateTopicsRequest, TopicName};
-use wire::protocol::StrBytes;
+use types::ErrorCode;
+use wire::messages::CreateTopicsRequest;
 
-use super::topic_command::{ConfigAssignment, parse_config};
+use super::topic_command::parse_config;
 
 /// `klamm topic create`.
 #[derive(Debug, Args)]
@@ -27,7 +27,7 @@ pub struct CreateArgs {
     replication_factor: Option<i16>,
     /// A configuration of the topic; may be given more than once
     #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = parse_config)]
-    configs: Vec<ConfigAssignment>,
+    configs: Vec<(String, String)>,
     /// Succeed if a topic of this name exists, whatever its settings
     #[arg(long)]
     if_not_exists: bool,
@@ -52,8 +52,7 @@ struct CreatedTopic {
 
 impl CreateArgs {
     pub(crate) async fn run(self) -> Result<()> {
-        let mut cluster = self.connection.connect().await?;
-        let response = cluster.call(&self.request()).await?;
+        let response = self.connection.call(&self.request()).await?;
         let mut results = Vec::new();
         let mut failures = Vec::new();
         for topic in response.topics {
@@ -76,9 +75,7 @@ impl CreateArgs {
             }
             results.push(CreatedTopic {
                 topic: name,
-                topic_id: Some(TopicId(topic.topic_id))
-                    .filter(|id| *id != TopicId::ZERO)
-                    .map(|id| id.to_string()),
+                topic_id: topic_id_text(topic.topic_id),
                 // CreateTopics responses before version 5 contain neither the partition count nor the replication
                 // factor.
                 partitions: Some(topic.num_partitions).filter(|count| *count > 0),
@@ -97,29 +94,12 @@ impl CreateArgs {
     }
 
     fn request(&self) -> CreateTopicsRequest {
-        let text = |text: &str| StrBytes::from_string(text.to_owned());
-        let configs: Vec<CreatableTopicConfig> = self
-            .configs
-            .iter()
-            .map(|config| {
-                CreatableTopicConfig::default()
-                    .with_name(text(&config.key))
-                    .with_value(Some(text(&config.value)))
-            })
-            .collect();
-        let topics = self
-            .names
-            .iter()
-            .map(|name| {
-                CreatableTopic::default()
-                    .with_name(TopicName(text(name)))
-                    .with_num_partitions(self.partitions.unwrap_or(-1))
-                    .with_replication_factor(self.replication_factor.unwrap_or(-1))
-                    .with_configs(configs.clone())
-            })
-            .collect();
+        let topics = self.names.iter().map(|name| {
+            let configs = self.configs.iter().map(|(key, value)| (key.as_str(), value.as_str()));
+            creatable_topic(name, self.partitions, self.replication_factor, configs)
+        });
         CreateTopicsRequest::default()
-            .with_topics(topics)
+            .with_topics(topics.collect())
             .with_timeout_ms(self.connection.timeout_ms())
             .with_validate_only(self.dry_run)
     }

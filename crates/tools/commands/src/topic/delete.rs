@@ -3,16 +3,11 @@
 use admin::connection::Connection;
 use admin::error_advice::refusal;
 use admin::output::{Output, table};
+use admin::topics::delete_topics;
 use anyhow::{Result, anyhow};
 use clap::Args;
 use serde::Serialize;
 use types::ErrorCode;
-use wire::messages::delete_topics_request::DeleteTopicState;
-use wire::messages::{DeleteTopicsRequest, TopicName};
-use wire::protocol::StrBytes;
-
-/// From this version of DeleteTopics on, the request lists topics in `topics` instead of `topic_names`.
-const VERSION_WITH_STATES: i16 = 6;
 
 /// `klamm topic delete`.
 #[derive(Debug, Args)]
@@ -39,27 +34,10 @@ struct DeletedTopic {
 impl DeleteArgs {
     pub(crate) async fn run(self) -> Result<()> {
         let mut cluster = self.connection.connect().await?;
-        let names = self
-            .names
-            .iter()
-            .map(|name| TopicName(StrBytes::from_string(name.clone())));
-        let request = DeleteTopicsRequest::default().with_timeout_ms(self.connection.timeout_ms());
-        let by_state = cluster
-            .version_of::<DeleteTopicsRequest>()
-            .is_some_and(|newest| newest >= VERSION_WITH_STATES);
-        let request = if by_state {
-            request.with_topics(
-                names
-                    .map(|name| DeleteTopicState::default().with_name(Some(name)))
-                    .collect(),
-            )
-        } else {
-            request.with_topic_names(names.collect())
-        };
-        let response = cluster.call(&request).await?;
+        let responses = delete_topics(&mut cluster, &self.names, self.connection.timeout_ms()).await?;
         let mut results = Vec::new();
         let mut failures = Vec::new();
-        for topic in response.responses {
+        for topic in responses {
             let name = topic.name.map(|name| name.to_string()).unwrap_or_default();
             let is_missing = topic.error_code == ErrorCode::UnknownTopicOrPartition.code();
             if is_missing && self.if_exists {

@@ -8,4 +8,4 @@ mod list;
 mod topic_command;
 
 pub use topic_command::TopicCommand;
-pub(crate) use topic_command::{ConfigAssignment, parse_config};
+pub(crate) use topic_command::parse_config;

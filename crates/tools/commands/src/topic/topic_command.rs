@@ -38,20 +38,12 @@ impl TopicCommand {
     }
 }
 
-/// A `key=value` of `--config`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct ConfigAssignment {
-    pub(crate) key: String,
-    pub(crate) value: String,
-}
-
 /// Parses `key=value`. Times and sizes may have units, as in `retention.ms=7d`.
-pub(crate) fn parse_config(text: &str) -> Result<ConfigAssignment, String> {
+pub(crate) fn parse_config(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
-        Some((key, value)) if !key.trim().is_empty() => Ok(ConfigAssignment {
-            key: key.trim().to_owned(),
-            value: plain_value(key.trim(), value.trim())?,
-        }),
+        Some((key, value)) if !key.trim().is_empty() => {
+            Ok((key.trim().to_owned(), plain_value(key.trim(), value.trim())?))
+        }
         Some(_) | None => Err("expected key=value, as in retention.ms=7d".to_owned()),
     }
 }

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use admin::connection::{Cluster, Connection};
 use admin::error_advice::accepted;
+use admin::message_fields::str_bytes;
 use admin::output::write_line;
 use anyhow::{Result, bail};
 use wire::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use wire::messages::describe_client_quotas_request::ComponentData;
 use wire::messages::{AlterClientQuotasRequest, DescribeClientQuotasRequest, DescribeUserScramCredentialsRequest};
-use wire::protocol::StrBytes;
 
 use super::entities::{Entities, EntityType};
 use super::scram;
@@ -33,10 +33,6 @@ fn wire_name(kind: EntityType) -> &'static str {
         EntityType::Clients => "client-id",
         _ => "ip",
     }
-}
-
-fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
 }
 
 pub(super) async fn describe(entities: &Entities, connection: &Connection) -> Result<()> {
@@ -79,10 +75,10 @@ async fn quotas(cluster: &mut Cluster, entities: &Entities) -> Result<Quotas> {
         let name = entities.names.get(at).map(String::as_str);
         let component = ComponentData::default()
             .with_match(None)
-            .with_entity_type(text(wire_name(*kind)));
+            .with_entity_type(str_bytes(wire_name(*kind)));
         match name {
             Some("") => component.with_match_type(DEFAULT),
-            Some(name) => component.with_match_type(EXACT).with_match(Some(text(name))),
+            Some(name) => component.with_match_type(EXACT).with_match(Some(str_bytes(name))),
             None => component.with_match_type(ANY),
         }
     });
@@ -132,17 +128,17 @@ pub(super) async fn alter(
         let Ok(number) = value.parse::<f64>() else {
             bail!("Cannot parse quota configuration value for {key}: {value}");
         };
-        ops.push(OpData::default().with_key(text(key)).with_value(number));
+        ops.push(OpData::default().with_key(str_bytes(key)).with_value(number));
     }
     ops.extend(
         deleted
             .iter()
-            .map(|key| OpData::default().with_key(text(key)).with_remove(true)),
+            .map(|key| OpData::default().with_key(str_bytes(key)).with_remove(true)),
     );
     let entity = entities.types.iter().zip(&entities.names).map(|(kind, name)| {
         EntityData::default()
-            .with_entity_type(text(wire_name(*kind)))
-            .with_entity_name(Some(text(name)).filter(|name| !name.is_empty()))
+            .with_entity_type(str_bytes(wire_name(*kind)))
+            .with_entity_name(Some(str_bytes(name)).filter(|name| !name.is_empty()))
     });
     let entry = EntryData::default().with_entity(entity.collect()).with_ops(ops);
     let request = AlterClientQuotasRequest::default().with_entries(vec![entry]);

@@ -13,36 +13,28 @@ use anyhow::{Result, anyhow};
 
 use super::entities::EntityType;
 
-/// Returns the resource type, its singular name, and the DescribeConfigs source of values set on the resource itself.
-fn resource(kind: EntityType) -> Result<(ResourceType, &'static str, &'static str)> {
+/// The resource type and its name in the singular.
+fn resource(kind: EntityType) -> Result<(ResourceType, &'static str)> {
     match kind {
-        EntityType::Topics => Ok((ResourceType::Topic, "topic", "DYNAMIC_TOPIC_CONFIG")),
-        EntityType::Brokers => Ok((ResourceType::Broker, "broker", "DYNAMIC_BROKER_CONFIG")),
-        EntityType::Groups => Ok((ResourceType::Group, "group", "DYNAMIC_GROUP_CONFIG")),
-        EntityType::ClientMetrics => {
-            // Kafka's tool prints "client-metric", because it forms the singular by removing the last letter.
-            Ok((
-                ResourceType::ClientMetrics,
-                "client-metric",
-                "DYNAMIC_CLIENT_METRICS_CONFIG",
-            ))
-        }
+        EntityType::Topics => Ok((ResourceType::Topic, "topic")),
+        EntityType::Brokers => Ok((ResourceType::Broker, "broker")),
+        EntityType::Groups => Ok((ResourceType::Group, "group")),
+        // Kafka's tool prints "client-metric", because it forms the singular by removing the last letter.
+        EntityType::ClientMetrics => Ok((ResourceType::ClientMetrics, "client-metric")),
         EntityType::Clients | EntityType::Users | EntityType::Ips => Err(anyhow!("{} have quotas only", kind.name())),
     }
 }
 
 pub(super) async fn describe(kind: EntityType, name: Option<&str>, all: bool, connection: &Connection) -> Result<()> {
-    let (resource_type, singular, own) = resource(kind)?;
+    let (resource_type, singular) = resource(kind)?;
     let (mut brokers, metadata) = Brokers::of(connection).await?;
     let topics = metadata.topics.into_iter().filter_map(|topic| topic.name);
-    let topics: Vec<String> = topics.map(|name| name.to_string()).collect();
-    let known = match resource_type {
-        ResourceType::Topic => Some(topics.into_iter().collect()),
+    let known: Option<BTreeSet<String>> = match resource_type {
+        ResourceType::Topic => Some(topics.map(|name| name.to_string()).collect()),
         ResourceType::Broker => Some(brokers.ids().iter().map(ToString::to_string).collect()),
         ResourceType::ClientMetrics | ResourceType::Group if all && name.is_some() => None,
         ResourceType::ClientMetrics | ResourceType::Group => configured(resource_type, &mut brokers).await?,
     };
-    let known: Option<BTreeSet<String>> = known;
     let names: Vec<String> = match name {
         Some(name) => {
             let is_there = name.is_empty() || known.is_none_or(|known| known.contains(name));
@@ -74,12 +66,8 @@ pub(super) async fn describe(kind: EntityType, name: Option<&str>, all: bool, co
                 if all { "All" } else { "Dynamic" }
             ),
         })?;
-        let own = match (resource_type, name) {
-            (ResourceType::Broker, "") => "DYNAMIC_DEFAULT_BROKER_CONFIG",
-            _ => own,
-        };
         for config in configs {
-            if all || config.source == own {
+            if all || config.source == resource.own_source() {
                 write_line(&line(&config))?;
             }
         }
@@ -120,7 +108,7 @@ pub(super) async fn alter(
     deleted: &[String],
     connection: &Connection,
 ) -> Result<()> {
-    let (resource_type, _, _) = resource(kind)?;
+    let (resource_type, _) = resource(kind)?;
     let mut brokers = Brokers::reach(connection).await?;
     let deleted = deleted.iter().map(ConfigChange::delete);
     let added = added.iter().map(|(key, value)| ConfigChange::set(key, value));

@@ -7,22 +7,20 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use admin::brokers::metadata_request;
 use admin::clients::{NO_GROUP, Printed, Quiet, is_group_refused, is_passing};
 use admin::connection::Connection;
-use admin::error_advice::Refusal;
-use admin::groups::topic_name;
+use admin::error_advice::is_refused_with;
 use admin::output::{note, write_line};
 use admin::text_files::read_properties;
 use admin::topics::describe_topics;
-use anyhow::{Context as _, Error, Result, bail};
+use anyhow::{Context as _, Result, bail};
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::{CommitMode, Consumer as _, StreamConsumer};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 use tokio::signal::unix::{SignalKind, signal};
 use types::ErrorCode;
-use wire::messages::MetadataRequest;
-use wire::messages::metadata_request::MetadataRequestTopic;
 
 use super::message_formatter::MessageFormatter;
 use super::record_lines::check_deserializer;
@@ -316,17 +314,14 @@ pub(crate) async fn partitions_of(
     const PAUSE: Duration = Duration::from_millis(300);
     let began = Instant::now();
     let mut cluster = connection.connect().await?;
-    let asked = MetadataRequestTopic::default().with_name(Some(topic_name(topic)));
-    let creating = MetadataRequest::default()
-        .with_topics(Some(vec![asked]))
-        .with_allow_auto_topic_creation(true);
+    let creating = metadata_request(Some(&[topic])).with_allow_auto_topic_creation(true);
     loop {
         match describe_topics(&mut cluster, &[topic.to_owned()]).await {
             Ok(described) => {
                 let partitions = described.iter().flat_map(|topic| &topic.partitions);
                 return Ok(Some(partitions.map(|partition| partition.partition).collect()));
             }
-            Err(error) if is_unknown_topic(&error) => {}
+            Err(error) if is_refused_with(&error, ErrorCode::UnknownTopicOrPartition) => {}
             Err(error) => return Err(error),
         }
         if began.elapsed() > patience {
@@ -335,11 +330,6 @@ pub(crate) async fn partitions_of(
         cluster.call(&creating).await?;
         tokio::time::sleep(PAUSE).await;
     }
-}
-
-pub(crate) fn is_unknown_topic(error: &Error) -> bool {
-    let refusal = error.downcast_ref::<Refusal>();
-    refusal.is_some_and(|refusal| refusal.code() == ErrorCode::UnknownTopicOrPartition.code())
 }
 
 /// How long to wait for the next record.

@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use admin::brokers::Brokers;
 use admin::connection::Connection;
-use admin::groups::{TopicPartition, at_coordinator, ensure_coordinator_ready, leaders, topic_name};
+use admin::groups::{TopicPartition, at_coordinator, delete_group, ensure_coordinator_ready};
+use admin::message_fields::{by_topic, group_id, topic_name};
 use admin::output::write_line;
+use admin::partitions::leaders;
 use anyhow::Result;
 use types::ErrorCode;
+use wire::messages::OffsetDeleteRequest;
 use wire::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
-use wire::messages::{DeleteGroupsRequest, GroupId, OffsetDeleteRequest};
-use wire::protocol::StrBytes;
 
 use super::print_error;
 use super::reset::topic_partitions;
@@ -22,9 +23,8 @@ pub(super) async fn delete_groups(groups: &[String], brokers: &mut Brokers) -> R
     let mut deleted = Vec::new();
     let mut failed = Vec::new();
     for group in groups {
-        match delete_group(group, brokers).await {
-            Ok(0) => deleted.push(format!("'{group}'")),
-            Ok(code) => failed.push((group, exception(code, None))),
+        match delete_group(brokers, group).await {
+            Ok(()) => deleted.push(format!("'{group}'")),
             Err(error) => failed.push((group, exception_of(&error))),
         }
     }
@@ -44,19 +44,6 @@ pub(super) async fn delete_groups(groups: &[String], brokers: &mut Brokers) -> R
     Ok(())
 }
 
-/// Deletes a group and returns the error code.
-async fn delete_group(group: &str, brokers: &mut Brokers) -> Result<i16> {
-    let id = GroupId(StrBytes::from_string(group.to_owned()));
-    let request = DeleteGroupsRequest::default().with_groups_names(vec![id]);
-    at_coordinator(brokers, group, async |brokers, coordinator| {
-        let response = brokers.call(coordinator, &request).await?;
-        let code = response.results.first().map_or(0, |result| result.error_code);
-        ensure_coordinator_ready("deleting the group", code)?;
-        Ok(code)
-    })
-    .await
-}
-
 pub(super) async fn delete_offsets(options: &Options, connection: &Connection) -> Result<()> {
     let (mut brokers, metadata) = Brokers::of(connection).await?;
     let group = options.value("group")?.unwrap_or_default();
@@ -71,18 +58,19 @@ pub(super) async fn delete_offsets(options: &Options, connection: &Connection) -
             results.insert((text.to_owned(), -1), ErrorCode::UnknownTopicOrPartition.code());
         }
     }
-    let mut topics: BTreeMap<&str, Vec<OffsetDeleteRequestPartition>> = BTreeMap::new();
-    for (topic, index) in &places {
-        let partition = OffsetDeleteRequestPartition::default().with_partition_index(*index);
-        topics.entry(topic).or_default().push(partition);
-    }
-    let topics = topics.into_iter().map(|(topic, partitions)| {
+    let partitions = places.iter().map(|place| {
+        (
+            place,
+            OffsetDeleteRequestPartition::default().with_partition_index(place.1),
+        )
+    });
+    let topics = by_topic(partitions).into_iter().map(|(topic, partitions)| {
         OffsetDeleteRequestTopic::default()
             .with_name(topic_name(topic))
             .with_partitions(partitions)
     });
     let request = OffsetDeleteRequest::default()
-        .with_group_id(GroupId(StrBytes::from_string(group.to_owned())))
+        .with_group_id(group_id(group))
         .with_topics(topics.collect());
     let response = at_coordinator(&mut brokers, group, async |brokers, coordinator| {
         let response = brokers.call(coordinator, &request).await?;

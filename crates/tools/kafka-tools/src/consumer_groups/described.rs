@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use admin::brokers::Brokers;
 use admin::error_advice::{Refusal, accepted};
 use admin::groups::{at_coordinator, classic_assignment};
+use admin::message_fields::group_id;
 use admin::output::note;
 use anyhow::{Result, anyhow, bail};
 use types::ErrorCode;
 use wire::messages::consumer_group_describe_response::{Assignment, Member as ConsumerMember};
-use wire::messages::{ConsumerGroupDescribeRequest, DescribeGroupsRequest, GroupId};
-use wire::protocol::StrBytes;
+use wire::messages::{ConsumerGroupDescribeRequest, DescribeGroupsRequest};
 
 use super::{print_error, wrapped};
 
@@ -65,7 +65,7 @@ async fn by_either_protocol(brokers: &mut Brokers, coordinator: i32, group: &str
     if let Some(found) = by_consumer_protocol(brokers, coordinator, group).await? {
         return Ok(found);
     }
-    let id = GroupId(StrBytes::from_string(group.to_owned()));
+    let id = group_id(group);
     let request = DescribeGroupsRequest::default().with_groups(vec![id]);
     let response = brokers.call(coordinator, &request).await?;
     let found = response.groups.into_iter().next();
@@ -105,7 +105,7 @@ async fn by_consumer_protocol(brokers: &mut Brokers, coordinator: i32, group: &s
     {
         return Ok(None);
     }
-    let id = GroupId(StrBytes::from_string(group.to_owned()));
+    let id = group_id(group);
     let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![id]);
     let response = brokers.call(coordinator, &request).await?;
     let found = response.groups.into_iter().next();

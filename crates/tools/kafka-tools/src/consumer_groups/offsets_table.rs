@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use admin::brokers::Brokers;
 use admin::connection::Connection;
-use admin::groups::{CommittedOffset, LATEST, TopicPartition, committed_offsets, leaders, offsets_at};
+use admin::groups::{CommittedOffset, LATEST, TopicPartition, committed_offsets, offsets_at};
 use admin::output::write_line;
+use admin::partitions::leaders;
 use anyhow::Result;
 
 use super::described::{DescribedGroup, announce, described};

@@ -6,7 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use admin::brokers::Brokers;
 use admin::connection::Connection;
-use admin::error_advice::{Refusal, refusal};
+use admin::error_advice::{is_refused_with, refusal};
 use admin::groups::{
     EARLIEST, FoundOffsets, LATEST, TopicPartition, commit_offsets, committed_offsets, current_leaders, offsets_at,
 };
@@ -64,9 +64,7 @@ pub(super) async fn reset_offsets(options: &Options, connection: &Connection) ->
 }
 
 fn is_unknown(error: &anyhow::Error) -> bool {
-    let cause = error.downcast_ref::<Wrapped>().map(|Wrapped(cause)| cause);
-    let refusal = cause.and_then(|cause| cause.downcast_ref::<Refusal>());
-    refusal.is_some_and(|refusal| refusal.code() == ErrorCode::GroupIdNotFound.code())
+    matches!(error.downcast_ref(), Some(Wrapped(cause)) if is_refused_with(cause, ErrorCode::GroupIdNotFound))
 }
 
 impl Reset<'_> {

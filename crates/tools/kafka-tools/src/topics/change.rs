@@ -4,17 +4,15 @@ use std::collections::BTreeMap;
 
 use admin::connection::Connection;
 use admin::error_advice::accepted;
-use admin::groups::topic_name;
+use admin::message_fields::topic_name;
 use admin::output::write_line;
-use admin::topics::describe_topics;
+use admin::topics::{creatable_topic, delete_topics, describe_topics};
 use anyhow::{Context as _, Result, bail};
 use config::topic_keys::topic_key;
 use types::ErrorCode;
 use wire::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
-use wire::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig};
-use wire::messages::delete_topics_request::DeleteTopicState;
-use wire::messages::{BrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest};
-use wire::protocol::StrBytes;
+use wire::messages::create_topics_request::CreatableReplicaAssignment;
+use wire::messages::{BrokerId, CreatePartitionsRequest, CreateTopicsRequest};
 
 use super::listing::{ensure_found, matching};
 use crate::toolkit::options::Options;
@@ -89,27 +87,17 @@ pub(super) async fn create(options: &Options, connection: &Connection) -> Result
     if partitions.is_some_and(|count| count < 1) {
         bail!("The partitions must be greater than 0");
     }
-    let text = |text: &str| StrBytes::from_string(text.to_owned());
-    let configs = configs.iter().map(|(key, value)| {
-        CreatableTopicConfig::default()
-            .with_name(text(key))
-            .with_value(Some(text(value)))
-    });
+    let configs = configs.iter().map(|(key, value)| (key.as_str(), value.as_str()));
     let assignments = assignment.iter().zip(0..).map(|(brokers, index)| {
         CreatableReplicaAssignment::default()
             .with_partition_index(index)
             .with_broker_ids(brokers.iter().copied().map(BrokerId).collect())
     });
-    let topic = CreatableTopic::default()
-        .with_name(topic_name(name))
-        .with_num_partitions(partitions.unwrap_or(-1))
-        .with_replication_factor(factor.unwrap_or(-1))
-        .with_assignments(assignments.collect())
-        .with_configs(configs.collect());
+    let topic = creatable_topic(name, partitions, factor, configs).with_assignments(assignments.collect());
     let request = CreateTopicsRequest::default()
         .with_topics(vec![topic])
         .with_timeout_ms(connection.timeout_ms());
-    let response = connection.connect().await?.call(&request).await?;
+    let response = connection.call(&request).await?;
     for topic in response.topics {
         if topic.error_code == ErrorCode::TopicAlreadyExists.code() && options.has("if-not-exists") {
             return Ok(());
@@ -153,27 +141,14 @@ pub(super) async fn alter(options: &Options, connection: &Connection) -> Result<
 }
 
 pub(super) async fn delete(options: &Options, connection: &Connection) -> Result<()> {
-    /// From this version of DeleteTopics on, the request lists topics in `topics` instead of `topic_names`.
-    const VERSION_WITH_STATES: i16 = 6;
     let mut cluster = connection.connect().await?;
     let names = matching(&mut cluster, options).await?;
     ensure_found(&names, options)?;
     if names.is_empty() {
         return Ok(());
     }
-    let request = DeleteTopicsRequest::default().with_timeout_ms(connection.timeout_ms());
-    let newest = cluster.version_of::<DeleteTopicsRequest>();
-    let request = if newest.is_some_and(|newest| newest >= VERSION_WITH_STATES) {
-        let states = names
-            .iter()
-            .map(|name| DeleteTopicState::default().with_name(Some(topic_name(name))));
-        request.with_topics(states.collect())
-    } else {
-        request.with_topic_names(names.iter().map(|name| topic_name(name)).collect())
-    };
-    for topic in cluster.call(&request).await?.responses {
-        let what = "deleting a topic";
-        accepted(what, topic.error_code, topic.error_message.as_deref())?;
+    for topic in delete_topics(&mut cluster, &names, connection.timeout_ms()).await? {
+        accepted("deleting a topic", topic.error_code, topic.error_message.as_deref())?;
     }
     Ok(())
 }

@@ -8,11 +8,11 @@ use admin::connection::Connection;
 use admin::groups::TopicPartition;
 use admin::output::write_line;
 use admin::partitions::{Reassignment, list_reassignments};
-use admin::topics::{PartitionDescription, TopicDescription, describe_topics};
+use admin::topics::{PartitionDescription, TopicDescription, describe_topics, list_topics};
 use anyhow::{Context as _, Result, bail};
 use types::TopicId;
 
-use super::listing::{all_topics, ensure_found, matching};
+use super::listing::{ensure_found, matching};
 use crate::toolkit::columns::joined;
 use crate::toolkit::options::Options;
 
@@ -65,14 +65,11 @@ pub(super) async fn describe(options: &Options, connection: &Connection) -> Resu
     };
     let mut topics = match id.filter(|id| *id != TopicId::ZERO) {
         Some(id) => {
-            let topics = all_topics(&mut cluster).await?;
-            let named = topics
-                .iter()
-                .filter(|topic| !(topic.internal && options.has("exclude-internal")));
-            let found: Vec<String> = named
-                .filter(|topic| TopicId(topic.id) == id)
-                .map(|topic| topic.name.clone())
-                .collect();
+            let listed = list_topics(&mut cluster, options.has("exclude-internal")).await?;
+            let with_id = listed
+                .into_iter()
+                .filter(|topic| topic.topic_id == Some(id.to_string()));
+            let found: Vec<String> = with_id.map(|topic| topic.topic).collect();
             if found.is_empty() && !options.has("if-exists") {
                 bail!("TopicId '{id}' does not exist as expected");
             }

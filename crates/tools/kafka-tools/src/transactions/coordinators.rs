@@ -5,12 +5,12 @@ use std::time::Duration;
 use admin::brokers::Brokers;
 use admin::error_advice::{accepted, refusal};
 use admin::groups::{at_transaction_coordinator, retrying};
+use admin::message_fields::str_bytes;
 use anyhow::{Context as _, Result};
 use types::ErrorCode;
 use wire::messages::describe_transactions_response::TransactionState as Description;
 use wire::messages::list_transactions_response::TransactionState as Listing;
 use wire::messages::{DescribeTransactionsRequest, InitProducerIdRequest, ListTransactionsRequest, TransactionalId};
-use wire::protocol::StrBytes;
 
 use super::command::{now_ms, or_none, print_table, required_text};
 use crate::toolkit::options::Options;
@@ -21,7 +21,7 @@ pub(super) async fn list(brokers: &mut Brokers, options: &Options) -> Result<()>
         .filter(|pattern| !pattern.is_empty());
     let request = ListTransactionsRequest::default()
         .with_duration_filter(options.number::<i64>("duration-filter")?.unwrap_or(-1).max(-1))
-        .with_transactional_id_pattern(pattern.map(|pattern| StrBytes::from_string(pattern.to_owned())));
+        .with_transactional_id_pattern(pattern.map(str_bytes));
     let rows = listings(brokers, &request)
         .await?
         .into_iter()
@@ -118,5 +118,5 @@ pub(super) async fn terminate(brokers: &mut Brokers, options: &Options, timeout:
 }
 
 fn transactional_id(id: &str) -> TransactionalId {
-    TransactionalId(StrBytes::from_string(id.to_owned()))
+    TransactionalId(str_bytes(id))
 }

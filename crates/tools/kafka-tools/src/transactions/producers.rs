@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use admin::brokers::Brokers;
 use admin::error_advice::accepted;
-use admin::groups::{TopicPartition, topic_name};
+use admin::groups::TopicPartition;
+use admin::message_fields::topic_name;
 use anyhow::{Context as _, Result, ensure};
 use wire::messages::describe_producers_request::TopicRequest;
 use wire::messages::describe_producers_response::ProducerState;
-use wire::messages::metadata_request::MetadataRequestTopic;
 use wire::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use wire::messages::{BrokerId, DescribeProducersRequest, WriteTxnMarkersRequest};
 
@@ -25,10 +25,9 @@ async fn selected_replicas(brokers: &mut Brokers, options: &Options) -> Result<R
     if let Some(broker) = broker {
         ensure!(brokers.ids().contains(&broker), "broker {broker} is not in the cluster");
     }
-    let named = options.value("topic")?.map(topic_name);
-    let named = named.map(|name| vec![MetadataRequestTopic::default().with_name(Some(name))]);
+    let named = options.value("topic")?;
     let mut replicas = Replicas::new();
-    for topic in brokers.refresh(named).await?.topics {
+    for topic in brokers.refresh(named.as_ref().map(std::slice::from_ref)).await?.topics {
         let name = topic.name.unwrap_or_default().to_string();
         accepted(&format!("describing topic {name}"), topic.error_code, None)?;
         for partition in topic.partitions {

@@ -6,9 +6,9 @@ use std::time::Instant;
 
 use admin::clients::{NO_GROUP, Quiet};
 use admin::connection::Connection;
-use admin::groups::topic_name;
+use admin::error_advice::is_refused_with;
 use admin::output::write_line;
-use admin::topics::describe_one;
+use admin::topics::{creatable_topic, describe_one};
 use anyhow::{Context as _, Result, ensure};
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
 use rdkafka::error::KafkaError;
@@ -16,15 +16,15 @@ use rdkafka::message::{BorrowedMessage, Header, Headers as _, Message as _, Owne
 use rdkafka::producer::BaseRecord;
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 use tokio::runtime::Runtime;
+use types::ErrorCode;
 use wire::messages::CreateTopicsRequest;
-use wire::messages::create_topics_request::CreatableTopic;
 
 use super::client_config::{CLIENT_CONFIG, JavaProperties, PATIENCE};
 use super::group_member::{POLL, poll};
 use super::latencies::Latencies;
 use super::payloads::MAX_RECORD_BYTES;
 use super::sender::Sender;
-use crate::console::consumer::{is_unknown_topic, partitions_of};
+use crate::console::consumer::partitions_of;
 use crate::toolkit::connect::BOOTSTRAP_SERVER;
 use crate::toolkit::kafka_words::exception;
 use crate::toolkit::options::{OptionSpec, Options, optional, value};
@@ -201,16 +201,13 @@ fn consumer_at_end(options: &Options, topic: &str, runtime: &Runtime) -> Result<
 async fn create_if_missing(topic: &str, connection: &Connection) -> Result<()> {
     let mut cluster = connection.connect().await?;
     match describe_one(&mut cluster, topic).await {
-        Err(error) if is_unknown_topic(&error) => {}
+        Err(error) if is_refused_with(&error, ErrorCode::UnknownTopicOrPartition) => {}
         described => return described.map(drop),
     }
     write_line(&format!(
         "Topic \"{topic}\" does not exist. Will create topic with 1 partition(s) and replication factor = 1"
     ))?;
-    let wanted = CreatableTopic::default()
-        .with_name(topic_name(topic))
-        .with_num_partitions(1)
-        .with_replication_factor(1);
+    let wanted = creatable_topic(topic, Some(1), Some(1), []);
     let request = CreateTopicsRequest::default()
         .with_topics(vec![wanted])
         .with_timeout_ms(connection.timeout_ms());
