@@ -50,6 +50,13 @@ pub fn write_line(text: &str) -> Result<()> {
     Ok(())
 }
 
+/// Writes to standard output without adding a line feed.
+pub fn write_bytes(bytes: impl AsRef<[u8]>) -> Result<()> {
+    let mut out = io::stdout().lock();
+    out.write_all(bytes.as_ref())?;
+    Ok(out.flush()?)
+}
+
 /// Writes an error to standard error.
 pub fn report_error(error: &anyhow::Error) {
     // A write error is ignored, because there is no other place to report it.
@@ -79,6 +86,11 @@ where
         column.set_padding((0, 2));
     }
     table.trim_fmt()
+}
+
+/// A table cell with the value, or `-` if there is none.
+pub fn or_dash<T: ToString>(value: Option<T>) -> String {
+    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }
 
 /// Ids as Kafka's tools write them: `1,2,3`, or `-` for an empty list.

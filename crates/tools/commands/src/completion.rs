@@ -1,7 +1,6 @@
 //! `klamm completion`: prints a shell script that completes Klamm's commands and options.
 
-use std::io::{self, Write as _};
-
+use admin::output::write_bytes;
 use anyhow::Result;
 use clap::Args;
 use clap_complete::{Shell, generate};
@@ -23,9 +22,6 @@ impl CompletionArgs {
         // The script is generated into memory first, because the generator panics if standard output is closed early.
         let mut script = Vec::new();
         generate(self.shell, &mut whole, "klamm", &mut script);
-        let mut out = io::stdout().lock();
-        out.write_all(&script)?;
-        out.flush()?;
-        Ok(())
+        write_bytes(script)
     }
 }

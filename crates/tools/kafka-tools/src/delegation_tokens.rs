@@ -1,11 +1,10 @@
 //! `kafka-delegation-tokens` (`DelegationTokenCommand`). A token's HMAC is its password, and is part of the output.
 
-use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 use admin::connection::Connection;
 use admin::error_advice::accepted;
-use admin::output::write_line;
+use admin::output::{write_bytes, write_line};
 use anyhow::{Context as _, Error, Result};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use chrono::DateTime;
@@ -191,9 +190,10 @@ async fn change_expiry(action: &str, options: &Options, connection: &Connection)
     };
     accepted("changing a token", code, None)?;
     // Like Kafka's tool, print no line feed at the end.
-    let mut out = io::stdout();
-    write!(out, "Completed {action} operation. New expiry date : {}", date(expiry))?;
-    Ok(out.flush()?)
+    write_bytes(format!(
+        "Completed {action} operation. New expiry date : {}",
+        date(expiry)
+    ))
 }
 
 fn row(cells: [&str; 8]) -> String {

@@ -12,6 +12,7 @@ use admin::partitions::leaders;
 use admin::text_files::{parse_json, read_text};
 use anyhow::{Context as _, Result, bail};
 use serde::Deserialize;
+use types::ErrorCode;
 use wire::messages::DeleteRecordsRequest;
 use wire::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 
@@ -57,26 +58,20 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode> {
     let leaders = leaders(&metadata);
     let mut by_leader: BTreeMap<i32, BTreeMap<&str, Vec<DeleteRecordsPartition>>> = BTreeMap::new();
     let mut results: BTreeMap<TopicPartition, Result<i64, i16>> = BTreeMap::new();
-    for ((topic, partition), offset) in &offsets {
-        match leaders.get(&(topic.clone(), *partition)) {
+    for (place, offset) in &offsets {
+        match leaders.get(place) {
             Some(leader) if *leader >= 0 => {
                 let asked = DeleteRecordsPartition::default()
-                    .with_partition_index(*partition)
+                    .with_partition_index(place.1)
                     .with_offset(*offset);
-                by_leader
-                    .entry(*leader)
-                    .or_default()
-                    .entry(topic)
-                    .or_default()
-                    .push(asked);
+                let topics = by_leader.entry(*leader).or_default();
+                topics.entry(&place.0).or_default().push(asked);
             }
             Some(_) => {
-                let code = types::ErrorCode::LeaderNotAvailable.code();
-                results.insert((topic.clone(), *partition), Err(code));
+                results.insert(place.clone(), Err(ErrorCode::LeaderNotAvailable.code()));
             }
             None => {
-                let code = types::ErrorCode::UnknownTopicOrPartition.code();
-                results.insert((topic.clone(), *partition), Err(code));
+                results.insert(place.clone(), Err(ErrorCode::UnknownTopicOrPartition.code()));
             }
         }
     }

@@ -6,13 +6,12 @@ use std::process::ExitCode;
 use admin::brokers::Brokers;
 use admin::error_advice::{accepted, refusal};
 use admin::message_fields::str_bytes;
-use admin::output::write_line;
+use admin::output::{or_dash, write_line};
 use anyhow::{Result, anyhow, bail};
 use wire::messages::update_features_request::FeatureUpdateKey;
 use wire::messages::{ApiVersionsRequest, UpdateFeaturesRequest};
 use wire::protocol::StrBytes;
 
-use crate::toolkit::columns::MISSING;
 use crate::toolkit::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
 use crate::toolkit::kafka_words::message_of;
 use crate::toolkit::options::{OptionSpec, Options, flag, value};
@@ -90,7 +89,7 @@ async fn describe(options: &Options) -> Result<ExitCode> {
 
 fn line(name: &str, levels: [i16; 3], epoch: Option<i64>) -> String {
     let [min, max, level] = levels.map(|level| level_name(name, level));
-    let epoch = epoch.map_or_else(|| MISSING.to_owned(), |epoch| epoch.to_string());
+    let epoch = or_dash(epoch);
     format!(
         "Feature: {name:40}  SupportedMinVersion: {min:15}  SupportedMaxVersion: {max:15}  FinalizedVersionLevel: {level:15}  \
          Epoch: {epoch}"

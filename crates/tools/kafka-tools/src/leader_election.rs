@@ -140,15 +140,10 @@ fn parse(text: &str) -> Result<Vec<TopicPartition>> {
         .partitions
         .context("Replica election data is missing \"partitions\" field")?;
     let mut places: Vec<TopicPartition> = partitions.into_iter().map(|one| (one.topic, one.partition)).collect();
-    let distinct: BTreeSet<&TopicPartition> = places.iter().collect();
-    if distinct.len() != places.len() {
-        let twice = places
-            .iter()
-            .enumerate()
-            .filter(|(at, place)| places.iter().take(*at).any(|other| other == *place));
-        let twice: Vec<String> = twice
-            .map(|(_, (topic, partition))| format!("{topic}-{partition}"))
-            .collect();
+    let mut seen = BTreeSet::new();
+    let twice = places.iter().filter(|place| !seen.insert(*place));
+    let twice: Vec<String> = twice.map(|(topic, partition)| format!("{topic}-{partition}")).collect();
+    if !twice.is_empty() {
         bail!(
             "Replica election data contains duplicate partitions: [{}]",
             twice.join(", ")

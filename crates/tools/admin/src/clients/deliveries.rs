@@ -17,7 +17,7 @@ use crate::output::{note, write_line};
 const QUEUE_FULL_PAUSE: Duration = Duration::from_millis(100);
 
 /// Counts delivery reports. librdkafka calls it from its own thread.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Deliveries {
     verbose: bool,
     unreachable: UnreachableNote,
@@ -30,9 +30,7 @@ impl Deliveries {
     pub fn new(verbose: bool) -> Self {
         Self {
             verbose,
-            unreachable: UnreachableNote::default(),
-            delivered: AtomicU64::new(0),
-            failed: AtomicU64::new(0),
+            ..Self::default()
         }
     }
 

@@ -2,7 +2,7 @@
 //! is 1 when there is a problem.
 
 use admin::connection::Connection;
-use admin::output::{Output, table};
+use admin::output::{Output, or_dash, table};
 use anyhow::{Result, bail};
 use clap::Args;
 
@@ -84,23 +84,18 @@ fn render(cluster: &ClusterDescription) -> String {
 }
 
 fn nodes(cluster: &ClusterDescription) -> String {
-    let dash = || "-".to_owned();
     let rows = cluster.nodes.iter().map(|node| {
         let quorum = node.quorum.as_ref();
         [
             node.id.to_string(),
             node.roles.join(","),
-            node.address.clone().unwrap_or_else(dash),
-            node.rack.clone().unwrap_or_else(dash),
+            or_dash(node.address.as_ref()),
+            or_dash(node.rack.as_ref()),
             broker_state(node, &cluster.quorum).to_owned(),
-            quorum.map_or_else(dash, |quorum| quorum.role.to_owned()),
-            quorum.map_or_else(dash, |quorum| quorum.log_end_offset.to_string()),
-            quorum
-                .and_then(|quorum| quorum.lag)
-                .map_or_else(dash, |lag| lag.to_string()),
-            quorum
-                .and_then(|quorum| quorum.lag_ms)
-                .map_or_else(dash, |lag| format!("{lag} ms")),
+            or_dash(quorum.map(|quorum| quorum.role)),
+            or_dash(quorum.map(|quorum| quorum.log_end_offset)),
+            or_dash(quorum.and_then(|quorum| quorum.lag)),
+            or_dash(quorum.and_then(|quorum| quorum.lag_ms).map(|lag| format!("{lag} ms"))),
         ]
     });
     let header = [

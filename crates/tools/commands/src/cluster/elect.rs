@@ -5,7 +5,7 @@ use admin::connection::Connection;
 use admin::groups::TopicPartition;
 use admin::output::{Output, table};
 use admin::partitions::{Election, ElectionType, elect_leaders, parse_place};
-use anyhow::{Result, anyhow, bail};
+use anyhow::{Result, bail, ensure};
 use clap::Args;
 use serde::Serialize;
 
@@ -71,14 +71,10 @@ impl ElectArgs {
             table(&["topic", "partition", "result"], rows)
         })?;
         let errors: Vec<&str> = results.iter().filter_map(|one| one.error.as_deref()).collect();
-        match errors.as_slice() {
-            [] => Ok(()),
-            errors => Err(anyhow!(errors.join("\n"))),
-        }
+        ensure!(errors.is_empty(), errors.join("\n"));
+        Ok(())
     }
-}
 
-impl ElectArgs {
     /// The partitions, or `None` for all. An unclean election may lose records, so it needs named partitions or an
     /// explicit `--all`.
     fn places(&self) -> Result<Option<&[TopicPartition]>> {

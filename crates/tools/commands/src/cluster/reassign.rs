@@ -13,7 +13,7 @@ use admin::partitions::{
     Moves, PlannedReplicas, Reassignment, alter_reassignments, as_targets, carry_out, list_reassignments, parse_move,
     parse_place, read_plan_file,
 };
-use anyhow::{Result, anyhow, bail};
+use anyhow::{Result, bail, ensure};
 use clap::Args;
 use serde::Serialize;
 
@@ -117,9 +117,7 @@ impl ReassignArgs {
             .collect();
         self.output.write(&results, |results| render(results))?;
         let errors: Vec<&str> = results.iter().filter_map(|one| one.error.as_deref()).collect();
-        if !errors.is_empty() {
-            return Err(anyhow!(errors.join("\n")));
-        }
+        ensure!(errors.is_empty(), errors.join("\n"));
         if !self.no_wait && !moved.remaining.is_empty() {
             bail!(
                 "{} partitions are still moving or waiting; see `klamm cluster reassign --list`",
@@ -152,10 +150,8 @@ impl ReassignArgs {
             taken => format!("cancelled the moves of {}", taken.join(", ")),
         })?;
         let errors: Vec<String> = refused.values().map(ToString::to_string).collect();
-        match errors.as_slice() {
-            [] => Ok(()),
-            errors => Err(anyhow!(errors.join("\n"))),
-        }
+        ensure!(errors.is_empty(), errors.join("\n"));
+        Ok(())
     }
 }
 

@@ -4,7 +4,7 @@ use std::io;
 
 use admin::brokers::Brokers;
 use admin::connection::Connection;
-use admin::error_advice::refusal;
+use admin::error_advice::accepted;
 use admin::output::{note, write_line};
 use anyhow::{Result, ensure};
 use clap::{Args, Subcommand};
@@ -54,17 +54,12 @@ impl FinishArgs {
             .with_timeout_ms(self.connection.timeout_ms())
             .with_feature_updates(vec![update]);
         let response = self.connection.call(&request).await?;
-        match refusal(
-            "finishing the upgrade",
-            response.error_code,
-            response.error_message.as_deref(),
-        ) {
-            Some(error) => Err(error),
-            None => write_line(&format!(
-                "The upgrade is finished. The cluster is at level {}.",
-                versions.newest_level
-            )),
-        }
+        let what = "finishing the upgrade";
+        accepted(what, response.error_code, response.error_message.as_deref())?;
+        write_line(&format!(
+            "The upgrade is finished. The cluster is at level {}.",
+            versions.newest_level
+        ))
     }
 }
 

@@ -8,8 +8,8 @@ use admin::groups::{
     CommittedOffset, GroupMember, LATEST, TopicPartition, age_ms, committed_offsets, current_leaders, listed_groups,
     members_of, offsets_at,
 };
-use admin::output::{Output, table};
-use anyhow::{Context as _, Result};
+use admin::output::{Output, or_dash, table};
+use anyhow::{Result, ensure};
 use clap::Args;
 use serde::Serialize;
 
@@ -59,9 +59,7 @@ impl DescribeArgs {
         let mut groups = listed_groups(&mut brokers).await?;
         for name in &self.names {
             let known = groups.iter().any(|group| group.group == *name);
-            known
-                .then_some(())
-                .with_context(|| format!("no group {name}; see `klamm group list`"))?;
+            ensure!(known, "no group {name}; see `klamm group list`");
         }
         groups.retain(|group| self.names.is_empty() || self.names.contains(&group.group));
         let leaders = current_leaders(&mut brokers).await?;
@@ -138,19 +136,17 @@ fn text(group: &DescribedGroup) -> String {
     if group.partitions.is_empty() {
         return format!("{head}\nnothing committed, nothing assigned");
     }
-    let number = |value: Option<i64>| value.map_or_else(|| "-".to_owned(), |value| value.to_string());
-    let word = |value: &Option<String>| value.clone().unwrap_or_else(|| "-".to_owned());
     let rows = group.partitions.iter().map(|one| {
         [
             one.topic.clone(),
             one.partition.to_string(),
-            number(one.committed),
-            number(one.end),
-            number(one.lag),
-            one.lag_ms.map_or_else(|| "-".to_owned(), age),
-            word(&one.member),
-            word(&one.host),
-            word(&one.client),
+            or_dash(one.committed),
+            or_dash(one.end),
+            or_dash(one.lag),
+            or_dash(one.lag_ms.map(age)),
+            or_dash(one.member.as_ref()),
+            or_dash(one.host.as_ref()),
+            or_dash(one.client.as_ref()),
         ]
     });
     let header = [

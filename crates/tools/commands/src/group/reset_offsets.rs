@@ -11,7 +11,7 @@ use admin::groups::{
     CommittedOffset, EARLIEST, FoundOffsets, LATEST, TopicPartition, commit_offsets, committed_offsets,
     current_leaders, listed_groups, offsets_at,
 };
-use admin::output::{Output, table};
+use admin::output::{Output, or_dash, table};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use clap::{ArgGroup, Args};
 use serde::Serialize;
@@ -122,11 +122,10 @@ impl ResetOffsetsArgs {
         };
         self.output.write(&result, |result| {
             let rows = result.partitions.iter().map(|one| {
-                let before = one.before.map_or_else(|| "-".to_owned(), |offset| offset.to_string());
                 [
                     one.topic.clone(),
                     one.partition.to_string(),
-                    before,
+                    or_dash(one.before),
                     one.after.to_string(),
                 ]
             });

@@ -8,7 +8,6 @@ use admin::quorum::{describe_quorum, directory_of};
 use anyhow::{Result, anyhow};
 use clap::Args;
 use serde::Serialize;
-use types::DirectoryId;
 use wire::messages::AddRaftVoterRequest;
 use wire::messages::add_raft_voter_request::Listener;
 use wire::protocol::StrBytes;
@@ -64,7 +63,7 @@ impl AddArgs {
         accepted(&what, response.error_code, response.error_message.as_deref())?;
         let added = Added {
             node: self.node,
-            directory_id: DirectoryId(directory.0).to_string(),
+            directory_id: directory.to_string(),
         };
         self.output.write(&added, |added| {
             format!("node {} is a voter (directory {})", added.node, added.directory_id)

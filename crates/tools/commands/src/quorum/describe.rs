@@ -1,7 +1,7 @@
 //! `klamm quorum describe`.
 
 use admin::connection::Connection;
-use admin::output::{Output, table};
+use admin::output::{Output, or_dash, table};
 use admin::quorum::{QuorumDescription, QuorumReplica, describe_quorum};
 use anyhow::Result;
 use clap::Args;
@@ -31,18 +31,17 @@ fn render(quorum: &QuorumDescription) -> String {
         "Leader: {leader}  Epoch: {}  HighWatermark: {}",
         quorum.epoch, quorum.high_watermark
     );
-    let dash = || "-".to_owned();
-    let number = |value: Option<i64>, unit: &str| value.map_or_else(dash, |value| format!("{value}{unit}"));
+    let ago = |ms: Option<i64>| or_dash(ms.map(|ms| format!("{ms} ms ago")));
     let rows = quorum.replicas.iter().map(|replica| {
         [
             replica.node.to_string(),
             replica.role.name().to_owned(),
-            replica.directory_id.clone().unwrap_or_else(dash),
-            replica.address.clone().unwrap_or_else(dash),
-            number(Some(replica.log_end_offset).filter(|end| *end >= 0), ""),
-            number(replica.lag, ""),
-            number(replica.last_fetch_ms_ago, " ms ago"),
-            number(replica.last_caught_up_ms_ago, " ms ago"),
+            or_dash(replica.directory_id.as_ref()),
+            or_dash(replica.address.as_ref()),
+            or_dash(Some(replica.log_end_offset).filter(|end| *end >= 0)),
+            or_dash(replica.lag),
+            ago(replica.last_fetch_ms_ago),
+            ago(replica.last_caught_up_ms_ago),
         ]
     });
     let header = [

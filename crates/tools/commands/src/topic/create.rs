@@ -3,9 +3,9 @@
 use admin::connection::Connection;
 use admin::error_advice::refusal;
 use admin::message_fields::topic_id_text;
-use admin::output::{Output, table};
+use admin::output::{Output, or_dash, table};
 use admin::topics::creatable_topic;
-use anyhow::{Result, anyhow};
+use anyhow::{Result, ensure};
 use clap::Args;
 use serde::Serialize;
 use types::ErrorCode;
@@ -86,11 +86,8 @@ impl CreateArgs {
         if !results.is_empty() {
             self.output.write(&results, |results| render(results))?;
         }
-        if failures.is_empty() {
-            Ok(())
-        } else {
-            Err(anyhow!(failures.join("\n")))
-        }
+        ensure!(failures.is_empty(), failures.join("\n"));
+        Ok(())
     }
 
     fn request(&self) -> CreateTopicsRequest {
@@ -106,15 +103,14 @@ impl CreateArgs {
 }
 
 fn render(results: &[CreatedTopic]) -> String {
-    let number = |count: Option<i32>| count.map_or_else(|| "-".to_owned(), |count| count.to_string());
     table(
         &["topic", "topic id", "partitions", "replicas", "created"],
         results.iter().map(|topic| {
             [
                 topic.topic.clone(),
-                topic.topic_id.clone().unwrap_or_else(|| "-".to_owned()),
-                number(topic.partitions),
-                number(topic.replication_factor.map(i32::from)),
+                or_dash(topic.topic_id.as_ref()),
+                or_dash(topic.partitions),
+                or_dash(topic.replication_factor),
                 if topic.created { "yes" } else { "no" }.to_owned(),
             ]
         }),

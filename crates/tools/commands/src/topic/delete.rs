@@ -4,7 +4,7 @@ use admin::connection::Connection;
 use admin::error_advice::refusal;
 use admin::output::{Output, table};
 use admin::topics::delete_topics;
-use anyhow::{Result, anyhow};
+use anyhow::{Result, ensure};
 use clap::Args;
 use serde::Serialize;
 use types::ErrorCode;
@@ -65,10 +65,7 @@ impl DeleteArgs {
                 )
             })?;
         }
-        if failures.is_empty() {
-            Ok(())
-        } else {
-            Err(anyhow!(failures.join("\n")))
-        }
+        ensure!(failures.is_empty(), failures.join("\n"));
+        Ok(())
     }
 }

@@ -2,8 +2,7 @@
 //!
 //! Without a group, the consumer is assigned all partitions of the topic and commits nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::collections::BTreeSet;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -12,7 +11,6 @@ use admin::clients::{NO_GROUP, Printed, Quiet, is_group_refused, is_passing};
 use admin::connection::Connection;
 use admin::error_advice::is_refused_with;
 use admin::output::{note, write_line};
-use admin::text_files::read_properties;
 use admin::topics::describe_topics;
 use anyhow::{Context as _, Result, bail};
 use rdkafka::config::ClientConfig;
@@ -23,7 +21,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use types::ErrorCode;
 
 use super::message_formatter::MessageFormatter;
-use super::record_lines::check_deserializer;
+use super::record_lines::{check_deserializer, line_properties};
 use crate::toolkit::client_properties;
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG};
 use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
@@ -107,7 +105,11 @@ enum End {
 pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     check(options)?;
     let start = start(options)?;
-    let formatter = MessageFormatter::new(options.value("formatter")?, &formatter_properties(options)?)?;
+    let class = options.value("formatter")?;
+    let formatter = MessageFormatter::new(
+        class,
+        &line_properties(options, "formatter-config", "formatter-property")?,
+    )?;
     let properties = client_properties::read(options)?;
     let group = group(options, &properties)?;
     let bootstrap = options.value("bootstrap-server")?.unwrap_or_default();
@@ -199,19 +201,6 @@ fn start(options: &Options) -> Result<Offset> {
             ))),
         },
     }
-}
-
-fn formatter_properties(options: &Options) -> Result<BTreeMap<String, String>> {
-    let mut properties = BTreeMap::new();
-    if let Some(file) = options.value("formatter-config")? {
-        let file = read_properties(Path::new(file))?;
-        properties.extend(file.iter().map(|(key, value)| (key.to_owned(), value.to_owned())));
-    }
-    for text in options.values("property").chain(options.values("formatter-property")) {
-        let (key, value) = text.split_once('=').unwrap_or((text, ""));
-        properties.insert(key.to_owned(), value.to_owned());
-    }
-    Ok(properties)
 }
 
 /// The group from `--group` or the properties.

@@ -1,22 +1,19 @@
 //! `kafka-console-producer` (`ConsoleProducer`), through librdkafka's idempotent producer.
 
-use std::collections::BTreeMap;
-use std::io::{self, IsTerminal as _, Write as _};
-use std::path::Path;
+use std::io::{self, IsTerminal as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
 use admin::clients::{Deliveries, InputLines, enqueue};
 use admin::connection::Connection;
-use admin::output::write_line;
-use admin::text_files::read_properties;
+use admin::output::{write_bytes, write_line};
 use anyhow::{Context as _, Result, bail};
 use rdkafka::config::ClientConfig;
 use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{BaseRecord, Producer as _, ThreadedProducer};
 use tokio::runtime::Runtime;
 
-use super::record_lines::{LineReader, LineRecord};
+use super::record_lines::{LineReader, LineRecord, line_properties};
 use crate::toolkit::client_properties;
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG};
 use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, optional, value};
@@ -103,14 +100,14 @@ const NAMED: [(&str, &str); 9] = [
 pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
     options.require(&["topic"])?;
     let renamed = [
-        ("command-config", "producer.config", "producer.config"),
-        ("command-property", "producer-property", "producer-property"),
-        ("reader-property", "property", "property"),
+        ("command-config", "producer.config"),
+        ("command-property", "producer-property"),
+        ("reader-property", "property"),
     ];
-    for (new, old, shown) in renamed {
+    for (new, old) in renamed {
         if options.has(new) && options.has(old) {
             return Err(UsageError::of(format!(
-                "Options --{new} and --{shown} cannot be specified together."
+                "Options --{new} and --{old} cannot be specified together."
             )));
         }
         if options.has(old) {
@@ -129,7 +126,7 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
     }
     options.require(&["bootstrap-server"])?;
     let bootstrap = options.value("bootstrap-server")?.unwrap_or_default();
-    let reader = LineReader::new(&reader_properties(options)?)?;
+    let reader = LineReader::new(&line_properties(options, "reader-config", "reader-property")?)?;
     // Klamm's own client reports an unreachable cluster at once, librdkafka only after retries.
     let patience = options
         .number::<u64>("max-block-ms")?
@@ -145,19 +142,6 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
     sent?;
     flushed.context("records are still unacknowledged; they may have been written")?;
     Ok(ExitCode::SUCCESS)
-}
-
-fn reader_properties(options: &Options) -> Result<BTreeMap<String, String>> {
-    let mut properties = BTreeMap::new();
-    if let Some(file) = options.value("reader-config")? {
-        let file = read_properties(Path::new(file))?;
-        properties.extend(file.iter().map(|(key, value)| (key.to_owned(), value.to_owned())));
-    }
-    for text in options.values("property").chain(options.values("reader-property")) {
-        let (key, value) = text.split_once('=').unwrap_or((text, ""));
-        properties.insert(key.to_owned(), value.to_owned());
-    }
-    Ok(properties)
 }
 
 fn config(options: &Options, connection: &Connection, mut properties: Vec<(String, String)>) -> Result<ClientConfig> {
@@ -197,9 +181,7 @@ fn send_all(options: &Options, reader: &LineReader, producer: &ThreadedProducer<
     let mut number = 0;
     loop {
         if prompts {
-            let mut out = io::stdout().lock();
-            out.write_all(b">")?;
-            out.flush()?;
+            write_bytes(">")?;
         }
         let Some((_, line)) = lines.next_line()? else {
             return Ok(());

@@ -2,10 +2,14 @@
 //! (`DefaultMessageFormatter`).
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
+use admin::text_files::read_properties;
 use anyhow::{Result, bail};
 use rdkafka::Timestamp;
 use rdkafka::message::{Headers as _, Message};
+
+use crate::toolkit::options::Options;
 
 /// Converts lines to records.
 #[derive(Debug)]
@@ -26,6 +30,25 @@ pub(super) struct LineRecord<'a> {
     pub(super) headers: Vec<(&'a str, Option<&'a str>)>,
     pub(super) key: Option<&'a str>,
     pub(super) value: Option<&'a str>,
+}
+
+/// The properties of a line reader or a formatter, from the file that `file_option` names and from the command line.
+/// `--property` is the deprecated name of `property_option`.
+pub(super) fn line_properties(
+    options: &Options,
+    file_option: &str,
+    property_option: &str,
+) -> Result<BTreeMap<String, String>> {
+    let mut properties = BTreeMap::new();
+    if let Some(file) = options.value(file_option)? {
+        let file = read_properties(Path::new(file))?;
+        properties.extend(file.iter().map(|(key, value)| (key.to_owned(), value.to_owned())));
+    }
+    for text in options.values("property").chain(options.values(property_option)) {
+        let (key, value) = text.split_once('=').unwrap_or((text, ""));
+        properties.insert(key.to_owned(), value.to_owned());
+    }
+    Ok(properties)
 }
 
 fn is_true(properties: &BTreeMap<String, String>, key: &str) -> bool {

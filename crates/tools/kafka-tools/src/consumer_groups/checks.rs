@@ -63,13 +63,7 @@ pub(super) fn check(options: &Options) -> Result<()> {
     }
     options.forbid("group", &["all-groups", "list"])?;
     options.forbid("topic", &["list", "describe"])?;
-    if ACTIONS.iter().filter(|action| options.has(action)).count() != 1 {
-        let actions: Vec<String> = ACTIONS.iter().map(|action| format!("--{action}")).collect();
-        return usage(format!(
-            "Command must include exactly one action: {}",
-            actions.join(", ")
-        ));
-    }
+    options.one_action(&ACTIONS)?;
     Ok(())
 }
 

@@ -6,7 +6,7 @@ use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::groups::{TopicPartition, at_coordinator, delete_group, ensure_coordinator_ready};
 use admin::message_fields::{by_topic, group_id, topic_name};
-use admin::output::write_line;
+use admin::output::{or_dash, write_line};
 use admin::partitions::leaders;
 use anyhow::Result;
 use types::ErrorCode;
@@ -15,7 +15,7 @@ use wire::messages::offset_delete_request::{OffsetDeleteRequestPartition, Offset
 
 use super::print_error;
 use super::reset::topic_partitions;
-use crate::toolkit::columns::{MISSING, padded, width};
+use crate::toolkit::columns::{padded, width};
 use crate::toolkit::kafka_words::{exception, exception_of, message};
 use crate::toolkit::options::Options;
 
@@ -91,14 +91,8 @@ pub(super) async fn delete_offsets(options: &Options, connection: &Connection) -
         results.extend(places.into_iter().map(|place| (place, whole)));
     }
     let first = results.iter().find(|((_, index), code)| *index >= 0 && **code != 0);
-    report(
-        group,
-        if whole != 0 {
-            whole
-        } else {
-            first.map_or(0, |(_, code)| *code)
-        },
-    )?;
+    let first_error = first.map_or(0, |(_, code)| *code);
+    report(group, if whole != 0 { whole } else { first_error })?;
     write_line(&table(&results))
 }
 
@@ -134,11 +128,7 @@ fn table(results: &BTreeMap<TopicPartition, i16>) -> String {
     };
     let mut text = line("TOPIC", "PARTITION", "STATUS");
     for ((topic, index), code) in results {
-        let partition = if *index < 0 {
-            MISSING.to_owned()
-        } else {
-            index.to_string()
-        };
+        let partition = or_dash((*index >= 0).then_some(index));
         let status = match code {
             0 => "Successful".to_owned(),
             code => format!("Error: {}", exception(*code, None)),

@@ -1,16 +1,16 @@
 //! `kafka-consumer-groups --describe` with offsets and lag.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::groups::{CommittedOffset, LATEST, TopicPartition, committed_offsets, offsets_at};
-use admin::output::write_line;
+use admin::output::{or_dash, write_line};
 use admin::partitions::leaders;
 use anyhow::Result;
 
 use super::described::{DescribedGroup, announce, described};
-use crate::toolkit::columns::{MISSING, or_missing, padded, width};
+use crate::toolkit::columns::{MISSING, padded, width};
 
 /// One partition of one group.
 #[derive(Debug)]
@@ -83,13 +83,10 @@ async fn rows(group: &DescribedGroup, brokers: &mut Brokers, connection: &Connec
 
 /// Formats the offsets table. As in Kafka's tool, each line begins with a line feed, so the first line is empty.
 fn table(group: &str, rows: &[Row], verbose: bool) -> String {
-    let widths: BTreeMap<&str, usize> = BTreeMap::from([
-        ("group", width(15, [group])),
-        ("topic", width(15, rows.iter().map(|row| row.place.0.as_str()))),
-        ("consumer", width(15, rows.iter().map(|row| row.consumer.as_str()))),
-        ("host", width(15, rows.iter().map(|row| row.host.as_str()))),
-    ]);
-    let of = |column: &str| widths.get(column).copied().unwrap_or_default();
+    let group_width = width(15, [group]);
+    let topic_width = width(15, rows.iter().map(|row| row.place.0.as_str()));
+    let consumer_width = width(15, rows.iter().map(|row| row.consumer.as_str()));
+    let host_width = width(15, rows.iter().map(|row| row.host.as_str()));
     let line = |cells: [&str; 10]| {
         let [
             group,
@@ -103,10 +100,10 @@ fn table(group: &str, rows: &[Row], verbose: bool) -> String {
             host,
             client,
         ] = cells;
-        let mut line = vec![(group, of("group")), (topic, of("topic")), (partition, 10)];
+        let mut line = vec![(group, group_width), (topic, topic_width), (partition, 10)];
         line.extend(verbose.then_some((epoch, 15)));
         line.extend([(current, 15), (end, 15), (lag, 15)]);
-        line.extend([(consumer, of("consumer")), (host, of("host")), (client, 0)]);
+        line.extend([(consumer, consumer_width), (host, host_width), (client, 0)]);
         format!("\n{}", padded(line))
     };
     let mut text = line([
@@ -128,10 +125,10 @@ fn table(group: &str, rows: &[Row], verbose: bool) -> String {
             group,
             &row.place.0,
             &row.place.1.to_string(),
-            &or_missing(row.committed.and_then(|committed| committed.leader_epoch)),
-            &or_missing(offset),
-            &or_missing(row.end),
-            &or_missing(lag),
+            &or_dash(row.committed.and_then(|committed| committed.leader_epoch)),
+            &or_dash(offset),
+            &or_dash(row.end),
+            &or_dash(lag),
             &row.consumer,
             &row.host,
             &row.client,

@@ -1,11 +1,11 @@
 //! `kafka-consumer-groups --describe --members` and `--state`.
 
 use admin::brokers::Brokers;
-use admin::output::write_line;
+use admin::output::{or_dash, write_line};
 use anyhow::Result;
 
 use super::described::{DescribedGroup, Member, Partitions, announce, described};
-use crate::toolkit::columns::{MISSING, joined, or_missing, padded, width};
+use crate::toolkit::columns::{MISSING, joined, padded, width};
 
 pub(super) async fn describe_members(groups: &[String], verbose: bool, brokers: &mut Brokers) -> Result<()> {
     let groups = all(groups, brokers).await?;
@@ -103,11 +103,11 @@ fn members_table(group: &DescribedGroup, verbose: bool) -> String {
                 &member.partition_count().to_string(),
             ],
             [
-                &or_missing(member.epoch),
+                &or_dash(member.epoch),
                 current,
-                &or_missing(group.target_epoch),
+                &or_dash(group.target_epoch),
                 target,
-                &or_missing(member.upgraded),
+                &or_dash(member.upgraded),
             ],
         ));
     }
@@ -160,8 +160,8 @@ fn state_table(group: &DescribedGroup, address: &str, verbose: bool) -> String {
         &coordinator,
         strategy.unwrap_or(MISSING),
         &group.state,
-        &or_missing(group.group_epoch),
-        &or_missing(group.target_epoch),
+        &or_dash(group.group_epoch),
+        &or_dash(group.target_epoch),
         &group.members.len().to_string(),
     ]);
     head + &row

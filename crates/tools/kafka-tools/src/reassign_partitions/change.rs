@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use admin::groups::TopicPartition;
-use admin::output::write_line;
+use admin::output::{write_bytes, write_line};
 use admin::partitions::{PlannedReplicas, Reassignment, alter_log_dirs, alter_reassignments, list_reassignments};
 use anyhow::{Error, Result, bail};
 
@@ -134,11 +134,9 @@ fn check(plan: &[PlannedReplicas]) -> Result<()> {
     if plan.iter().any(|planned| planned.replicas.is_empty()) {
         bail!("Partition replica list cannot be empty");
     }
-    let twice = plan.iter().enumerate().filter(|(at, planned)| {
-        let mut before = plan.iter().take(*at);
-        before.any(|other| other.place() == planned.place())
-    });
-    let twice: BTreeSet<String> = twice.map(|(_, planned)| name(&planned.place())).collect();
+    let mut seen = BTreeSet::new();
+    let twice = plan.iter().filter(|planned| !seen.insert(planned.place()));
+    let twice: BTreeSet<String> = twice.map(|planned| name(&planned.place())).collect();
     if !twice.is_empty() {
         let names: Vec<String> = twice.into_iter().collect();
         bail!(
@@ -192,21 +190,12 @@ pub(super) async fn cancel(state: &mut ClusterState, plan: &[PlannedReplicas], o
             names.join(",")
         ))?;
     }
-    let moves = "None of the specified partition moves are active.";
-    if options.has("preserve-throttles") {
-        return write_text(moves);
-    }
     // Kafka's tool prints no line feed here.
-    write_text(moves)?;
+    write_bytes("None of the specified partition moves are active.")?;
+    if options.has("preserve-throttles") {
+        return Ok(());
+    }
     throttles::clear(state, plan).await
-}
-
-fn write_text(text: &str) -> Result<()> {
-    use std::io::Write as _;
-    let mut out = std::io::stdout().lock();
-    out.write_all(text.as_bytes())?;
-    out.flush()?;
-    Ok(())
 }
 
 pub(super) async fn list(state: &mut ClusterState) -> Result<()> {

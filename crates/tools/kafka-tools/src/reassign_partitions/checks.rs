@@ -24,14 +24,7 @@ const ALL: [&str; 13] = [
 
 /// Refuses the same combinations as Kafka's tool, with its messages.
 pub(super) fn check(options: &Options) -> Result<()> {
-    let given: Vec<&str> = ACTIONS.into_iter().filter(|action| options.has(action)).collect();
-    let [action] = given.as_slice() else {
-        let actions: Vec<String> = ACTIONS.iter().map(|action| format!("--{action}")).collect();
-        return Err(UsageError::of(format!(
-            "Command must include exactly one action: {}",
-            actions.join(", ")
-        )));
-    };
+    let action = options.one_action(&ACTIONS)?;
     match (options.has("bootstrap-server"), options.has("bootstrap-controller")) {
         (true, true) => {
             return Err(UsageError::of(
@@ -45,7 +38,7 @@ pub(super) fn check(options: &Options) -> Result<()> {
         }
         (true, false) | (false, true) => {}
     }
-    let (required, permitted): (&[&str], &[&str]) = match *action {
+    let (required, permitted): (&[&str], &[&str]) = match action {
         "verify" => (&["reassignment-json-file"], &["preserve-throttles"]),
         "generate" => (&["topics-to-move-json-file", "broker-list"], &["disable-rack-aware"]),
         "execute" => (

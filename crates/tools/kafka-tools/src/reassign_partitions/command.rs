@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::ExitCode;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, anyhow, bail};
 use serde::Serialize;
+use types::ErrorCode;
 use wire::messages::MetadataResponse;
 
 use super::{change, checks, generate, verify};
@@ -131,17 +132,20 @@ impl ClusterState {
         Some(partitions.collect())
     }
 
+    /// Like [`Self::topic`], but a missing topic is an error.
+    pub(super) fn existing_topic(&self, name: &str) -> Result<BTreeMap<i32, Vec<i32>>> {
+        self.topic(name).ok_or_else(|| {
+            let said = format!("Topic {name} not found.");
+            anyhow!(exception(ErrorCode::UnknownTopicOrPartition.code(), Some(&said)))
+        })
+    }
+
     /// The current replicas of the partitions in a plan. A missing partition is an error.
     pub(super) fn current(&self, plan: &[PlannedReplicas]) -> Result<BTreeMap<TopicPartition, Vec<i32>>> {
-        const UNKNOWN: i16 = 3;
         let mut current = BTreeMap::new();
         let mut missing = BTreeSet::new();
         for planned in plan {
-            let Some(partitions) = self.topic(&planned.topic) else {
-                let said = format!("Topic {} not found.", planned.topic);
-                bail!(exception(UNKNOWN, Some(&said)));
-            };
-            match partitions.get(&planned.partition) {
+            match self.existing_topic(&planned.topic)?.get(&planned.partition) {
                 Some(replicas) => {
                     current.insert(planned.place(), replicas.clone());
                 }
@@ -155,7 +159,7 @@ impl ClusterState {
                 "Unable to find partition: {}",
                 missing.into_iter().collect::<Vec<_>>().join(", ")
             );
-            bail!(exception(UNKNOWN, Some(&said)));
+            bail!(exception(ErrorCode::UnknownTopicOrPartition.code(), Some(&said)));
         }
         Ok(current)
     }
@@ -218,7 +222,7 @@ pub(super) fn plan_json(partitions: &BTreeMap<TopicPartition, Vec<i32>>, directo
             replicas,
             log_dirs: replicas
                 .iter()
-                .map(|replica| directory(replica).unwrap_or("any"))
+                .map(|replica| directory(replica).unwrap_or(ANY_LOG_DIR))
                 .collect(),
         }
     });

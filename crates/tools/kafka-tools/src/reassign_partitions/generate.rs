@@ -13,7 +13,6 @@ use anyhow::{Context as _, Result, bail};
 use serde::Deserialize;
 
 use super::{ClusterState, Directories, plan_json};
-use crate::toolkit::kafka_words::exception;
 use crate::toolkit::options::Options;
 
 #[derive(Debug, Deserialize)]
@@ -37,19 +36,15 @@ pub(super) async fn generate(state: &mut ClusterState, options: &Options) -> Res
     let listed = options.value("broker-list")?.unwrap_or_default();
     let brokers: Result<Vec<i32>, _> = listed.split(',').map(str::parse).collect();
     let brokers = brokers.with_context(|| format!("For input string: \"{listed}\""))?;
-    let duplicates = |count: usize, distinct: usize| count != distinct;
     let distinct: BTreeSet<i32> = brokers.iter().copied().collect();
-    if duplicates(brokers.len(), distinct.len()) {
+    if distinct.len() != brokers.len() {
         bail!("Broker list contains duplicate entries: {listed}");
     }
     let path = options.value("topics-to-move-json-file")?.unwrap_or_default();
     let topics = read_topics(Path::new(path))?;
     let mut current = BTreeMap::new();
     for topic in &topics {
-        let Some(partitions) = state.topic(topic) else {
-            let said = format!("Topic {topic} not found.");
-            bail!(exception(3, Some(&said)));
-        };
+        let partitions = state.existing_topic(topic)?;
         current.extend(
             partitions
                 .into_iter()

@@ -27,11 +27,6 @@ pub(crate) fn width<'a>(least: usize, texts: impl IntoIterator<Item = &'a str>) 
 /// How Kafka's tools print a missing value.
 pub(crate) const MISSING: &str = "-";
 
-/// Formats the value, or returns `-` if it is missing.
-pub(crate) fn or_missing<T: ToString>(value: Option<T>) -> String {
-    value.map_or_else(|| MISSING.to_owned(), |value| value.to_string())
-}
-
 /// Joins ids with commas, as in `1,2,3`.
 pub(crate) fn joined(ids: &[i32]) -> String {
     ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
@@ -39,6 +34,8 @@ pub(crate) fn joined(ids: &[i32]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use admin::output::or_dash;
+
     use super::*;
 
     #[test]
@@ -46,8 +43,8 @@ mod tests {
         assert_eq!(padded([("a", 3), ("long", 2), ("z", 0)]), "a   long z");
         assert_eq!(width(5, ["ä", "longest"]), 7);
         assert_eq!(width(5, []), 5);
-        assert_eq!(or_missing(Some(3)), "3");
-        assert_eq!(or_missing::<i64>(None), "-");
+        assert_eq!(or_dash(Some(3)), "3");
+        assert_eq!(or_dash::<i64>(None), "-");
         assert_eq!(joined(&[3, 1]), "3,1");
     }
 }

@@ -42,20 +42,16 @@ pub(crate) const fn flag(name: &'static str, help: &'static str) -> OptionSpec {
 /// An option with a value.
 pub(crate) const fn value(name: &'static str, described: &'static str, help: &'static str) -> OptionSpec {
     OptionSpec {
-        name,
-        alias: None,
         takes: Takes::Value(described),
-        help,
+        ..flag(name, help)
     }
 }
 
 /// An option with an optional value.
 pub(crate) const fn optional(name: &'static str, described: &'static str, help: &'static str) -> OptionSpec {
     OptionSpec {
-        name,
-        alias: None,
         takes: Takes::Optional(described),
-        help,
+        ..flag(name, help)
     }
 }
 
@@ -223,6 +219,14 @@ impl Options {
                 names.join("], [")
             ))),
         }
+    }
+
+    /// Like [`Self::one_of`], with the error message that Kafka's tools have for their actions.
+    pub(crate) fn one_action<'a>(&self, actions: &[&'a str]) -> Result<&'a str> {
+        self.one_of(actions).map_err(|_| {
+            let actions = actions.join(", --");
+            UsageError::of(format!("Command must include exactly one action: --{actions}"))
+        })
     }
 
     /// Refuses `used` together with one of the others.
