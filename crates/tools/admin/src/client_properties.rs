@@ -15,8 +15,8 @@ pub fn read_client_properties(path: &Path) -> Result<Properties> {
     for warning in warnings {
         note(&format!("warning: {warning}"));
     }
-    let is_clients = |key: &str| !key.starts_with("config.providers");
-    Ok(resolved.iter().filter(|(key, _)| is_clients(key)).collect())
+    let is_for_client = |key: &str| !key.starts_with("config.providers");
+    Ok(resolved.iter().filter(|(key, _)| is_for_client(key)).collect())
 }
 
 /// Supplies the environment variables and files that placeholders in a properties file refer to.

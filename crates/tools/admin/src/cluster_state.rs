@@ -38,8 +38,8 @@ impl ClusterState {
         Ok(Self { connection, runtime })
     }
 
-    /// Creates the topic. Without a replication factor, the cluster's default applies. `asked` holds the topic configs
-    /// that the caller wants, as names and values.
+    /// Creates the topic. Without a replication factor, the cluster's default applies. `asked` holds names and values
+    /// of topic configs. They override the configs that this function sets.
     pub fn create_topic(
         &self,
         topic: &str,

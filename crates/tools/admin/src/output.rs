@@ -93,7 +93,7 @@ pub fn or_dash<T: ToString>(value: Option<T>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }
 
-/// Ids as Kafka's tools write them: `1,2,3`, or `-` for an empty list.
+/// Joins ids with commas, as in `1,2,3`. Returns `-` for an empty list.
 pub fn join_ids(ids: &[i32]) -> String {
     if ids.is_empty() {
         "-".to_owned()

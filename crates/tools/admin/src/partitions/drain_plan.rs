@@ -2,7 +2,8 @@
 //! replica lists.
 //!
 //! The new replica takes the old one's place in the replica list. So if the drained broker is the preferred leader,
-//! its successor becomes the preferred leader.
+//! the broker with the new replica becomes the preferred leader.
+//!
 //! Candidates are compared by these rules, in this order: a rack without a replica of the partition; the fewest
 //! replicas (or preferred leaderships, for a preferred leader); the most free space; the lowest id.
 

@@ -106,9 +106,8 @@ impl DrainArgs {
                 targets: &targets,
                 begun,
                 at_once: self.at_once as usize,
-                // The controller must refuse a change of the replication factor. If another client has just started a
-                // reassignment, our target could otherwise include both the old and the new replicas of that
-                // reassignment.
+                // The controller must refuse a change of the replication factor. Another client may have just started a
+                // reassignment. Our target could then include the old and the new replicas of that reassignment.
                 factor_may_change: false,
                 deadline,
             };
@@ -207,7 +206,7 @@ fn leaving(moving: &[Reassignment], broker: i32) -> BTreeMap<TopicPartition, Vec
     leaving.map(|one| (one.place(), one.target())).collect()
 }
 
-/// The replicas that a partition had before its running reassignment, or its current replicas if it has none running.
+/// The replicas that a partition had before its running reassignment. Without a reassignment, its current replicas.
 fn origin(place: &TopicPartition, moving: &[Reassignment], partitions: &[PlacedPartition]) -> Vec<i32> {
     let moving = moving.iter().find(|one| one.place() == *place);
     let placed = || partitions.iter().find(|one| one.place == *place);

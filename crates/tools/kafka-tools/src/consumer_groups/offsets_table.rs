@@ -43,8 +43,8 @@ pub(super) async fn describe_offsets(
     Ok(())
 }
 
-/// The table's rows. Assigned partitions come first, starting with the member that has the most. Unassigned ones
-/// follow.
+/// The table's rows. Assigned partitions come first, starting with the member that has the most partitions.
+/// Unassigned partitions follow.
 async fn rows(group: &DescribedGroup, brokers: &mut Brokers, connection: &Connection) -> Result<Vec<Row>> {
     let committed = committed_offsets(brokers, &group.group).await?;
     let mut owned: Vec<(BTreeSet<TopicPartition>, [String; 3])> = Vec::new();

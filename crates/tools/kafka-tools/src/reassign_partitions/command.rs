@@ -237,7 +237,7 @@ pub(super) fn name(place: &TopicPartition) -> String {
     format!("{}-{}", place.0, place.1)
 }
 
-/// The plural ending for a count: `""` for one, `"s"` for more.
+/// The plural ending for a count: `""` for one, otherwise `"s"`.
 pub(super) fn plural(count: usize) -> &'static str {
     if count == 1 { "" } else { "s" }
 }

@@ -104,7 +104,8 @@ fn racks(state: &ClusterState, brokers: &BTreeSet<i32>, rack_aware: bool) -> Res
     Ok(racks)
 }
 
-/// Distributes replicas evenly over brokers and racks. Each partition gets as many as the first partition of its topic.
+/// Distributes replicas evenly over brokers and racks. Each partition gets the replication factor of its topic's first
+/// partition.
 fn propose(
     current: &BTreeMap<TopicPartition, Vec<i32>>,
     racks: &BTreeMap<i32, Option<String>>,

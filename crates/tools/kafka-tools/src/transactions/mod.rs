@@ -1,7 +1,7 @@
 //! `kafka-transactions` (`TransactionsCommand`, KIP-664).
 //!
-//! `command` has the options. `coordinators` asks about transactional ids, and `producers` about partitions. `hanging`
-//! compares both views.
+//! `command` has the options. `coordinators` asks transaction coordinators about transactional ids. `producers` asks
+//! replicas about their producers. `hanging` compares the answers of both.
 
 mod command;
 mod coordinators;
