@@ -43,6 +43,23 @@ fn missing(unreachable: &BTreeSet<String>) -> String {
     }
 }
 
+/// Whether a call to the controller changes the metadata. A change must not be repeated after a timeout.
+#[derive(Clone, Copy)]
+enum CallKind {
+    Change,
+    Read,
+}
+
+/// One controller's answer to a call.
+enum Answer<R> {
+    /// The controller is active, and this is its reply.
+    Active(R),
+    /// The controller isn't active. It may name the active one.
+    NotActive(NotActive),
+    /// The reply has no outcome that this release knows.
+    Empty,
+}
+
 /// The controllers' addresses and the last known active one.
 #[derive(Debug)]
 pub struct ControllerClient {
@@ -104,26 +121,6 @@ impl ControllerClient {
         *self.active.lock() = answer.address(&self.listener_name);
     }
 
-    /// Handles a failed attempt to make a change. After a timeout the change may have been made, so it isn't repeated.
-    fn note_failure(
-        &self,
-        address: &PeerAddress,
-        error: NetworkError,
-        unreachable: &mut BTreeSet<String>,
-    ) -> Result<(), ControllerError> {
-        match error {
-            NetworkError::Timeout { .. } => return Err(ControllerError::Unknown("no answer in time".to_owned())),
-            NetworkError::Refused { reason, .. } => {
-                tracing::warn!(%address, reason, "a controller refused the request");
-            }
-            NetworkError::Unreachable { .. } => {
-                unreachable.insert(address.to_string());
-                self.active.lock().take_if(|active| *active == *address);
-            }
-        }
-        Ok(())
-    }
-
     /// Sends a request until an active controller answers or the deadline passes.
     ///
     /// # Errors
@@ -133,42 +130,24 @@ impl ControllerClient {
         request: impl Into<ControlRequest>,
         deadline: Duration,
     ) -> Result<ControlResponse, ControllerError> {
-        let request = request.into();
-        let until = Instant::now() + deadline;
-        let mut unreachable = BTreeSet::new();
-        while Instant::now() < until {
-            for address in self.candidates() {
-                let left = until.saturating_duration_since(Instant::now());
-                if left.is_zero() {
-                    return Err(ControllerError::NoController { unreachable });
+        let request = &request.into();
+        let attempt = |address: PeerAddress, left: Duration| async move {
+            let call = ControlCall {
+                header: Some(self.identity.header(self.shared.broker_epoch())),
+                request: Some(request.clone()),
+                deadline_ms: u32::try_from(left.as_millis()).unwrap_or(u32::MAX),
+            };
+            let timeout = left.min(ATTEMPT.max(deadline / 2));
+            Ok(match self.network.control(&address, call, timeout).await?.outcome {
+                Some(Outcome::Response(response)) => {
+                    self.note_active(&address);
+                    Answer::Active(response)
                 }
-                let call = ControlCall {
-                    header: Some(self.identity.header(self.shared.broker_epoch())),
-                    request: Some(request.clone()),
-                    deadline_ms: u32::try_from(left.as_millis()).unwrap_or(u32::MAX),
-                };
-                match self
-                    .network
-                    .control(&address, call, left.min(ATTEMPT.max(deadline / 2)))
-                    .await
-                {
-                    Ok(reply) => match reply.outcome {
-                        Some(Outcome::Response(response)) => {
-                            self.note_active(&address);
-                            return Ok(response);
-                        }
-                        Some(Outcome::NotActive(answer)) => {
-                            unreachable.remove(&address.to_string());
-                            self.note_not_active(&answer);
-                        }
-                        None => {}
-                    },
-                    Err(error) => self.note_failure(&address, error, &mut unreachable)?,
-                }
-            }
-            sleep(RETRY_PAUSE.min(until.saturating_duration_since(Instant::now()))).await;
-        }
-        Err(ControllerError::NoController { unreachable })
+                Some(Outcome::NotActive(answer)) => Answer::NotActive(answer),
+                None => Answer::Empty,
+            })
+        };
+        self.ask_active(CallKind::Change, deadline, attempt).await
     }
 
     /// Asks the active controller to add or remove a voter.
@@ -180,32 +159,16 @@ impl ControllerClient {
         change: ChangeVotersCall,
         deadline: Duration,
     ) -> Result<ChangeVotersReply, ControllerError> {
-        let until = Instant::now() + deadline;
-        let mut unreachable = BTreeSet::new();
-        while Instant::now() < until {
-            for address in self.candidates() {
-                let left = until.saturating_duration_since(Instant::now());
-                if left.is_zero() {
-                    return Err(ControllerError::NoController { unreachable });
-                }
-                let call = ChangeVotersCall {
-                    header: Some(self.identity.header(self.shared.broker_epoch())),
-                    ..change.clone()
-                };
-                match self.network.change_voters(&address, call, left).await {
-                    Ok(reply) => match &reply.not_active {
-                        None => return Ok(reply),
-                        Some(answer) => {
-                            unreachable.remove(&address.to_string());
-                            self.note_not_active(answer);
-                        }
-                    },
-                    Err(error) => self.note_failure(&address, error, &mut unreachable)?,
-                }
-            }
-            sleep(RETRY_PAUSE.min(until.saturating_duration_since(Instant::now()))).await;
-        }
-        Err(ControllerError::NoController { unreachable })
+        let change = &change;
+        let attempt = |address: PeerAddress, left: Duration| async move {
+            let call = ChangeVotersCall {
+                header: Some(self.identity.header(self.shared.broker_epoch())),
+                ..change.clone()
+            };
+            let mut reply = self.network.change_voters(&address, call, left).await?;
+            Ok(reply.not_active.take().map_or(Answer::Active(reply), Answer::NotActive))
+        };
+        self.ask_active(CallKind::Change, deadline, attempt).await
     }
 
     /// The state of the metadata quorum, from the active controller.
@@ -249,6 +212,25 @@ impl ControllerClient {
         digest_offset: Option<MetadataOffset>,
         deadline: Duration,
     ) -> Result<QuorumStatusReply, ControllerError> {
+        let attempt = |address: PeerAddress, left: Duration| async move {
+            let call = QuorumStatusCall {
+                digest_offset: digest_offset.map(|offset| offset.0),
+                header: Some(self.identity.header(self.shared.broker_epoch())),
+            };
+            let mut reply = self.network.quorum_status(&address, call, left.min(ATTEMPT)).await?;
+            Ok(reply.not_active.take().map_or(Answer::Active(reply), Answer::NotActive))
+        };
+        self.ask_active(CallKind::Read, deadline, attempt).await
+    }
+
+    /// Calls the controllers in turn, until the active one answers or the deadline passes. `attempt` makes one call. It
+    /// gets the controller's address and the time that is left.
+    async fn ask_active<R, F: Future<Output = Result<Answer<R>, NetworkError>>>(
+        &self,
+        kind: CallKind,
+        deadline: Duration,
+        attempt: impl Fn(PeerAddress, Duration) -> F,
+    ) -> Result<R, ControllerError> {
         let until = Instant::now() + deadline;
         let mut unreachable = BTreeSet::new();
         while Instant::now() < until {
@@ -257,24 +239,39 @@ impl ControllerClient {
                 if left.is_zero() {
                     return Err(ControllerError::NoController { unreachable });
                 }
-                let call = QuorumStatusCall {
-                    digest_offset: digest_offset.map(|offset| offset.0),
-                    header: Some(self.identity.header(self.shared.broker_epoch())),
-                };
-                match self.network.quorum_status(&address, call, left.min(ATTEMPT)).await {
-                    Ok(reply) => match &reply.not_active {
-                        None => return Ok(reply),
-                        Some(answer) => {
-                            unreachable.remove(&address.to_string());
-                            self.note_not_active(answer);
+                match attempt(address.clone(), left).await {
+                    Ok(Answer::Active(reply)) => return Ok(reply),
+                    Ok(Answer::NotActive(answer)) => {
+                        unreachable.remove(&address.to_string());
+                        self.note_not_active(&answer);
+                    }
+                    Ok(Answer::Empty) => {}
+                    Err(error) => {
+                        if matches!(error, NetworkError::Unreachable { .. }) {
+                            unreachable.insert(address.to_string());
                         }
-                    },
-                    Err(NetworkError::Unreachable { .. }) => drop(unreachable.insert(address.to_string())),
-                    Err(NetworkError::Timeout { .. } | NetworkError::Refused { .. }) => {}
+                        if matches!(kind, CallKind::Change) {
+                            self.note_failed_change(&address, error)?;
+                        }
+                    }
                 }
             }
             sleep(RETRY_PAUSE.min(until.saturating_duration_since(Instant::now()))).await;
         }
         Err(ControllerError::NoController { unreachable })
+    }
+
+    /// Handles a failed attempt to make a change. After a timeout the change may have been made, so it isn't repeated.
+    fn note_failed_change(&self, address: &PeerAddress, error: NetworkError) -> Result<(), ControllerError> {
+        match error {
+            NetworkError::Timeout { .. } => return Err(ControllerError::Unknown("no answer in time".to_owned())),
+            NetworkError::Refused { reason, .. } => {
+                tracing::warn!(%address, reason, "a controller refused the request");
+            }
+            NetworkError::Unreachable { .. } => {
+                self.active.lock().take_if(|active| *active == *address);
+            }
+        }
+        Ok(())
     }
 }

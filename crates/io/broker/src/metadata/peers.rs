@@ -59,7 +59,7 @@ pub(crate) enum Asker {
 }
 
 /// The reachability of the other brokers.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Peers {
     noticed: Mutex<Noticed>,
     /// Sequence number of the newest liveness probe. When it changes, each replication stream probes its leader.
@@ -91,16 +91,6 @@ struct Sign {
     answered: u64,
     /// Whether a Metadata request has timed out waiting for this broker since the broker's last message.
     in_vain: bool,
-}
-
-impl Default for Peers {
-    fn default() -> Self {
-        Self {
-            noticed: Mutex::default(),
-            asked: watch::Sender::new(0),
-            progress: watch::Sender::new(0),
-        }
-    }
 }
 
 impl Peers {

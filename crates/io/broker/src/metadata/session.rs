@@ -13,7 +13,7 @@ use std::time::Duration;
 use metadata::proto::RegisterBrokerRequest;
 use rpc::proto::broker_to_controller::Message as ToController;
 use rpc::proto::controller_to_broker::Message as FromController;
-use rpc::proto::{BrokerToController, ControllerToBroker, Heartbeat, SessionHello};
+use rpc::proto::{BrokerToController, ControllerToBroker, Heartbeat, SessionHello, SessionRefused};
 use rpc::{Link, LinkReceiver, Network, PeerAddress, PeerIdentity};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
@@ -102,18 +102,18 @@ enum Ended {
     Rejected(ErrorCode, String),
 }
 
-/// Calls `look` each time the session with the controller closes, because the active controller may have died. Returns
-/// when the session's task ends.
+/// Calls `on_closed` each time the session with the controller closes, because the active controller may have died.
+/// Returns when the session's task ends.
 pub async fn whenever_closed<F: Future<Output = ()>>(
     mut session: watch::Receiver<SessionState>,
-    mut look: impl FnMut() -> F,
+    mut on_closed: impl FnMut() -> F,
 ) {
     for open in [true, false].into_iter().cycle() {
         if session.wait_for(|state| state.open == open).await.is_err() {
             return;
         }
         if !open {
-            look().await;
+            on_closed().await;
         }
     }
 }
@@ -211,13 +211,7 @@ impl BrokerSession {
             register: (epoch == BrokerEpoch::NONE).then(|| self.broker.registration.clone()),
             metadata_offset: self.publisher.applied().0,
         };
-        if tx
-            .send(BrokerToController {
-                message: Some(ToController::Hello(hello)),
-            })
-            .await
-            .is_err()
-        {
+        if !send(&tx, ToController::Hello(hello)).await {
             return Ended::Retry;
         }
         let patience = if epoch == BrokerEpoch::NONE {
@@ -225,23 +219,15 @@ impl BrokerSession {
         } else {
             RESUME_TIMEOUT
         };
-        let accepted = match timeout(patience, rx.recv()).await {
-            Ok(Some(ControllerToBroker {
-                message: Some(FromController::Accepted(accepted)),
-            })) => accepted,
-            Ok(Some(ControllerToBroker {
-                message: Some(FromController::NotActive(answer)),
-            })) => {
+        let reply = timeout(patience, rx.recv()).await.ok().flatten();
+        let accepted = match reply.and_then(|reply| reply.message) {
+            Some(FromController::Accepted(accepted)) => accepted,
+            Some(FromController::NotActive(answer)) => {
                 self.search.failed(address, "isn't the active controller");
                 self.controllers.note_not_active(&answer);
                 return Ended::Retry;
             }
-            Ok(Some(ControllerToBroker {
-                message: Some(FromController::Refused(refused)),
-            })) => {
-                let code = ErrorCode::from_code(i16::try_from(refused.error_code).unwrap_or(-1));
-                return self.on_refused(code, &refused.message);
-            }
+            Some(FromController::Refused(refused)) => return self.on_refused(&refused),
             _ => {
                 self.search.failed(address, "gave no answer");
                 return Ended::Retry;
@@ -251,8 +237,8 @@ impl BrokerSession {
         if !accepted.cluster_id.is_empty() && !self.identity.learn_cluster(&ClusterId(accepted.cluster_id.clone())) {
             let ours = self.identity.cluster_id().map(|id| id.0).unwrap_or_default();
             let message = format!(
-                "this node belongs to cluster {ours}, the controller {address} to cluster {}: configure the controllers of its \
-                 own cluster, or use an empty data directory",
+                "this node belongs to cluster {ours}, but the controller {address} belongs to cluster {}: \
+                 configure the controllers of this node's cluster, or use an empty data directory",
                 accepted.cluster_id
             );
             return Ended::Stranger(message);
@@ -271,7 +257,9 @@ impl BrokerSession {
         ended
     }
 
-    fn on_refused(&mut self, code: ErrorCode, message: &str) -> Ended {
+    fn on_refused(&mut self, refused: &SessionRefused) -> Ended {
+        let code = ErrorCode::from_code(i16::try_from(refused.error_code).unwrap_or(-1));
+        let message = refused.message.as_str();
         match code {
             // The controller may not have noticed yet that this broker's previous process has ended. If the old session
             // outlasts its timeout, another running process uses this broker id.
@@ -398,10 +386,7 @@ impl BrokerSession {
                             self.controllers.note_not_active(&answer);
                             return Ended::Retry;
                         }
-                        Some(FromController::Refused(refused)) => {
-                            let code = ErrorCode::from_code(i16::try_from(refused.error_code).unwrap_or(-1));
-                            return self.on_refused(code, &refused.message);
-                        }
+                        Some(FromController::Refused(refused)) => return self.on_refused(&refused),
                         Some(FromController::Accepted(_)) | None => false,
                     }
                 }
@@ -428,16 +413,15 @@ impl BrokerSession {
                     return Ended::Retry;
                 }
                 unanswered.push_back(Instant::now());
-                if tx
-                    .send(BrokerToController {
-                        message: Some(ToController::Heartbeat(heartbeat)),
-                    })
-                    .await
-                    .is_err()
-                {
+                if !send(&tx, ToController::Heartbeat(heartbeat)).await {
                     return Ended::Retry;
                 }
             }
         }
     }
+}
+
+/// Sends a message to the controller. Returns false if the stream is broken.
+async fn send(tx: &mpsc::Sender<BrokerToController>, message: ToController) -> bool {
+    tx.send(BrokerToController { message: Some(message) }).await.is_ok()
 }
