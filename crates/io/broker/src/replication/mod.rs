@@ -1,8 +1,9 @@
 //! Replication streams between brokers. They replace the Fetch requests of Kafka's followers.
 //!
-//! A follower's broker opens two streams to each leader's broker (`follower_side`): the *tail* lane for partitions that
-//! are nearly caught up, and the *catch-up* lane for the others. The leader's broker serves them (`leader_side`). Each
-//! partition on a stream has a *follow*: its leader pushes records, its follower acknowledges them.
+//! For each of its data directories, a follower's broker opens two streams to each leader's broker (`follower_side`).
+//! The *tail* lane carries partitions that are nearly caught up, and the *catch-up* lane carries the others. The
+//! leader's broker serves them (`leader_side`). Each partition on a stream has a *follow*: a request for all records
+//! from an offset on. The leader pushes these records, and the follower acknowledges them.
 //!
 //! - REPL-1: unacknowledged bytes on a stream are bounded.
 //! - REPL-2: a partition that fails doesn't stop the others on its stream.

@@ -20,7 +20,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use types::{BrokerId, EpochEnd, ErrorCode, FollowId, LeaderEpoch, Offset, TopicIdPartition};
 
 use super::replica_fetchers::FetcherShared;
-use super::to_leader::{ToLeaderTx, send, unfollow};
+use super::to_leader::{Closed, ToLeaderTx, send, unfollow};
 use crate::partition::{AckQueue, FollowTurn, Partition, PushError};
 
 /// Timeout for opening a stream.
@@ -97,7 +97,7 @@ impl LaneTask {
                 Some(link) => {
                     pause = REOPEN_PAUSE;
                     self.fetcher.shared.peers.on_reached(self.leader);
-                    let goes_on = self.serve(link, &mut commands).await;
+                    let goes_on = matches!(self.serve(link, &mut commands).await, Err(Closed));
                     self.questions.clear();
                     if goes_on && !self.followed.is_empty() {
                         self.fetcher.shared.peers.on_lost(self.leader);
@@ -149,10 +149,8 @@ impl LaneTask {
 
     fn address(&self) -> Option<PeerAddress> {
         let image = self.fetcher.shared.image.load();
-        let listener = image
-            .broker(self.leader)?
-            .listener(&self.fetcher.inter_broker_listener)?
-            .clone();
+        let broker = image.broker(self.leader)?;
+        let listener = broker.listener(&self.fetcher.inter_broker_listener)?;
         Some(PeerAddress::new(&listener.host, listener.port))
     }
 
@@ -171,69 +169,48 @@ impl LaneTask {
             lane: self.lane.into(),
             largest_pushes_bytes: PUSHES_BYTES as u64,
         });
-        link.tx.send(FollowerToLeader { message: Some(hello) }).await.ok()?;
-        match timeout(OPEN_TIMEOUT, link.rx.recv()).await {
-            Ok(Some(LeaderToFollower {
-                message: Some(FromLeader::Accepted(_)),
-            })) => Some(link),
-            _ => None,
-        }
+        send(&link.tx, hello).await.ok()?;
+        let reply = timeout(OPEN_TIMEOUT, link.rx.recv()).await.ok()??;
+        matches!(reply.message, Some(FromLeader::Accepted(_))).then_some(link)
     }
 
-    /// Serves an open stream until it breaks or has no partition left. Returns false if the task should end.
+    /// Serves an open stream until it ends. Returns `Ok` if the command channel closes first, which ends the task.
     async fn serve(
         &mut self,
         link: Link<FollowerToLeader, LeaderToFollower>,
         commands: &mut mpsc::Receiver<LaneCommand>,
-    ) -> bool {
+    ) -> Result<(), Closed> {
         let Link { tx, mut rx } = link;
         let acks = Arc::clone(&self.acks);
         let mut questions = self.fetcher.shared.peers.questions();
         let ids: Vec<TopicIdPartition> = self.followed.keys().copied().collect();
         for id in ids {
-            if !self.follow(id, &tx).await {
-                return true;
-            }
+            self.follow(id, &tx).await?;
         }
         loop {
             let retry = self.retries.first().map(|(at, _)| *at);
             tokio::select! {
                 message = rx.recv() => {
-                    let Some(message) = message else { return true };
+                    let message = message.ok_or(Closed)?;
                     self.fetcher.shared.peers.on_heard(self.leader);
-                    if !self.handle(message, &tx).await {
-                        return true;
-                    }
+                    self.handle(message, &tx).await?;
                     for _ in 1..ACK_EVERY {
                         let Some(message) = rx.try_recv() else { break };
-                        if !self.handle(message, &tx).await {
-                            return true;
-                        }
+                        self.handle(message, &tx).await?;
                     }
-                    if !self.send_acks(&tx).await {
-                        return true;
-                    }
+                    self.send_acks(&tx).await?;
                 }
                 Ok(()) = questions.changed() => {
                     let question = *questions.borrow_and_update();
                     self.questions.push_back(question);
-                    if !send(&tx, ToLeader::Probe(Probe {})).await {
-                        return true;
-                    }
+                    send(&tx, ToLeader::Probe(Probe {})).await?;
                 }
-                () = acks.marked() => {
-                    if !self.send_acks(&tx).await {
-                        return true;
-                    }
-                }
+                () = acks.marked() => self.send_acks(&tx).await?,
                 command = commands.recv() => {
-                    let Some(command) = command else { return false };
-                    if !self.obey(command, &tx).await {
-                        return true;
-                    }
+                    let Some(command) = command else { return Ok(()) };
+                    self.obey(command, &tx).await?;
                     if self.followed.is_empty() {
-                        // The stream closes while there is no partition to follow.
-                        return true;
+                        return Err(Closed);
                     }
                 }
                 () = sleep_until(retry.unwrap_or_else(Instant::now)), if retry.is_some() => {
@@ -241,8 +218,8 @@ impl LaneTask {
                     while let Some((_, id)) = self.retries.first().copied().filter(|(at, _)| *at <= now) {
                         self.retries.pop_first();
                         let waits = self.followed.get(&id).is_some_and(|followed| followed.follow_id.is_none());
-                        if waits && !self.follow(id, &tx).await {
-                            return true;
+                        if waits {
+                            self.follow(id, &tx).await?;
                         }
                     }
                 }
@@ -250,9 +227,9 @@ impl LaneTask {
         }
     }
 
-    async fn obey(&mut self, command: LaneCommand, tx: &ToLeaderTx) -> bool {
+    async fn obey(&mut self, command: LaneCommand, tx: &ToLeaderTx) -> Result<(), Closed> {
         match command {
-            LaneCommand::Follow(turn) if self.is_outdated(&turn) => true,
+            LaneCommand::Follow(turn) if self.is_outdated(&turn) => Ok(()),
             LaneCommand::Follow(turn) => {
                 let id = turn.partition.id();
                 self.forget(id);
@@ -278,11 +255,11 @@ impl LaneTask {
         Some(follow_id)
     }
 
-    /// Requests the partition's records from the leader in a new session. Returns false if the stream is broken.
-    async fn follow(&mut self, id: TopicIdPartition, tx: &ToLeaderTx) -> bool {
+    /// Requests the partition's records from the leader in a new session.
+    async fn follow(&mut self, id: TopicIdPartition, tx: &ToLeaderTx) -> Result<(), Closed> {
         let before = self.forget(id);
         let Some(followed) = self.followed.get_mut(&id) else {
-            return true;
+            return Ok(());
         };
         let partition = &followed.turn.partition;
         // A replica in a full directory keeps replicating until a write fails. So it stays in the ISR while the
@@ -314,15 +291,13 @@ impl LaneTask {
         send(tx, ToLeader::Follow(message)).await
     }
 
-    async fn handle(&mut self, message: LeaderToFollower, tx: &ToLeaderTx) -> bool {
+    async fn handle(&mut self, message: LeaderToFollower, tx: &ToLeaderTx) -> Result<(), Closed> {
         match message.message {
             Some(FromLeader::Pushes(batch)) => {
                 for push in batch.pushes {
-                    if !self.on_push(&push, tx).await {
-                        return false;
-                    }
+                    self.on_push(&push, tx).await?;
                 }
-                true
+                Ok(())
             }
             Some(FromLeader::Truncate(truncate)) => {
                 let end = EpochEnd {
@@ -331,7 +306,7 @@ impl LaneTask {
                 };
                 let follow_id = FollowId(truncate.follow_id);
                 let Some(partition) = self.partition_of(follow_id) else {
-                    return true;
+                    return Ok(());
                 };
                 let done = partition.on_truncate(follow_id, end);
                 self.follow_again(partition.id(), done, tx).await
@@ -339,43 +314,45 @@ impl LaneTask {
             Some(FromLeader::Restart(restart)) => {
                 let follow_id = FollowId(restart.follow_id);
                 let Some(partition) = self.partition_of(follow_id) else {
-                    return true;
+                    return Ok(());
                 };
                 let done = partition.on_restart(follow_id, Offset(restart.log_start_offset));
                 self.follow_again(partition.id(), done, tx).await
             }
             Some(FromLeader::Refused(refused)) => {
                 self.on_refused(&refused);
-                true
+                Ok(())
             }
             Some(FromLeader::Behind(behind)) => self.move_to(Lane::CatchUp, FollowId(behind.follow_id), tx).await,
             Some(FromLeader::Probed(_)) => {
                 if let Some(question) = self.questions.pop_front() {
                     self.fetcher.shared.peers.on_answered(self.leader, question);
                 }
-                true
+                Ok(())
             }
-            Some(FromLeader::Appends(_) | FromLeader::Accepted(_)) | None => true,
+            Some(FromLeader::Appends(_) | FromLeader::Accepted(_)) | None => Ok(()),
         }
     }
 
     fn partition_of(&self, follow_id: FollowId) -> Option<Arc<Partition>> {
-        let id = self.by_follow.get(&follow_id)?;
-        self.followed
-            .get(id)
-            .map(|followed| Arc::clone(&followed.turn.partition))
+        let followed = self.followed.get(self.by_follow.get(&follow_id)?)?;
+        Some(Arc::clone(&followed.turn.partition))
     }
 
-    async fn follow_again(&mut self, id: TopicIdPartition, done: Result<bool, PushError>, tx: &ToLeaderTx) -> bool {
+    /// Requests the partition's records again after a truncation. `done` is the truncation's result.
+    async fn follow_again(
+        &mut self,
+        id: TopicIdPartition,
+        done: Result<bool, PushError>,
+        tx: &ToLeaderTx,
+    ) -> Result<(), Closed> {
         match done {
             Ok(recovery_point_lowered) => {
-                if recovery_point_lowered {
-                    // Checkpoint the lowered recovery point before the next append. Otherwise a recovery after a crash
-                    // would treat the new, unsynced records as synced.
-                    if let Some(followed) = self.followed.get(&id) {
-                        let directory = followed.turn.partition.directory();
-                        self.fetcher.write_checkpoints(directory).await;
-                    }
+                // Checkpoint the lowered recovery point before the next append. Otherwise a recovery after a crash
+                // would treat the new, unsynced records as synced.
+                if recovery_point_lowered && let Some(followed) = self.followed.get(&id) {
+                    let directory = followed.turn.partition.directory();
+                    self.fetcher.write_checkpoints(directory).await;
                 }
                 self.follow(id, tx).await
             }
@@ -386,15 +363,15 @@ impl LaneTask {
                 if !error.is_damaged_log() {
                     self.retry(id);
                 }
-                true
+                Ok(())
             }
         }
     }
 
-    async fn on_push(&mut self, push: &Push, tx: &ToLeaderTx) -> bool {
+    async fn on_push(&mut self, push: &Push, tx: &ToLeaderTx) -> Result<(), Closed> {
         let follow_id = FollowId(push.follow_id);
         let Some(partition) = self.partition_of(follow_id) else {
-            return true;
+            return Ok(());
         };
         match partition.on_push(follow_id, push) {
             Ok(written) => {
@@ -407,12 +384,12 @@ impl LaneTask {
                         return self.move_to(Lane::Tail, follow_id, tx).await;
                     }
                 }
-                true
+                Ok(())
             }
             Err(PushError::NotFollower) => {
                 self.forget(partition.id());
                 self.followed.remove(&partition.id());
-                true
+                Ok(())
             }
             Err(PushError::Refused(refusal)) => {
                 tracing::debug!(id = %partition.id(), %refusal,
@@ -435,7 +412,7 @@ impl LaneTask {
                 // A failed partition doesn't stop the others on this stream (REPL-2).
                 tracing::warn!(partition = %partition.name(), %error, "could not append the records from the leader");
                 self.retry(partition.id());
-                true
+                Ok(())
             }
         }
     }
@@ -454,8 +431,8 @@ impl LaneTask {
         self.retry_after(id, REFUSED_PAUSE);
     }
 
-    /// Stops replicating the partition for the time `pause`. Returns false if the stream is broken.
-    async fn pause(&mut self, id: TopicIdPartition, pause: Duration, tx: &ToLeaderTx) -> bool {
+    /// Stops replicating the partition for the time `pause`.
+    async fn pause(&mut self, id: TopicIdPartition, pause: Duration, tx: &ToLeaderTx) -> Result<(), Closed> {
         let before = self.forget(id);
         self.retry_after(id, pause);
         unfollow(tx, before).await
@@ -465,19 +442,19 @@ impl LaneTask {
         self.retries.insert((Instant::now() + pause, id));
     }
 
-    async fn move_to(&mut self, lane: Lane, follow_id: FollowId, tx: &ToLeaderTx) -> bool {
+    async fn move_to(&mut self, lane: Lane, follow_id: FollowId, tx: &ToLeaderTx) -> Result<(), Closed> {
         let Some(id) = self.by_follow.get(&follow_id).copied() else {
-            return true;
+            return Ok(());
         };
         let before = self.forget(id);
-        let alive = unfollow(tx, before).await;
+        let sent = unfollow(tx, before).await;
         if let Some(followed) = self.followed.remove(&id) {
             self.fetcher.hand_over(self.leader, lane, followed.turn);
         }
-        alive
+        sent
     }
 
-    async fn send_acks(&self, tx: &ToLeaderTx) -> bool {
+    async fn send_acks(&self, tx: &ToLeaderTx) -> Result<(), Closed> {
         let acks: Vec<Ack> = self
             .acks
             .drain()
@@ -492,6 +469,9 @@ impl LaneTask {
                 })
             })
             .collect();
-        acks.is_empty() || send(tx, ToLeader::Acks(AckBatch { acks })).await
+        if acks.is_empty() {
+            return Ok(());
+        }
+        send(tx, ToLeader::Acks(AckBatch { acks })).await
     }
 }

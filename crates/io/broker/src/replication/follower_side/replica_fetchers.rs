@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -36,23 +36,19 @@ pub(crate) struct FetcherShared {
     runtime: tokio::runtime::Handle,
     /// The command queue of each stream's task, by leader, lane and data directory. So a task that hangs in a write
     /// delays only the replicas of its own directory.
-    lanes: Mutex<HashMap<(BrokerId, bool, usize), mpsc::Sender<LaneCommand>>>,
-    this: OnceLock<std::sync::Weak<FetcherShared>>,
-    replicas: OnceLock<std::sync::Weak<ReplicaManager>>,
+    lanes: Mutex<HashMap<(BrokerId, Lane, usize), mpsc::Sender<LaneCommand>>>,
+    replicas: OnceLock<Weak<ReplicaManager>>,
 }
 
 impl FetcherShared {
     /// Writes a directory's checkpoints. If that fails, the directory goes offline, or refuses records until the
     /// checkpoints are written.
     pub(crate) async fn write_checkpoints(&self, directory: usize) {
-        let Some(replicas) = self.replicas.get().and_then(std::sync::Weak::upgrade) else {
+        let Some(replicas) = self.replicas.get().and_then(Weak::upgrade) else {
             return;
         };
         let pool = replicas.pool_of(directory).clone();
-        pool.run(move || {
-            let _ = replicas.write_checkpoints(directory);
-        })
-        .await;
+        pool.run(move || drop(replicas.write_checkpoints(directory))).await;
     }
 
     /// How long the follower throttle pauses this partition, if at all. See [`ReplicaManager::must_wait`].
@@ -69,23 +65,23 @@ impl FetcherShared {
         FollowId(self.follow_ids.fetch_add(1, Ordering::Relaxed))
     }
 
-    fn lane(&self, leader: BrokerId, lane: Lane, directory: usize) -> Option<mpsc::Sender<LaneCommand>> {
-        let fetcher = self.this.get()?.upgrade()?;
+    /// The command queue of a stream's task. The first call starts the task.
+    fn lane(self: &Arc<Self>, leader: BrokerId, lane: Lane, directory: usize) -> mpsc::Sender<LaneCommand> {
         let mut lanes = self.lanes.lock();
-        let tx = lanes.entry((leader, lane == Lane::Tail, directory)).or_insert_with(|| {
+        let tx = lanes.entry((leader, lane, directory)).or_insert_with(|| {
             let (tx, rx) = mpsc::channel(COMMAND_DEPTH);
-            self.runtime.spawn(LaneTask::new(fetcher, leader, lane).run(rx));
+            let task = LaneTask::new(Arc::clone(self), leader, lane);
+            self.runtime.spawn(task.run(rx));
             tx
         });
-        Some(tx.clone())
+        tx.clone()
     }
 
     /// Moves a partition between the two streams to its leader: one for caught-up replicas, one for those that catch
     /// up.
-    pub(crate) fn hand_over(&self, leader: BrokerId, lane: Lane, turn: FollowTurn) {
-        if let Some(tx) = self.lane(leader, lane, turn.partition.directory()) {
-            let _ = tx.try_send(LaneCommand::Follow(turn));
-        }
+    pub(crate) fn hand_over(self: &Arc<Self>, leader: BrokerId, lane: Lane, turn: FollowTurn) {
+        let tx = self.lane(leader, lane, turn.partition.directory());
+        let _ = tx.try_send(LaneCommand::Follow(turn));
     }
 }
 
@@ -118,10 +114,8 @@ impl ReplicaFetchers {
             turns: AtomicU64::new(1),
             runtime: tokio::runtime::Handle::current(),
             lanes: Mutex::new(HashMap::new()),
-            this: OnceLock::new(),
             replicas: OnceLock::new(),
         });
-        let _ = fetcher.this.set(Arc::downgrade(&fetcher));
         Self {
             fetcher,
             following: Mutex::new(HashMap::new()),
@@ -170,18 +164,10 @@ impl ReplicaFetchers {
 
     fn command(&self, (leader, directory): (BrokerId, usize), lane: Lane, command: LaneCommand) {
         let is_unfollow = matches!(command, LaneCommand::Unfollow(_));
-        if is_unfollow
-            && !self
-                .fetcher
-                .lanes
-                .lock()
-                .contains_key(&(leader, lane == Lane::Tail, directory))
-        {
+        if is_unfollow && !self.fetcher.lanes.lock().contains_key(&(leader, lane, directory)) {
             return;
         }
-        if let Some(tx) = self.fetcher.lane(leader, lane, directory)
-            && tx.try_send(command).is_err()
-        {
+        if self.fetcher.lane(leader, lane, directory).try_send(command).is_err() {
             tracing::info!(
                 %leader,
                 effect = "a partition doesn't start or stop replicating",

@@ -7,14 +7,18 @@ use types::FollowId;
 
 pub(super) type ToLeaderTx = mpsc::Sender<FollowerToLeader>;
 
-pub(super) async fn send(tx: &ToLeaderTx, message: ToLeader) -> bool {
-    tx.send(FollowerToLeader { message: Some(message) }).await.is_ok()
+/// The replication stream has ended: it broke, or it has no partition left.
+pub(super) struct Closed;
+
+pub(super) async fn send(tx: &ToLeaderTx, message: ToLeader) -> Result<(), Closed> {
+    let message = FollowerToLeader { message: Some(message) };
+    tx.send(message).await.map_err(|_| Closed)
 }
 
-/// Tells the leader to stop sending a partition's records. Returns false if the stream is broken.
-pub(super) async fn unfollow(tx: &ToLeaderTx, follow_id: Option<FollowId>) -> bool {
+/// Asks the leader to stop sending a partition's records.
+pub(super) async fn unfollow(tx: &ToLeaderTx, follow_id: Option<FollowId>) -> Result<(), Closed> {
     match follow_id {
         Some(follow_id) => send(tx, ToLeader::Unfollow(Unfollow { follow_id: follow_id.0 })).await,
-        None => true,
+        None => Ok(()),
     }
 }

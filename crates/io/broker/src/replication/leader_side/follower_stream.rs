@@ -245,7 +245,7 @@ impl FollowerStream {
             if length > self.largest_batch {
                 tracing::warn!(
                     partition = %partition.name(),
-                follower_id = %self.replica,
+                    follower_id = %self.replica,
                     size_bytes = length,
                     hint = "upgrade the follower to resume replication",
                     "a batch is too large for the follower's Klamm version"
@@ -347,35 +347,27 @@ impl ReplicationService for ReplicationServer {
                 }
             }
         };
+        let send = |message| tx.send(LeaderToFollower { message: Some(message) });
         let write = async {
             loop {
                 let reply = stream.replies.lock().pop_front();
-                let message = match reply {
-                    Some(reply) => reply,
-                    None => {
-                        let batch = stream.gather(&self.replicas);
-                        if batch.pushes.is_empty() {
-                            stream.has_news().await;
-                            continue;
-                        }
-                        if tx
-                            .send(LeaderToFollower {
-                                message: Some(ToFollower::Pushes(batch)),
-                            })
-                            .await
-                            .is_err()
-                        {
-                            break;
-                        }
-                        // The follower's acknowledgements will advance the high watermark, so the writer expects to
-                        // send a new one soon.
-                        stream.awaits_marks.store(true, Ordering::Release);
-                        continue;
+                if let Some(reply) = reply {
+                    if send(reply).await.is_err() {
+                        break;
                     }
-                };
-                if tx.send(LeaderToFollower { message: Some(message) }).await.is_err() {
+                    continue;
+                }
+                let batch = stream.gather(&self.replicas);
+                if batch.pushes.is_empty() {
+                    stream.has_news().await;
+                    continue;
+                }
+                if send(ToFollower::Pushes(batch)).await.is_err() {
                     break;
                 }
+                // The follower's acknowledgements will advance the high watermark, so the writer expects to send a new
+                // one soon.
+                stream.awaits_marks.store(true, Ordering::Release);
             }
         };
         tokio::select! {

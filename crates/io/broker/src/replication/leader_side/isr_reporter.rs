@@ -14,7 +14,7 @@ use metadata::proto::control_response::Response;
 use metadata::proto::{AlterPartitionItem, AlterPartitionRequest, IsrMember, PartitionId};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep_until};
-use types::{ErrorCode, PartitionEpoch, PartitionIndex, TopicId, TopicIdPartition, Uuid};
+use types::{ErrorCode, PartitionEpoch, TopicIdPartition};
 
 use crate::metadata::ControllerClient;
 use crate::replicas::ReplicaManager;
@@ -37,12 +37,10 @@ pub(crate) async fn report_isr_changes(
     loop {
         let mut due = BTreeSet::new();
         tokio::select! {
-            id = proposals.recv() => match id {
-                Some(id) => {
-                    due.insert(id);
-                }
-                None => return,
-            },
+            id = proposals.recv() => {
+                let Some(id) = id else { return };
+                due.insert(id);
+            }
             () = sleep_until(again), if !waiting.is_empty() => {
                 again = Instant::now() + RETRY;
                 let proposes = |id: &TopicIdPartition| {
@@ -76,10 +74,7 @@ async fn send(replicas: &ReplicaManager, controller: &ControllerClient, due: BTr
         .filter_map(|id| {
             let proposal = replicas.partition(id)?.pending_proposal()?;
             Some(AlterPartitionItem {
-                partition: Some(PartitionId {
-                    topic_id: metadata::record::uuid_bytes(id.topic_id.0),
-                    index: id.partition.0,
-                }),
+                partition: Some(id.into()),
                 leader_epoch: proposal.leader_epoch.0,
                 partition_epoch: proposal.partition_epoch.0,
                 new_isr: proposal
@@ -146,9 +141,5 @@ async fn send(replicas: &ReplicaManager, controller: &ControllerClient, due: BTr
 }
 
 fn id_of(partition: &PartitionId) -> Option<TopicIdPartition> {
-    let topic_id = <[u8; 16]>::try_from(partition.topic_id.as_ref()).ok()?;
-    Some(TopicIdPartition {
-        topic_id: TopicId(Uuid::from_bytes(topic_id)),
-        partition: PartitionIndex(partition.index),
-    })
+    partition.try_into().ok()
 }
