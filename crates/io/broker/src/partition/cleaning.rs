@@ -31,8 +31,8 @@ impl Partition {
     }
 
     /// Stores whether this compaction pass lacks disk space. Returns whether the previous pass lacked it.
-    pub(crate) fn wants_room_to_clean(&self, now: bool) -> bool {
-        self.cleaning_wants_room.swap(now, Ordering::AcqRel)
+    pub(crate) fn wants_room_to_clean(&self, lacks_room: bool) -> bool {
+        self.cleaning_wants_room.swap(lacks_room, Ordering::AcqRel)
     }
 
     pub(crate) fn mark_uncleanable(&self) {

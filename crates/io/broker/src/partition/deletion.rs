@@ -9,6 +9,7 @@ use tokio::time::{Instant, timeout_at};
 use types::Offset;
 
 use super::partition::{Partition, Role};
+use super::wakes::Wakes;
 
 /// Why DeleteRecords failed.
 #[derive(Debug, Error)]
@@ -55,9 +56,9 @@ impl Partition {
                     .inspect_err(|error| self.report_fault(error))?;
                 self.shared.delete_later(retired.deletion);
             }
-            let wakes = super::wakes::Wakes {
+            let wakes = Wakes {
                 marks: state.followers(),
-                ..super::wakes::Wakes::default()
+                ..Wakes::default()
             };
             (wakes, before)
         };
@@ -151,9 +152,9 @@ impl Partition {
                 acks.mark(follow_id);
             }
             self.shared.delete_later(retired.deletion);
-            super::wakes::Wakes {
+            Wakes {
                 marks,
-                ..super::wakes::Wakes::default()
+                ..Wakes::default()
             }
         };
         self.run(wakes);

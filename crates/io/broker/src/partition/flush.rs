@@ -7,6 +7,7 @@ use std::time::Duration;
 use types::Offset;
 
 use super::partition::{Partition, Role, State};
+use super::wakes::Wakes;
 use crate::broker_shared::FlushRequest;
 
 impl Partition {
@@ -48,13 +49,7 @@ impl Partition {
                     // or deleted by now.
                     return Ok(state.log.synced_end());
                 }
-                let synced = match synced {
-                    Ok(synced) => synced,
-                    Err(error) => {
-                        self.report_fault(&error);
-                        return Err(error);
-                    }
-                };
+                let synced = synced.inspect_err(|error| self.report_fault(error))?;
                 state.log.on_flushed(synced);
                 state.on_synced()
             };
@@ -111,7 +106,7 @@ impl Partition {
 impl State {
     /// Updates the leader or follower state after a sync or a change of `flush.messages`. Both can change the offset
     /// that this replica may acknowledge.
-    pub(super) fn on_synced(&mut self) -> super::wakes::Wakes {
+    pub(super) fn on_synced(&mut self) -> Wakes {
         let (log_end, acknowledgeable) = (self.log.log_end_offset(), self.acknowledgeable_end());
         match &mut self.role {
             Role::Leader(leader) => {
@@ -122,7 +117,7 @@ impl State {
                 if let (Some(acks), Some(follow)) = (&self.acks, follower.follow) {
                     acks.mark(follow);
                 }
-                super::wakes::Wakes::default()
+                Wakes::default()
             }
         }
     }

@@ -154,25 +154,15 @@ impl Partition {
             high_watermark = push.high_watermark, "push");
         let now = self.shared.clock.now();
         let written = self.write_push(follow_id, push, now);
-        match written {
-            Ok(Taken {
-                outcome,
-                wakes,
-                flush,
-                deletion,
-            }) => {
-                self.shared.delete_later(deletion);
-                self.shared.metrics.replicated_bytes.inc_by(push.records.len() as u64);
-                self.run(wakes);
-                self.request_flush(flush);
-                Ok(outcome)
-            }
-            Err(PushError::Log(error)) => {
-                self.report_fault(&error);
-                Err(PushError::Log(error))
-            }
-            Err(error) => Err(error),
+        if let Err(PushError::Log(error)) = &written {
+            self.report_fault(error);
         }
+        let taken = written?;
+        self.shared.delete_later(taken.deletion);
+        self.shared.metrics.replicated_bytes.inc_by(push.records.len() as u64);
+        self.run(taken.wakes);
+        self.request_flush(taken.flush);
+        Ok(taken.outcome)
     }
 
     /// Truncates to the end of the last epoch that this log shares with the leader's. `end` is where the leader's epoch
@@ -246,9 +236,7 @@ impl Partition {
             Role::Follower(_) | Role::Leader(_) => None,
         }
     }
-}
 
-impl Partition {
     fn write_push(&self, follow_id: FollowId, push: &Push, now: TimestampMs) -> Result<Taken, PushError> {
         let _writer = self.writer_or_offline()?;
         let mut state = self.lock();

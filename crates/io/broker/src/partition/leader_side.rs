@@ -14,6 +14,7 @@ use types::{BrokerId, FollowId, Offset};
 
 use super::partition::{LogEpochs, Partition, Role, State};
 use super::push_stream::PushStream;
+use super::read::continuation;
 
 /// A follower at most this many bytes behind uses the stream for caught-up replicas (the tail lane). Any other follower
 /// uses the catch-up lane.
@@ -122,10 +123,13 @@ impl Partition {
                 &|id| self.shared.eligible(self.id, id),
                 now,
             );
-            match answered {
+            let (answer, effects) = match answered {
+                Ok(answered) => answered,
                 Err(refusal) => return FollowReply::Refused(refusal),
-                Ok((FollowAnswer::Append(offset), effects)) => {
-                    state.slots.retain(|slot| slot.replica != request.replica);
+            };
+            state.slots.retain(|slot| slot.replica != request.replica);
+            let reply = match answer {
+                FollowAnswer::Append(offset) => {
                     state.slots.push(FollowSlot {
                         replica: request.replica,
                         follow_id: request.follow_id,
@@ -137,18 +141,12 @@ impl Partition {
                         in_flight: VecDeque::new(),
                     });
                     self.log_starts.notify_waiters();
-                    (
-                        FollowReply::Appends {
-                            log_end: state.log.log_end_offset(),
-                        },
-                        state.settle(effects),
-                    )
+                    let log_end = state.log.log_end_offset();
+                    FollowReply::Appends { log_end }
                 }
-                Ok((answer, effects)) => {
-                    state.slots.retain(|slot| slot.replica != request.replica);
-                    (FollowReply::Answer(answer), state.settle(effects))
-                }
-            }
+                answer => FollowReply::Answer(answer),
+            };
+            (reply, state.settle(effects))
         };
         self.run(wakes);
         self.leave_full_behind();
@@ -216,11 +214,7 @@ impl Partition {
                     // The follower's next offset is below the log start offset by now, or the log is unreadable there.
                     tracing::warn!(partition = %self.name(), %error, "reading records for a follower failed");
                     self.report_fault(&error);
-                    let replica = slot.replica;
-                    state.slots.retain(|slot| !slot.is_of(stream, follow_id));
-                    if let Role::Leader(leader) = &mut state.role {
-                        leader.on_unfollow(replica, follow_id);
-                    }
+                    state.unfollow(stream, follow_id);
                     return NextPush::Lost;
                 }
             }
@@ -250,8 +244,8 @@ impl Partition {
                 return;
             };
             let mut freed = 0;
-            while slot.in_flight.front().is_some_and(|(sent, _)| *sent <= log_end) {
-                freed += slot.in_flight.pop_front().map_or(0, |(_, bytes)| bytes);
+            while let Some((_, bytes)) = slot.in_flight.pop_front_if(|(sent, _)| *sent <= log_end) {
+                freed += bytes;
             }
             slot.stream.freed(freed);
             if log_start > slot.log_start {
@@ -271,20 +265,22 @@ impl Partition {
 
     /// Stops replicating to a follower, because its stream closed or it sent Unfollow.
     pub(crate) fn on_unfollow(&self, stream: &dyn PushStream, follow_id: FollowId) {
-        let mut state = self.lock();
-        let state = &mut *state;
-        let Some(slot) = state.slots.iter().find(|slot| slot.is_of(stream, follow_id)) else {
-            return;
-        };
-        let replica = slot.replica;
-        state.slots.retain(|slot| !slot.is_of(stream, follow_id));
-        if let Role::Leader(leader) = &mut state.role {
-            leader.on_unfollow(replica, follow_id);
-        }
+        self.lock().unfollow(stream, follow_id);
     }
 }
 
 impl State {
+    fn unfollow(&mut self, stream: &dyn PushStream, follow_id: FollowId) {
+        let Some(slot) = self.slots.iter().find(|slot| slot.is_of(stream, follow_id)) else {
+            return;
+        };
+        let replica = slot.replica;
+        self.slots.retain(|slot| !slot.is_of(stream, follow_id));
+        if let Role::Leader(leader) = &mut self.role {
+            leader.on_unfollow(replica, follow_id);
+        }
+    }
+
     /// The log start offset that a follower last acknowledged; `None` if the replica doesn't follow.
     pub(super) fn log_start_of(&self, replica: BrokerId) -> Option<Offset> {
         let slot = self.slots.iter().find(|slot| slot.replica == replica)?;
@@ -307,11 +303,8 @@ fn read_or_resume(log: &Log, wanted: ReadRequest, cold: Option<ColdRead>) -> Res
         return log.read_cached(wanted);
     };
     let read = cold.read?;
-    match read
-        .continue_at
-        .filter(|next| *next > wanted.from && *next < wanted.up_to)
-    {
-        Some(next) => log.read_cached(ReadRequest { from: next, ..wanted }),
+    match continuation(wanted, &read) {
+        Some(next) => log.read_cached(next),
         None => Ok(CachedRead::Found(read)),
     }
 }

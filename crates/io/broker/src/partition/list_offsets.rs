@@ -67,8 +67,7 @@ impl Partition {
             }
             let view = state.view();
             view.check_leader(leader_epoch)?;
-            let found = found.map_err(ReadError::Log)?;
-            let found = found.filter(|(_, offset)| *offset < view.visible_end(isolation));
+            let found = found?.filter(|(_, offset)| *offset < view.visible_end(isolation));
             let visible = view.offset_for_time(found.map(|(_, offset)| offset))?;
             return Ok(found
                 .filter(|_| visible.is_some())

@@ -74,6 +74,7 @@ pub struct Partition {
     pub(super) turn: AtomicU64,
     /// The log can't be compacted, so the cleaner skips it.
     pub(super) uncleanable: AtomicBool,
+    /// The last compaction pass failed for lack of disk space.
     pub(super) cleaning_wants_room: AtomicBool,
     /// Notified on the leader when a follower's log start offset or the set of replicas changes.
     pub(super) log_starts: Notify,
@@ -105,7 +106,8 @@ pub(super) struct State {
     pub(super) refused_at: Option<TimestampMs>,
     /// The log end offset when the periodic background sync last ran.
     pub(super) end_at_round: Offset,
-    /// The topic was deleted or the replica was reassigned, so it serves no requests.
+    /// The replica serves no more requests: its topic was deleted, it was reassigned, its disk failed, or the broker
+    /// stops.
     pub(super) retired: bool,
 }
 
@@ -149,29 +151,8 @@ pub struct PartitionStatus {
     pub high_watermark: Offset,
     /// Offset of the next record.
     pub log_end_offset: Offset,
-    /// This replica leads with an ISR smaller than `min.insync.replicas`.
-    pub under_min_isr: bool,
     /// Bytes on disk.
     pub size_bytes: u64,
-    /// Requests that wait for the high watermark.
-    pub waiting: usize,
-}
-
-fn status_of(state: &State) -> PartitionStatus {
-    let (is_leader, leader_epoch, under_min_isr) = match &state.role {
-        Role::Leader(leader) => (true, leader.leader_epoch(), leader.is_under_min_isr()),
-        Role::Follower(follower) => (false, follower.leader_epoch, false),
-    };
-    PartitionStatus {
-        is_leader,
-        leader_epoch,
-        log_start_offset: state.log.log_start_offset(),
-        high_watermark: state.high_watermark(),
-        log_end_offset: state.log.log_end_offset(),
-        under_min_isr,
-        size_bytes: state.log.size_bytes(),
-        waiting: state.waiters.len(),
-    }
 }
 
 impl Partition {
@@ -263,7 +244,19 @@ impl Partition {
     /// Offsets and role.
     #[must_use]
     pub fn status(&self) -> PartitionStatus {
-        status_of(&self.lock())
+        let state = self.lock();
+        let (is_leader, leader_epoch) = match &state.role {
+            Role::Leader(leader) => (true, leader.leader_epoch()),
+            Role::Follower(follower) => (false, follower.leader_epoch),
+        };
+        PartitionStatus {
+            is_leader,
+            leader_epoch,
+            log_start_offset: state.log.log_start_offset(),
+            high_watermark: state.high_watermark(),
+            log_end_offset: state.log.log_end_offset(),
+            size_bytes: state.log.size_bytes(),
+        }
     }
 
     /// The replica's offsets and role, read without the partition's lock, which a write to a hanging disk may hold.

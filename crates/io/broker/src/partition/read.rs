@@ -3,11 +3,11 @@
 //! `ReadView` in `logic/partition` decides which records a client may see. This file takes the view under the
 //! partition's lock and reads the batches.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use partition::{FetchPosition, IsolationLevel, ReadRefusal, ReadView, Readable, ReplicaStanding};
-use storage::{AbortedTransaction, LogError, PreparedRead};
+use storage::{AbortedTransaction, LogError, PreparedRead, ReadOutcome};
 use thiserror::Error;
 use tokio::sync::Notify;
 use types::{BrokerId, EpochEnd, LeaderEpoch, Offset};
@@ -59,7 +59,7 @@ pub enum ReadError {
     Refused(#[from] ReadRefusal),
     /// The disk failed, or the log is damaged there.
     #[error(transparent)]
-    Log(LogError),
+    Log(#[from] LogError),
 }
 
 /// Wakes a Fetch request that waits for new records in one or several partitions.
@@ -70,10 +70,6 @@ impl ReadWaiter {
     /// Waits until the high watermark advances or the replica's role changes in one of the partitions.
     pub async fn woken(&self) {
         self.0.notified().await;
-    }
-
-    fn weak(&self) -> Weak<Notify> {
-        Arc::downgrade(&self.0)
     }
 }
 
@@ -120,23 +116,17 @@ impl Partition {
         &self,
         mut read: Option<PlannedRead>,
         pool: &BlockingPool,
-    ) -> Result<Option<storage::ReadOutcome>, ReadError> {
+    ) -> Result<Option<ReadOutcome>, ReadError> {
         while let Some(PlannedRead { prepared, wanted }) = read {
             let outcome = match prepared {
                 PreparedRead::Ready(outcome) => outcome,
-                PreparedRead::File(file) => match file.run_cached().map_err(ReadError::Log)? {
+                PreparedRead::File(file) => match file.run_cached()? {
                     Some(outcome) => outcome,
-                    None => {
-                        let cold = pool.run(move || file.run()).await.ok_or(ReadRefusal::NotLeader)?;
-                        cold.map_err(ReadError::Log)?
-                    }
+                    None => pool.run(move || file.run()).await.ok_or(ReadRefusal::NotLeader)??,
                 },
             };
-            read = match outcome
-                .continue_at
-                .filter(|next| *next > wanted.from && *next < wanted.up_to)
-            {
-                Some(next) => Some(self.plan(storage::ReadRequest { from: next, ..wanted })?),
+            read = match continuation(wanted, &outcome) {
+                Some(next) => Some(self.plan(next)?),
                 None => return Ok(Some(outcome)),
             };
         }
@@ -144,7 +134,7 @@ impl Partition {
     }
 
     fn plan(&self, wanted: storage::ReadRequest) -> Result<PlannedRead, ReadError> {
-        let prepared = self.lock().log.prepare_read(wanted).map_err(ReadError::Log)?;
+        let prepared = self.lock().log.prepare_read(wanted)?;
         Ok(PlannedRead { prepared, wanted })
     }
 
@@ -177,7 +167,7 @@ impl Partition {
             up_to: readable.end,
             min_one_batch: request.min_one,
         };
-        let prepared = state.log.prepare_read(wanted).map_err(ReadError::Log)?;
+        let prepared = state.log.prepare_read(wanted)?;
         Ok((result, Some(PlannedRead { prepared, wanted })))
     }
 
@@ -225,7 +215,7 @@ impl Partition {
             // Removes the waiters of finished requests. On an idle partition they would otherwise accumulate.
             state.readers.retain(|reader| reader.strong_count() > 0);
         }
-        state.readers.push(waiter.weak());
+        state.readers.push(Arc::downgrade(&waiter.0));
     }
 
     /// The end offset of an epoch (OffsetForLeaderEpoch); `None` if this log doesn't know the epoch.
@@ -271,17 +261,14 @@ impl Partition {
                 up_to: high_watermark,
                 min_one_batch: true,
             };
-            let prepared = state.log.prepare_read(wanted).map_err(ReadError::Log)?;
+            let prepared = state.log.prepare_read(wanted)?;
             (high_watermark, PlannedRead { prepared, wanted })
         };
         loop {
             let PlannedRead { prepared, wanted } = planned;
-            let read = prepared.run().map_err(ReadError::Log)?;
-            match read
-                .continue_at
-                .filter(|next| *next > wanted.from && *next < wanted.up_to)
-            {
-                Some(next) => planned = self.plan(storage::ReadRequest { from: next, ..wanted })?,
+            let read = prepared.run()?;
+            match continuation(wanted, &read) {
+                Some(next) => planned = self.plan(next)?,
                 None => {
                     let next = read.next_offset;
                     return Ok((read.into_bytes(), next, high_watermark));
@@ -289,6 +276,12 @@ impl Partition {
             }
         }
     }
+}
+
+/// The read to run next, if `outcome` says to continue at a later offset within the wanted range.
+pub(super) fn continuation(wanted: storage::ReadRequest, outcome: &ReadOutcome) -> Option<storage::ReadRequest> {
+    let from = outcome.continue_at?;
+    (from > wanted.from && from < wanted.up_to).then_some(storage::ReadRequest { from, ..wanted })
 }
 
 impl ReplicaStanding for Partition {

@@ -55,9 +55,7 @@ impl Wakes {
         }
         self.proposal
     }
-}
 
-impl Wakes {
     /// Adds the requests and streams of `other`.
     pub(crate) fn merge(&mut self, other: Self) {
         self.released.extend(other.released);
