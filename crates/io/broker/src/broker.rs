@@ -3,8 +3,6 @@
 //! Startup opens the logs, creates the replicas and the APIs' state, and starts the background tasks. It then returns
 //! the controller session, which registers the broker.
 
-use std::collections::HashMap;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize};
 
@@ -13,7 +11,7 @@ use arc_swap::ArcSwap;
 use config::ServerConfig;
 use login::NodeSecurity;
 use metadata::MetadataImage;
-use metadata::proto::{Listener, PartitionId, RegisterBrokerRequest};
+use metadata::proto::{Listener, RegisterBrokerRequest};
 use rpc::{Network, PeerAddress, PeerIdentity, ReplicationService, TransactionService};
 use storage::{FileSystem, TailBudget};
 use tokio::sync::{Notify, mpsc, watch};
@@ -32,8 +30,7 @@ use crate::metadata::{
     SharedAddressWatch,
 };
 use crate::metrics::BrokerMetrics;
-use crate::replicas::maintenance::{self, BackgroundQueues};
-use crate::replicas::{ReplicaManager, cleaner, directory_watch};
+use crate::replicas::{ReplicaManager, cleaner, directory_watch, maintenance};
 use crate::replication::{ReplicaFetchers, ReplicationServer, report_isr_changes};
 use crate::transactions::TransactionCalls;
 
@@ -108,7 +105,7 @@ impl Broker {
             new_uuid,
             ..
         } = &environment;
-        let paths: Vec<PathBuf> = config.log_dirs.clone();
+        let paths = config.log_dirs.clone();
         let (file_system, node, uuids) = (
             Arc::clone(&environment.file_system),
             config.node_id,
@@ -169,14 +166,13 @@ impl Broker {
             identity.clone(),
             environment.inter_broker_listener.clone(),
         );
-        let found_logs: HashMap<_, _> = found.logs;
         let replicas = ReplicaManager::new(
             Arc::clone(&shared),
             Arc::clone(&logs),
             fetchers,
             config.defaults.clone(),
             pool.clone(),
-            found_logs,
+            found.logs,
         );
         let controllers = Arc::new(ControllerClient::new(
             Arc::clone(network),
@@ -195,14 +191,7 @@ impl Broker {
         let publisher = Arc::new(MetadataPublisher::new(Arc::clone(&replicas), listeners));
         directory_watch::start(&replicas, faults);
         cleaner::start(&replicas, config);
-        maintenance::start(
-            &replicas,
-            config,
-            BackgroundQueues {
-                flushes: flushes_rx,
-                deletions: deletions_rx,
-            },
-        );
+        maintenance::start(&replicas, config, flushes_rx, deletions_rx);
         tokio::spawn(Arc::clone(&controllers).compare_images());
         tokio::spawn(Arc::clone(&transaction_calls).replace_lost_markers());
         tokio::spawn(report_isr_changes(
@@ -337,14 +326,7 @@ fn registration(environment: &BrokerEnvironment, logs: &LogManager, found: &Foun
             .map(|id| metadata::record::uuid_bytes(id.0))
             .collect(),
         unclean_shutdown: found.unclean,
-        unclean_partitions: found
-            .unclean_partitions
-            .iter()
-            .map(|id| PartitionId {
-                topic_id: metadata::record::uuid_bytes(id.topic_id.0),
-                index: id.partition.0,
-            })
-            .collect(),
+        unclean_partitions: found.unclean_partitions.iter().map(|id| (*id).into()).collect(),
         previous_broker_epoch: found.previous_epoch.map(|epoch| epoch.0),
         features: vec![
             environment.identity.release().to_feature(),

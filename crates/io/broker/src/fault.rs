@@ -1,7 +1,5 @@
 //! Faults that end the process.
 
-use std::sync::Arc;
-
 use tokio::sync::watch;
 
 /// A fault that ends this process.
@@ -13,14 +11,14 @@ pub struct Fault {
 
 /// Receives reports of fatal faults. The first report makes the process exit.
 #[derive(Debug, Clone)]
-pub struct FaultSink(Arc<watch::Sender<Option<Fault>>>);
+pub struct FaultSink(watch::Sender<Option<Fault>>);
 
 impl FaultSink {
     /// Creates the sink for fatal faults, and the receiver through which the main program learns of the first fault.
     #[must_use]
     pub fn new() -> (Self, watch::Receiver<Option<Fault>>) {
         let (tx, rx) = watch::channel(None);
-        (Self(Arc::new(tx)), rx)
+        (Self(tx), rx)
     }
 
     /// Reports a fault that must end the process, such as the loss of the last disk (promise DISK). Later reports are

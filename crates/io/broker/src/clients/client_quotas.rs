@@ -56,6 +56,16 @@ pub(crate) struct QuotaClient<'a> {
     pub(crate) client_id: &'a str,
 }
 
+impl QuotaClient<'_> {
+    /// The quota of this kind that applies to the client, if any.
+    fn quota(self, image: &MetadataImage, kind: QuotaKind) -> Option<Applicable> {
+        if !image.has_client_quotas() {
+            return None;
+        }
+        applicable(image, kind.key(), self.user, self.client_id)
+    }
+}
+
 /// The measured rates of all clients.
 #[derive(Debug)]
 pub struct ClientQuotas {
@@ -113,10 +123,7 @@ impl ClientQuotas {
         kind: QuotaKind,
         client: QuotaClient<'_>,
     ) -> Option<usize> {
-        if !image.has_client_quotas() {
-            return None;
-        }
-        let limit = applicable(image, kind.key(), client.user, client.client_id)?.limit;
+        let limit = client.quota(image, kind)?.limit;
         #[expect(clippy::cast_precision_loss, reason = "a few seconds")]
         let least_s = (self.windows.total_ms() - self.windows.length_ms) as f64 / 1_000.0;
         #[expect(
@@ -137,10 +144,7 @@ impl ClientQuotas {
         bytes: usize,
         now: TimestampMs,
     ) -> Option<Charge> {
-        if !image.has_client_quotas() {
-            return None;
-        }
-        let Applicable { limit, shared_by } = applicable(image, kind.key(), client.user, client.client_id)?;
+        let Applicable { limit, shared_by } = client.quota(image, kind)?;
         #[expect(clippy::cast_precision_loss, reason = "a request's bytes")]
         let used = bytes as f64;
         let key = self.key(kind, &shared_by);
@@ -155,8 +159,7 @@ impl ClientQuotas {
 
     /// Whether the client has a quota for request time.
     pub(crate) fn limits_time(&self, image: &MetadataImage, client: QuotaClient<'_>) -> bool {
-        image.has_client_quotas()
-            && applicable(image, QuotaKind::Request.key(), client.user, client.client_id).is_some()
+        client.quota(image, QuotaKind::Request).is_some()
     }
 
     /// Records a request's thread time, and returns the throttle time. As in Kafka, that is at most one quota window.
@@ -167,9 +170,7 @@ impl ClientQuotas {
         spent: Duration,
         now: TimestampMs,
     ) -> Duration {
-        let Some(Applicable { limit, shared_by }) =
-            applicable(image, QuotaKind::Request.key(), client.user, client.client_id)
-        else {
+        let Some(Applicable { limit, shared_by }) = client.quota(image, QuotaKind::Request) else {
             return Duration::ZERO;
         };
         let key = self.key(QuotaKind::Request, &shared_by);

@@ -33,14 +33,6 @@ impl ReplicaManager {
         self.write_checkpoints_with(directory, None, &Checkpoint::ALL)
     }
 
-    /// Writes only the checkpoint files in `which`. Each kind of checkpoint has its own interval.
-    ///
-    /// # Errors
-    /// A checkpoint file can't be written.
-    pub(crate) fn write_some_checkpoints(&self, directory: usize, which: &[Checkpoint]) -> Result<(), LogManagerError> {
-        self.write_checkpoints_with(directory, None, which)
-    }
-
     /// Removes the offsets of removed replicas from the checkpoints. Blocks on the disk.
     ///
     /// # Errors
@@ -68,7 +60,7 @@ impl ReplicaManager {
         coming: Option<&Partition>,
         which: &[Checkpoint],
     ) -> Result<(), LogManagerError> {
-        let mut one = self.checkpoints.get(directory).map(Mutex::lock);
+        let mut last_cleaned = self.checkpoints.get(directory).map(Mutex::lock);
         let (mut recovery, mut high, mut start) = (Vec::new(), Vec::new(), Vec::new());
         let mut cleaned = Vec::new();
         for partition in self.partitions_in(directory) {
@@ -126,7 +118,7 @@ impl ReplicaManager {
             }
         }
         // The cleaner checkpoint rarely changes, so it is written only after a change.
-        if let Some(last) = &mut one
+        if let Some(last) = &mut last_cleaned
             && last.as_ref() != Some(&cleaned)
             && which.contains(&Checkpoint::Cleaner)
         {
@@ -139,25 +131,10 @@ impl ReplicaManager {
     /// Drops the replicas of a failed directory and reports them to the controller. They are offline until the broker
     /// restarts. Never waits for a lock that a hanging write may hold.
     pub fn take_offline(&self, directory: usize) {
-        let hosted: Vec<(TopicIdPartition, Arc<Partition>)> = {
-            let mut hosted = self.hosted.write();
-            let gone: Vec<_> = hosted
-                .iter()
-                .filter(|(_, partition)| partition.directory() == directory)
-                .map(|(id, partition)| (*id, Arc::clone(partition)))
-                .collect();
-            gone.iter().for_each(|(id, _)| drop(hosted.remove(id)));
-            gone
-        };
-        let found: Vec<(TopicIdPartition, FoundLog)> = {
-            let mut found = self.found.lock();
-            let gone: Vec<_> = found
-                .iter()
-                .filter(|(_, log)| log.directory == directory)
-                .map(|(id, _)| *id)
-                .collect();
-            gone.into_iter().filter_map(|id| found.remove_entry(&id)).collect()
-        };
+        let is_here = |_: &_, partition: &mut Arc<Partition>| partition.directory() == directory;
+        let hosted: Vec<_> = self.hosted.write().extract_if(is_here).collect();
+        let is_here = |_: &_, log: &mut FoundLog| log.directory == directory;
+        let found: Vec<_> = self.found.lock().extract_if(is_here).collect();
         let lost = hosted.iter().map(|(id, _)| *id).chain(found.iter().map(|(id, _)| *id));
         self.mark_offline(lost.collect());
         for (id, partition) in hosted {

@@ -17,9 +17,9 @@ use crate::broker_shared::FlushRequest;
 use crate::partition::Partition;
 
 /// Number of checks for lagging replicas per `replica.lag.time.max.ms`. The next two constants bound the interval.
-const LAG_LOOKS: u32 = 10;
-const LAG_LOOK_MIN: Duration = Duration::from_millis(100);
-const LAG_LOOK_MAX: Duration = Duration::from_secs(3);
+const LAG_CHECKS: u32 = 10;
+const LAG_CHECK_MIN: Duration = Duration::from_millis(100);
+const LAG_CHECK_MAX: Duration = Duration::from_secs(3);
 /// Interval of the periodic sync. If all replicas lose power, at most the records of one interval are lost. Each round
 /// also frees the in-memory copies of records from before the previous round.
 const SYNC_ROUND: Duration = Duration::from_secs(5);
@@ -28,25 +28,19 @@ const CHECKPOINTS_PAUSE: Duration = Duration::from_millis(100);
 /// Maximum partitions of one directory that wait for a sync.
 const FLUSHES_DEPTH: usize = 16_384;
 
-/// The queues from the partitions to the background tasks.
-#[derive(Debug)]
-pub(crate) struct BackgroundQueues {
-    pub(crate) flushes: mpsc::Receiver<FlushRequest>,
-    pub(crate) deletions: mpsc::Receiver<DeletionTask>,
-}
-
 /// Starts the maintenance tasks. They run until the async runtime shuts down.
-pub(crate) fn start(replicas: &Arc<ReplicaManager>, config: &ServerConfig, queues: BackgroundQueues) {
-    tokio::spawn(flush_on_demand(Arc::clone(replicas), queues.flushes));
-    tokio::spawn(delete_files(Arc::clone(replicas), queues.deletions));
+pub(crate) fn start(
+    replicas: &Arc<ReplicaManager>,
+    config: &ServerConfig,
+    flushes: mpsc::Receiver<FlushRequest>,
+    deletions: mpsc::Receiver<DeletionTask>,
+) {
+    tokio::spawn(flush_on_demand(Arc::clone(replicas), flushes));
+    tokio::spawn(delete_files(Arc::clone(replicas), deletions));
     let log = config.log;
-    // This periodic check only shrinks the ISR. A replica that catches up is proposed for the ISR at once.
-    let look = config.replication.replica_lag_time_max / LAG_LOOKS;
-    every(look.clamp(LAG_LOOK_MIN, LAG_LOOK_MAX), replicas, |replicas| {
-        for partition in replicas.partitions() {
-            partition.tick();
-        }
-    });
+    let period = config.replication.replica_lag_time_max / LAG_CHECKS;
+    let period = period.clamp(LAG_CHECK_MIN, LAG_CHECK_MAX);
+    tokio::spawn(check_lag(Arc::clone(replicas), period));
     // Each directory has its own tasks, so that a hanging disk doesn't delay the others.
     for at in 0..replicas.logs().directory_count() {
         // Leftover partition directories are deleted after a delay, so that the deletion doesn't slow down the startup.
@@ -91,16 +85,16 @@ pub(crate) fn start(replicas: &Arc<ReplicaManager>, config: &ServerConfig, queue
     }
 }
 
-fn every(period: Duration, replicas: &Arc<ReplicaManager>, work: fn(&ReplicaManager)) {
-    let replicas = Arc::clone(replicas);
-    tokio::spawn(async move {
-        let mut ticks = interval(period);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        loop {
-            ticks.tick().await;
-            work(&replicas);
+/// Checks for lagging replicas. This only shrinks the ISR: a replica that catches up is proposed for the ISR at once.
+async fn check_lag(replicas: Arc<ReplicaManager>, period: Duration) {
+    let mut ticks = interval(period);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        ticks.tick().await;
+        for partition in replicas.partitions() {
+            partition.tick();
         }
-    });
+    }
 }
 
 fn blocking_every(
@@ -138,7 +132,7 @@ async fn write_checkpoints(replicas: Arc<ReplicaManager>, directory: usize, kind
         let job = Arc::clone(&replicas);
         // Errors need no handling here: a failed write takes the directory offline, and after a full disk the next
         // round retries.
-        let written = move || drop(job.write_some_checkpoints(directory, &which));
+        let written = move || drop(job.write_checkpoints_with(directory, None, &which));
         replicas.pool_of(directory).run(written).await;
     }
 }
