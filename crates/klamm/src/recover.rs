@@ -44,18 +44,17 @@ impl RecoverArgs {
         let directory = if inner.is_dir() { inner } else { self.data.clone() };
         let survivor = Survivor::open(Arc::new(RealFileSystem), &directory)
             .with_context(|| format!("can't recover from {}", directory.display()))?;
-        let lost: Vec<String> = survivor.other_voters().iter().map(ToString::to_string).collect();
         let mut report = Recovered {
             cluster_id: survivor.cluster_id().to_string(),
             node: survivor.node_id().0,
             directory_id: survivor.directory_id().to_string(),
-            voters_before: lost.clone(),
+            voters_before: survivor.other_voters().iter().map(ToString::to_string).collect(),
             last_epoch: survivor.last_term(),
             last_offset: survivor.last_index(),
             recovered: false,
         };
         note(&warning(&report));
-        if lost.is_empty() {
+        if report.voters_before.is_empty() {
             bail!("node {} is the only voter already: start it", report.node);
         }
         if !self.accept_metadata_loss {

@@ -176,12 +176,12 @@ impl StopSignals {
     /// Waits for a second Ctrl-C, which aborts the clean shutdown. As in Kafka, other signals don't shorten the
     /// shutdown.
     async fn repeated(&mut self) {
-        let one_wish = async {
+        let ignore_repeats = async {
             loop {
                 self.interrupt.recv().await;
             }
         };
-        let _ = timeout(ONE_SIGNAL, one_wish).await;
+        let _ = timeout(ONE_SIGNAL, ignore_repeats).await;
         self.interrupt.recv().await;
     }
 }

@@ -125,11 +125,9 @@ impl Settings {
     }
 
     fn warn(&mut self, warnings: &[Warning]) {
-        let located = warnings
-            .iter()
-            .map(|warning| self.gathered.locate(warning.key(), warning));
-        let located: Vec<String> = located.collect();
-        self.warnings.extend(located);
+        for warning in warnings {
+            self.warnings.push(self.gathered.locate(warning.key(), warning));
+        }
     }
 
     fn explain(&self, errors: &ConfigErrors) -> anyhow::Error {

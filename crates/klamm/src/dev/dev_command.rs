@@ -7,8 +7,8 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use admin::connection::Connection;
-use admin::explain::explain;
 use admin::local_security::{self, ADMIN, LocalSecurity};
+use admin::output::{note, report_error};
 use admin::stop_signal::StopSignal;
 use anyhow::{Context, ensure};
 use clap::Args;
@@ -63,7 +63,7 @@ pub(crate) fn run(arguments: DevArguments) -> ExitCode {
     match start(&arguments) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            let _ = writeln!(io::stderr(), "error: {}", explain(&error));
+            report_error(&error);
             ExitCode::FAILURE
         }
     }
@@ -112,7 +112,7 @@ fn start(arguments: &DevArguments) -> anyhow::Result<()> {
         stop.wait(CHECK_INTERVAL);
     }
     if !arguments.quiet {
-        let _ = writeln!(io::stderr(), "stopping …");
+        note("stopping …");
     }
     cluster.stop()
 }
@@ -139,12 +139,11 @@ fn note_other_port(arguments: &DevArguments, layout: &Layout, data: &Path) {
     let expected = arguments.port.unwrap_or(DEFAULT_PORT);
     let first = layout.nodes.first().map_or(expected, |node| node.client);
     if !arguments.free_ports && first != expected {
-        let _ = writeln!(
-            io::stderr(),
+        note(&format!(
             "note: the first port is {first}, not {expected}. The usual ports were in use, \
              or the cluster in {} was created with other ports.",
             data.display()
-        );
+        ));
     }
 }
 

@@ -1,13 +1,14 @@
 //! Watches the nodes of `klamm dev`. It measures the failover after a node's exit, and starts the node again.
 //!
-//! The measurement reads metadata only, so that it adds no topic and no record to the user's cluster.
+//! The measurement reads metadata only, so that it adds no topic and no record to the user's cluster. Reports go to
+//! standard error, because programs parse the standard output.
 
 use std::collections::BTreeMap;
-use std::io::{self, Write as _};
 use std::time::{Duration, Instant};
 
 use admin::brokers::{Brokers, unfenced_brokers};
 use admin::connection::Connection;
+use admin::output::note;
 use anyhow::{Result, ensure};
 use processes::LocalCluster;
 use tokio::runtime::Runtime;
@@ -51,7 +52,7 @@ impl Supervisor {
             match outage {
                 Outage::Failover { since } => {
                     if let Some(outcome) = self.failover_outcome(cluster, id, since) {
-                        say(&format!("{outcome}; starting node {id} again"));
+                        note(&format!("{outcome}; starting node {id} again"));
                         cluster.node(id)?.start()?;
                         self.outages.insert(id, Outage::Starting);
                     }
@@ -59,7 +60,7 @@ impl Supervisor {
                 Outage::Starting => {
                     let node = cluster.node(id)?;
                     if let Some(pid) = node.pid().filter(|_| node.is_ready()) {
-                        say(&format!("node {id} is ready again, with process id {pid}"));
+                        note(&format!("node {id} is ready again, with process id {pid}"));
                         self.outages.remove(&id);
                     }
                 }
@@ -75,11 +76,11 @@ impl Supervisor {
     fn note_exits(&mut self, cluster: &mut LocalCluster) -> Result<()> {
         while let Some((id, status)) = cluster.ended()? {
             let log = cluster.log_file(id);
-            say(&format!("node {id} exited with {status}. Its log: {}", log.display()));
+            note(&format!("node {id} exited with {status}. Its log: {}", log.display()));
             let id = i32::try_from(id)?;
             if self.outages.remove(&id).is_some() {
                 // The node exited during its start, so it isn't restarted: it would fail in the same way.
-                say(&format!("node {id} stays down, because it exited during its start"));
+                note(&format!("node {id} stays down, because it exited during its start"));
             } else {
                 self.outages.insert(id, Outage::Failover { since: Instant::now() });
             }
@@ -127,9 +128,4 @@ fn running_servers(cluster: &LocalCluster) -> Vec<String> {
     servers
         .filter_map(|(node, server)| node.is_started().then_some(server))
         .collect()
-}
-
-/// Writes to standard error, because programs parse the standard output.
-fn say(line: &str) {
-    let _ = writeln!(io::stderr(), "{line}");
 }
