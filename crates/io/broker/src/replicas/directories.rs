@@ -214,12 +214,10 @@ impl ReplicaManager {
         let named =
             |ids: &mut dyn Iterator<Item = &TopicIdPartition>| ids.take(REPORTS_MAX).map(|id| (*id).into()).collect();
         // A replica in an offline directory is reported as offline, not as full.
-        let offline = self.offline.lock();
         let is_offline = |id: &TopicIdPartition| {
-            offline.contains(id)
-                || self
-                    .partition(*id)
-                    .is_some_and(|partition| partition.health().is_offline())
+            // `hosted` is never locked while `offline` is held, because `wanted_logs` locks them in the other order.
+            let partition = self.partition(*id);
+            partition.is_some_and(|partition| partition.health().is_offline()) || self.offline.lock().contains(id)
         };
         let not_full = known
             .into_iter()
