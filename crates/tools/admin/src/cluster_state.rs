@@ -161,7 +161,12 @@ impl ClusterState {
         let addresses: BTreeMap<i32, String> = metadata
             .brokers
             .iter()
-            .map(|broker| (broker.node_id.0, format!("{}:{}", broker.host.as_str(), broker.port)))
+            .map(|broker| {
+                (
+                    broker.node_id.0,
+                    crate::connection::host_port(&broker.host, broker.port),
+                )
+            })
             .collect();
         let mut leaders = BTreeMap::new();
         for partition in metadata.topics.iter().flat_map(|topic| &topic.partitions) {
