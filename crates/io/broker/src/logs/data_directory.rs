@@ -1,6 +1,6 @@
 //! One entry of `log.dirs`: locks it, checks `meta.properties`, and opens its logs.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -102,7 +102,8 @@ impl DataDirectory {
 #[derive(Debug, Default)]
 pub(crate) struct LoadedDirectory {
     pub(crate) logs: HashMap<TopicIdPartition, FoundLog>,
-    /// Whether any log may lack records: the last shutdown may have lost unsynced writes, or UNCLEAN-2 applies.
+    /// Whether any log may lack records: the last shutdown may have lost unsynced writes, or a log is missing or
+    /// shorter (UNCLEAN-2, UNCLEAN-3).
     pub(crate) synced_only: bool,
     pub(crate) unclean_partitions: Vec<TopicIdPartition>,
     /// Logs that couldn't be opened because the directory is full.
@@ -174,6 +175,7 @@ pub(crate) fn load(
     let logs = on_threads(threads, &places, |place| {
         open_place(directory, place, &checkpoints, last_end, now)
     })?;
+    let present: HashSet<_> = places.iter().map(|place| place.partition.clone()).collect();
     let mut recovered = Vec::new();
     for (place, found) in places.into_iter().zip(logs) {
         let Some(OpenedPlace { id, remembered, log }) = found else {
@@ -203,8 +205,13 @@ pub(crate) fn load(
         };
         loaded.logs.insert(id, found);
     }
-    if last_end.clean && !loaded.synced_only {
-        loaded.synced_only = unmark_after_loss(directory, &checkpoints, &recovered)?;
+    if !loaded.synced_only {
+        let lost = if last_end.clean {
+            checkpoints.lost_since_clean_shutdown(&recovered)
+        } else {
+            checkpoints.lost_since_kill(&present, &directory.retired_partitions()?)
+        };
+        loaded.synced_only = unmark_after_loss(directory, &lost)?;
     }
     // A lowered recovery point must be durable before the next append. The clean-shutdown marker is removed, so that a
     // crash from here on isn't mistaken for a clean shutdown.
@@ -217,27 +224,11 @@ pub(crate) fn load(
     Ok(loaded)
 }
 
-/// Removes the incarnation file if a log has lost records since the clean shutdown (UNCLEAN-2). Returns whether it did.
+/// Removes the incarnation file if any log is `lost`. Returns whether it did.
 ///
-/// Call it before `recovered` replaces the recovery point checkpoint, which is the only evidence of the loss. The
-/// missing file then keeps every start unclean until the broker has registered.
-fn unmark_after_loss(
-    directory: &LogDirectory,
-    checkpoints: &Checkpoints,
-    recovered: &[CheckpointEntry],
-) -> Result<bool, DirectoryError> {
-    let ends = by_partition(recovered.to_vec());
-    let mut lost = Vec::new();
-    for (partition, closed_at) in &checkpoints.recovery {
-        let has_lost = match ends.get(partition) {
-            // A log that ends below its high watermark makes only its own partition unclean (UNCLEAN-1).
-            Some(end) => end < closed_at && *end >= offset_in(&checkpoints.high_watermarks, partition),
-            None => *closed_at > Offset::ZERO,
-        };
-        if has_lost {
-            lost.push(partition);
-        }
-    }
+/// Call it before the checkpoints are replaced, because they are the only evidence of the loss. The missing file then
+/// keeps every start unclean until the broker has registered.
+fn unmark_after_loss(directory: &LogDirectory, lost: &[&TopicPartition]) -> Result<bool, DirectoryError> {
     let Some(first) = lost.iter().min() else {
         return Ok(false);
     };
@@ -246,7 +237,7 @@ fn unmark_after_loss(
         log_count = lost.len(),
         first_partition = %first,
         effect = "the broker assumes an unclean shutdown",
-        "logs are missing or shorter than at the clean shutdown"
+        "logs are missing or shorter than when the broker stopped"
     );
     directory.remove_incarnation()?;
     Ok(true)
@@ -317,6 +308,36 @@ fn open_log(
 }
 
 impl Checkpoints {
+    /// The logs that are missing or shorter than at the clean shutdown (UNCLEAN-2).
+    fn lost_since_clean_shutdown(&self, recovered: &[CheckpointEntry]) -> Vec<&TopicPartition> {
+        let ends = by_partition(recovered.to_vec());
+        let lost = self
+            .recovery
+            .iter()
+            .filter(|(partition, closed_at)| match ends.get(partition) {
+                // A log that ends below its high watermark makes only its own partition unclean (UNCLEAN-1).
+                Some(end) => end < closed_at && *end >= offset_in(&self.high_watermarks, partition),
+                None => **closed_at > Offset::ZERO,
+            });
+        lost.map(|(partition, _)| partition).collect()
+    }
+
+    /// The logs with committed records whose directory is neither present nor renamed for deletion (UNCLEAN-3).
+    fn lost_since_kill(
+        &self,
+        present: &HashSet<TopicPartition>,
+        retired: &HashSet<TopicPartition>,
+    ) -> Vec<&TopicPartition> {
+        let with_records = self
+            .high_watermarks
+            .iter()
+            .filter(|(_, offset)| **offset > Offset::ZERO);
+        with_records
+            .map(|(partition, _)| partition)
+            .filter(|partition| !present.contains(partition) && !retired.contains(partition))
+            .collect()
+    }
+
     /// Collects one partition's checkpointed offsets and the last shutdown's state, which are needed to open its log.
     fn remembered(&self, partition: &TopicPartition, last_end: LastEnd, now: TimestampMs) -> UnopenedLog {
         UnopenedLog {
@@ -329,7 +350,6 @@ impl Checkpoints {
                 high_watermark: offset_in(&self.high_watermarks, partition),
                 now,
             },
-
             cleaned: self.cleaned.get(partition).copied(),
             is_open: false,
         }

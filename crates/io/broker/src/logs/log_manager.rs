@@ -7,8 +7,11 @@
 //!
 //! UNCLEAN-2: a clean shutdown checkpoints each log's end offset as its recovery point. A log that is shorter or
 //! missing at the next start may lack acknowledged records, because a follower's high watermark lags behind the
-//! leader's. The whole broker then counts as unclean, unless UNCLEAN-1 already covers the log. After a kill the
-//! checkpoint proves nothing, because it may list a replica that the broker has since truncated or removed.
+//! leader's. The whole broker then counts as unclean, unless UNCLEAN-1 already covers the log.
+//!
+//! UNCLEAN-3: after a kill, a shorter log proves nothing, because the broker may have truncated it since the
+//! checkpoint. A missing log does: the broker takes a replica out of the high watermark checkpoint before it deletes
+//! the replica's directory. So a listed log without a directory makes the whole broker unclean.
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};

@@ -276,6 +276,8 @@ fn assert_unclean_until_registered(disk: &MemoryFileSystem) {
     assert!(found.unclean, "the first start has replaced the checkpoint");
     logs.write_incarnation(&BootId("boot".to_owned()), BrokerEpoch(2))
         .unwrap();
+    // A registered broker rewrites its checkpoints before it creates a missing log.
+    logs.write_checkpoint(0, Checkpoint::HighWatermark, &[]).unwrap();
     drop((logs, found));
     disk.kill();
     assert!(!two_directories(disk).1.unclean, "after the registration");
@@ -313,18 +315,35 @@ fn a_deleted_partition_directory_is_unclean_after_a_clean_shutdown() {
     assert_unclean_until_registered(&disk);
 }
 
-/// The checkpoints list a removed replica until they are written again.
+/// Deleting a damaged partition's directory is a common repair, and the broker is often killed first (UNCLEAN-3).
+#[test]
+fn a_deleted_partition_directory_is_unclean_after_a_kill() {
+    let disk = stopped_cleanly(Offset(5));
+    drop(two_directories(&disk));
+    disk.kill();
+    disk.remove_dir_all(Path::new("/one/t-0")).unwrap();
+    assert_unclean_until_registered(&disk);
+}
+
+/// The checkpoints list a removed replica until they are written again, which happens before its files are deleted.
 #[test]
 fn a_kill_after_the_removal_of_a_replica_is_clean() {
     let disk = stopped_cleanly(Offset(5));
     let (logs, _) = two_directories(&disk);
     let (name, id) = partition();
-    for retired in logs.retire(0, &[(name, id.topic_id)]).unwrap() {
-        retired.unwrap().unwrap().run().unwrap();
-    }
+    let mut retired = logs.retire(0, &[(name, id.topic_id)]).unwrap();
+    let _not_run = retired.pop().unwrap().unwrap().unwrap();
     drop(logs);
     disk.kill();
-    assert!(!two_directories(&disk).1.unclean);
+    let (logs, found) = two_directories(&disk);
+    assert!(!found.unclean, "the directory is renamed");
+    logs.write_checkpoint(0, Checkpoint::HighWatermark, &[]).unwrap();
+    for leftover in logs.take_leftovers(0) {
+        leftover.run().unwrap();
+    }
+    drop((logs, found));
+    disk.kill();
+    assert!(!two_directories(&disk).1.unclean, "the directory is deleted");
 }
 
 /// Moves the log from `/one` to `/two`, then appends a record there. `None` if the disk fails.

@@ -120,7 +120,14 @@ impl ReplicaManager {
                         () = hurry => {}
                     }
                 }
-                let removed = replicas.pool_of(directory).run(move || removal.run()).await;
+                let job = Arc::clone(&replicas);
+                let remove = move || {
+                    // The checkpoints must not list a deleted directory (UNCLEAN-3). If they can't be written, the
+                    // deletion still frees space, and a start after a kill counts as unclean.
+                    let _ = job.forget_left(directory);
+                    removal.run()
+                };
+                let removed = replicas.pool_of(directory).run(remove).await;
                 if let Some(Err(error)) = removed {
                     tracing::warn!(%error, effect = "the next startup retries", "failed to delete a partition directory");
                 }

@@ -1,5 +1,6 @@
 //! One entry of `log.dirs`, locked against other processes.
 
+use std::collections::HashSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -236,6 +237,18 @@ impl LogDirectory {
             path: self.path.join(name),
         };
         Ok(retired.map(removal).collect())
+    }
+
+    /// The partitions of the [`leftovers`](Self::leftovers). A topic name of over 200 characters may be truncated.
+    ///
+    /// # Errors
+    /// `Storage` if the directory can't be listed.
+    pub fn retired_partitions(&self) -> Result<HashSet<TopicPartition>, DirectoryError> {
+        let names = self.file_system.read_dir(&self.path).during("list", &self.path)?;
+        let retired = names.iter().filter(|name| partition_directory::is_retired(name));
+        Ok(retired
+            .filter_map(|name| partition_directory::parse(name.rsplit_once('.')?.0))
+            .collect())
     }
 
     /// The total size of the volume that holds this directory, in bytes.
