@@ -16,8 +16,6 @@ use crate::record::{partition_from, uuid_from};
 /// Lists what differs between an older and a newer image. Look up the new values in the newer image.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ImageDelta {
-    /// Topics that only the newer image has.
-    pub topics_created: BTreeSet<TopicId>,
     /// Topics that only the older image has, with their names.
     pub topics_deleted: BTreeMap<TopicId, TopicName>,
     /// New and changed partitions, including those of created topics.
@@ -26,10 +24,6 @@ pub struct ImageDelta {
     pub configs_changed: BTreeSet<ConfigResource>,
     /// Brokers that were registered, changed or unregistered.
     pub brokers_changed: BTreeSet<BrokerId>,
-    /// Whether the cluster's format level, or the level of a Kafka feature, changed.
-    pub features_changed: bool,
-    /// Whether a client quota changed.
-    pub quotas_changed: bool,
 }
 
 impl ImageDelta {
@@ -46,11 +40,7 @@ impl ImageDelta {
     /// Compares two whole images, after a snapshot.
     #[must_use]
     pub fn between(older: &MetadataImage, newer: &MetadataImage) -> Self {
-        let mut delta = Self {
-            features_changed: !older.features().eq(newer.features()) || older.level() != newer.level(),
-            quotas_changed: !older.client_quotas().eq(newer.client_quotas()),
-            ..Self::default()
-        };
+        let mut delta = Self::default();
         for topic in older.topics() {
             if newer.topic_by_id(topic.id).is_none() {
                 delta.topics_deleted.insert(topic.id, topic.name.clone());
@@ -67,29 +57,26 @@ impl ImageDelta {
         delta
     }
 
-    /// Whether nothing changed.
-    #[must_use]
-    pub fn is_empty(&self) -> bool {
-        *self == Self::default()
-    }
-
     fn note(&mut self, older: &MetadataImage, newer: &MetadataImage, record: &Record) {
         match record {
-            Record::ClusterIdentity(_) | Record::ProducerIds(_) => {}
-            // The delta ignores these records, because each request and each login reads them from the current image.
-            Record::AccessControlEntry(_)
+            // The delta ignores these records, because brokers read their values directly from the current image.
+            Record::ClusterIdentity(_)
+            | Record::ProducerIds(_)
+            | Record::FeatureLevel(_)
+            | Record::ClusterLevel(_)
+            | Record::ClientQuota(_)
+            | Record::AccessControlEntry(_)
             | Record::RemoveAccessControlEntry(_)
             | Record::UserScramCredential(_)
             | Record::RemoveUserScramCredential(_)
             | Record::DelegationToken(_)
             | Record::RemoveDelegationToken(_) => {}
-            Record::FeatureLevel(_) | Record::ClusterLevel(_) => self.features_changed = true,
-            Record::ClientQuota(_) => self.quotas_changed = true,
             Record::RegisterBroker(record) => self.note_broker(record.broker_id),
             Record::UnregisterBroker(record) => self.note_broker(record.broker_id),
             Record::BrokerChange(record) => self.note_broker(record.broker_id),
-            Record::Topic(record) => self.note_topic(older, newer, &record.topic_id),
-            Record::RemoveTopic(record) => self.note_topic(older, newer, &record.topic_id),
+            // A new topic appears in the delta through the records of its partitions.
+            Record::Topic(_) => {}
+            Record::RemoveTopic(record) => self.note_deleted_topic(older, newer, &record.topic_id),
             Record::Partition(record) => self.note_partition(newer, &record.topic_id, record.index),
             Record::PartitionChange(record) => self.note_partition(newer, &record.topic_id, record.index),
             Record::Config(record) => self.note_config(newer, record),
@@ -100,23 +87,18 @@ impl ImageDelta {
         self.brokers_changed.insert(BrokerId(id));
     }
 
-    fn note_topic(&mut self, older: &MetadataImage, newer: &MetadataImage, id: &[u8]) {
+    fn note_deleted_topic(&mut self, older: &MetadataImage, newer: &MetadataImage, id: &[u8]) {
         let Ok(id) = uuid_from(id).map(TopicId) else { return };
-        match (older.topic_by_id(id), newer.topic_by_id(id)) {
-            (None, Some(_)) => {
-                self.topics_created.insert(id);
-            }
-            (Some(topic), None) => {
-                self.topics_deleted.insert(id, topic.name.clone());
-                // Deleting the topic also deleted its configuration. If the topic was recreated with the same name and
-                // a different configuration, that counts as a configuration change.
-                let resource = ConfigResource::Topic(topic.name.clone());
-                if exists(newer, &resource) && older.config(&resource) != newer.config(&resource) {
-                    self.configs_changed.insert(resource);
-                }
-            }
-            // Nothing to report. For example, the topic was created and deleted between the two images.
-            (None, None) | (Some(_), Some(_)) => {}
+        // A topic that was created and deleted between the two images isn't reported.
+        let (Some(topic), None) = (older.topic_by_id(id), newer.topic_by_id(id)) else {
+            return;
+        };
+        self.topics_deleted.insert(id, topic.name.clone());
+        // Deleting the topic also deleted its configuration. If the topic was recreated with the same name and a
+        // different configuration, that counts as a configuration change.
+        let resource = ConfigResource::Topic(topic.name.clone());
+        if exists(newer, &resource) && older.config(&resource) != newer.config(&resource) {
+            self.configs_changed.insert(resource);
         }
     }
 
@@ -136,9 +118,6 @@ impl ImageDelta {
     }
 
     fn compare_topic(&mut self, older: Option<&Arc<TopicImage>>, newer: &Arc<TopicImage>) {
-        if older.is_none() {
-            self.topics_created.insert(newer.id);
-        }
         if older.is_some_and(|older| Arc::ptr_eq(older, newer)) {
             return;
         }

@@ -24,7 +24,6 @@ pub use delta::ImageDelta;
 pub use image::{
     BrokerListener, BrokerRegistration, CLIENT_ID, ConfigMap, ConfigResource, EntityName, IP, LeaderRecovery,
     MetadataImage, PartitionRegistration, QuotaEntity, QuotaMap, QuotaValue, TopicImage, USER, security_protocol_code,
-    security_protocol_from_code,
 };
 pub use inter_broker::inter_broker_feature;
 pub use proto::DelegationToken;

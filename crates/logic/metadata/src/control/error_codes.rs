@@ -7,17 +7,13 @@ use types::ErrorCode;
 use super::ApiError;
 use super::decision::BrokerEpochError;
 use crate::control::brokers::register_broker::RegisterBrokerError;
-use crate::control::brokers::unregister_broker::UnregisterBrokerError;
 use crate::control::configs::alter_configs::AlterConfigsError;
 use crate::control::partitions::alter_partition::AlterPartitionError;
 use crate::control::partitions::alter_partition_reassignments::ReassignmentError;
 use crate::control::partitions::elect_leaders::ElectLeadersError;
-use crate::control::topics::assignment::AssignmentError;
 use crate::control::topics::create_partitions::CreatePartitionsError;
 use crate::control::topics::create_topics::CreateTopicError;
 use crate::control::topics::delete_topics::DeleteTopicError;
-use crate::control::topics::placement::PlacementError;
-use crate::control::topics::topic_rules::BudgetError;
 
 impl AlterConfigsError {
     /// Kafka's error code for this error.
@@ -56,17 +52,10 @@ impl ReassignmentError {
         match self {
             Self::UnknownPartition => ErrorCode::UnknownTopicOrPartition,
             Self::NotInProgress => ErrorCode::NoReassignmentInProgress,
-            Self::Assignment(error) => ApiError::from(error).code,
-            Self::NoneInSync => ErrorCode::InvalidReplicaAssignment,
+            Self::Assignment(_) | Self::NoneInSync => ErrorCode::InvalidReplicaAssignment,
             Self::OtherReplicationFactor { .. } => ErrorCode::InvalidReplicationFactor,
             Self::Duplicate => ErrorCode::InvalidRequest,
         }
-    }
-}
-
-impl From<AssignmentError> for ApiError {
-    fn from(error: AssignmentError) -> Self {
-        Self::new(ErrorCode::InvalidReplicaAssignment, error)
     }
 }
 
@@ -77,12 +66,13 @@ impl CreatePartitionsError {
         match self {
             Self::UnknownTopic => ErrorCode::UnknownTopicOrPartition,
             Self::Duplicate => ErrorCode::InvalidRequest,
-            Self::NoAssignments | Self::WrongAssignments { .. } => ErrorCode::InvalidReplicaAssignment,
+            Self::Assignment(_) | Self::NoAssignments | Self::WrongAssignments { .. } => {
+                ErrorCode::InvalidReplicaAssignment
+            }
             Self::NoIncrease { .. } => ErrorCode::InvalidPartitions,
-            Self::Assignment(error) => ApiError::from(*error).code,
-            Self::Placement(error) => ApiError::from(*error).code,
+            Self::Placement(_) => ErrorCode::InvalidReplicationFactor,
             Self::QuotaUsedUp(_) => ErrorCode::ThrottlingQuotaExceeded,
-            Self::Budget(error) => ApiError::from(*error).code,
+            Self::Budget(_) => ErrorCode::PolicyViolation,
         }
     }
 }
@@ -96,12 +86,10 @@ impl CreateTopicError {
             Self::Exists(_) => ErrorCode::TopicAlreadyExists,
             Self::Duplicate | Self::ClusterMetadata | Self::InvalidRequest(_) => ErrorCode::InvalidRequest,
             Self::InvalidPartitions => ErrorCode::InvalidPartitions,
-            Self::InvalidReplicationFactor => ErrorCode::InvalidReplicationFactor,
-            Self::Assignment(error) => ApiError::from(*error).code,
-            Self::NotConsecutive => ErrorCode::InvalidReplicaAssignment,
-            Self::Placement(error) => ApiError::from(*error).code,
+            Self::InvalidReplicationFactor | Self::Placement(_) => ErrorCode::InvalidReplicationFactor,
+            Self::Assignment(_) | Self::NotConsecutive => ErrorCode::InvalidReplicaAssignment,
             Self::WaitForBrokers { .. } | Self::WaitForActiveBroker => ErrorCode::LeaderNotAvailable,
-            Self::Budget(error) => ApiError::from(*error).code,
+            Self::Budget(_) => ErrorCode::PolicyViolation,
             Self::QuotaUsedUp(_) => ErrorCode::ThrottlingQuotaExceeded,
             Self::InvalidConfig(_) => ErrorCode::InvalidConfig,
         }
@@ -144,12 +132,6 @@ impl ElectLeadersError {
     }
 }
 
-impl From<PlacementError> for ApiError {
-    fn from(error: PlacementError) -> Self {
-        Self::new(ErrorCode::InvalidReplicationFactor, error)
-    }
-}
-
 impl From<RegisterBrokerError> for ApiError {
     fn from(error: RegisterBrokerError) -> Self {
         let code = match &error {
@@ -158,21 +140,6 @@ impl From<RegisterBrokerError> for ApiError {
             RegisterBrokerError::Duplicate(_) => ErrorCode::DuplicateBrokerRegistration,
             RegisterBrokerError::Invalid(_) => ErrorCode::InvalidRegistration,
             RegisterBrokerError::Level(_) => ErrorCode::UnsupportedVersion,
-        };
-        Self::new(code, error)
-    }
-}
-
-impl From<BudgetError> for ApiError {
-    fn from(error: BudgetError) -> Self {
-        Self::new(ErrorCode::PolicyViolation, error)
-    }
-}
-
-impl From<UnregisterBrokerError> for ApiError {
-    fn from(error: UnregisterBrokerError) -> Self {
-        let code = match error {
-            UnregisterBrokerError::NotRegistered(_) => ErrorCode::BrokerIdNotRegistered,
         };
         Self::new(code, error)
     }

@@ -31,7 +31,7 @@ pub use brokers::fence_broker::fence_broker;
 pub use brokers::register_broker::{RegisterBrokerError, register_broker};
 pub use brokers::replicas_full::replicas_full;
 pub use brokers::unfence_broker::unfence_broker;
-pub use brokers::unregister_broker::{UnregisterBrokerError, unregister_broker};
+pub use brokers::unregister_broker::unregister_broker;
 use changed_partition::after;
 pub use configs::alter_client_quotas::{AlterClientQuotasError, alter_client_quotas};
 pub use configs::alter_configs::{AlterConfigsError, alter_configs, altered};

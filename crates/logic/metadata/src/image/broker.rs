@@ -22,8 +22,7 @@ pub fn security_protocol_code(protocol: SecurityProtocol) -> i16 {
 }
 
 /// The security protocol with this number.
-#[must_use]
-pub fn security_protocol_from_code(code: i32) -> Option<SecurityProtocol> {
+fn security_protocol_from_code(code: i32) -> Option<SecurityProtocol> {
     match code {
         0 => Some(SecurityProtocol::Plaintext),
         1 => Some(SecurityProtocol::Ssl),

@@ -49,10 +49,7 @@ impl MetadataImage {
     /// The metadata image before any record is replayed.
     #[must_use]
     pub fn new() -> Self {
-        Self {
-            next_producer_id: ProducerId(0),
-            ..Self::default()
-        }
+        Self::default()
     }
 
     /// The offset after the last applied record, which is also the number of records.

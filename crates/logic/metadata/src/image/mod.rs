@@ -20,7 +20,7 @@ mod tests;
 mod topic;
 
 pub(crate) use broker::replica_records;
-pub use broker::{BrokerListener, BrokerRegistration, security_protocol_code, security_protocol_from_code};
+pub use broker::{BrokerListener, BrokerRegistration, security_protocol_code};
 pub use configs::{ConfigMap, ConfigResource};
 pub(crate) use effective::MIN_INSYNC_REPLICAS;
 pub use metadata_image::MetadataImage;

@@ -1,4 +1,4 @@
-//! Metadata records: the conversion of ids, and the encoding of batches.
+//! Metadata records: the conversion of ids, and the size limits of batches.
 
 mod acls;
 mod allowed;
@@ -10,9 +10,7 @@ mod schema_tests;
 mod secrets;
 mod wrap;
 
-pub use codec::{
-    DecodeError, MAX_BATCH_BYTES, MAX_ENTRY_BYTES, decode_batch, encode_batch, encoded_len, split_records,
-};
+pub use codec::{MAX_BATCH_BYTES, MAX_ENTRY_BYTES, encoded_len, split_records};
 pub(crate) use ids::partition_from;
 pub use ids::{CLUSTER_METADATA_TOPIC, uuid_bytes, uuid_from};
 pub use replay_error::ReplayError;

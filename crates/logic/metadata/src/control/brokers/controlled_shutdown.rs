@@ -6,7 +6,7 @@
 use types::{BrokerEpoch, BrokerId, TopicIdPartition};
 
 use crate::control::decision::check_broker_epoch;
-use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder};
+use crate::control::partitions::partition_change::{Election, Liveness, PartitionChangeBuilder};
 use crate::control::{BrokerEpochError, ControlContext, Decision};
 use crate::image::{MetadataImage, PartitionRegistration};
 use crate::proto::metadata_record::Record;
@@ -29,7 +29,6 @@ pub fn controlled_shutdown(
         let change = BrokerChange {
             broker_id: id.0,
             broker_epoch: request.broker_epoch,
-            fenced: None,
             in_controlled_shutdown: Some(true),
             ..BrokerChange::default()
         };
@@ -69,7 +68,7 @@ fn leave(
 ) -> Option<MetadataRecord> {
     let liveness = Liveness::without(image, id);
     PartitionChangeBuilder::new(liveness, partition, context.defaults)?
-        .election(crate::control::partitions::partition_change::Election::Online)
+        .election(Election::Online)
         .without_in_sync(id)
         .build()
 }

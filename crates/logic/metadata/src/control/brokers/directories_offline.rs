@@ -11,8 +11,8 @@ use types::{BrokerEpoch, BrokerId, TopicIdPartition};
 use crate::control::decision::check_broker_epoch;
 use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder};
 use crate::control::{BrokerEpochError, ControlContext, Decision};
-use crate::image::MetadataImage;
-use crate::proto::{BrokerChange, DirectoriesOfflineRequest, DirectoriesOfflineResponse, DirectoryIds, ReplicaOf};
+use crate::image::{MetadataImage, replica_records};
+use crate::proto::{BrokerChange, DirectoriesOfflineRequest, DirectoriesOfflineResponse, DirectoryIds};
 use crate::record::uuid_bytes;
 
 /// The most offline replicas that one decision handles. The broker reports the remaining ones again.
@@ -67,15 +67,11 @@ pub fn directories_offline(
                 .collect(),
         });
     if left.is_some() || !lost.is_empty() {
-        let offline = lost.iter().map(|partition| ReplicaOf {
-            topic_id: uuid_bytes(partition.topic_id.0),
-            index: partition.partition.0,
-        });
         let change = BrokerChange {
             broker_id: id.0,
             broker_epoch: request.broker_epoch,
             directories: left,
-            offline_replicas: offline.collect(),
+            offline_replicas: replica_records(&lost),
             ..BrokerChange::default()
         };
         records.push(change.into());

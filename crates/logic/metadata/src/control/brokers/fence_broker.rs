@@ -24,12 +24,11 @@ pub fn fence_broker(
     check_broker_epoch(image, id, BrokerEpoch(request.broker_epoch))?;
     let mut records = leave_in_sync(image, id, context);
     if image.broker(id).is_some_and(|broker| !broker.fenced) {
-        // A controlled shutdown ends when the broker is fenced. If the broker returns, it isn't shutting down.
+        // `in_controlled_shutdown` stays as it is, until the broker is unfenced or a new process registers.
         let change = BrokerChange {
             broker_id: id.0,
             broker_epoch: request.broker_epoch,
             fenced: Some(true),
-            in_controlled_shutdown: None,
             ..BrokerChange::default()
         };
         records.push(change.into());

@@ -79,7 +79,6 @@ pub fn alter_partition(
     let mut partitions = Vec::with_capacity(request.partitions.len());
     let mut seen = BTreeSet::new();
     for item in &request.partitions {
-        let twice = AlterPartitionError::Invalid("the partition is named twice");
         let first = item
             .partition
             .as_ref()
@@ -87,7 +86,10 @@ pub fn alter_partition(
         let decided = if first {
             decide(image, leader, item, context)
         } else {
-            Decided::from(Err(twice))
+            Decided {
+                record: None,
+                error: Some(AlterPartitionError::Invalid("the partition is named twice")),
+            }
         };
         partitions.push(result(image, item, leader, &decided));
         records.extend(decided.record);
@@ -103,27 +105,21 @@ struct Decided {
     error: Option<AlterPartitionError>,
 }
 
-impl From<Result<Option<MetadataRecord>, AlterPartitionError>> for Decided {
-    fn from(decided: Result<Option<MetadataRecord>, AlterPartitionError>) -> Self {
-        match decided {
-            Ok(record) => Self { record, error: None },
-            Err(error) => Self {
-                record: None,
-                error: Some(error),
-            },
-        }
-    }
-}
-
 fn decide(image: &MetadataImage, leader: BrokerId, item: &AlterPartitionItem, context: &ControlContext<'_>) -> Decided {
-    let decided = change(image, leader, item, context);
-    let Err(error @ AlterPartitionError::IneligibleReplica(_)) = decided else {
-        return decided.into();
+    let error = match change(image, leader, item, context) {
+        Ok(record) => return Decided { record, error: None },
+        Err(error) => error,
     };
-    let builder =
-        partition_id(item).and_then(|id| PartitionChangeBuilder::new(Liveness::of(image), id, context.defaults));
+    // Refusing a member raises the partition epoch (ISR-4).
+    let record = partition_id(item)
+        .filter(|_| matches!(error, AlterPartitionError::IneligibleReplica(_)))
+        .and_then(|id| {
+            PartitionChangeBuilder::new(Liveness::of(image), id, context.defaults)?
+                .refused()
+                .build()
+        });
     Decided {
-        record: builder.and_then(|builder| builder.refused().build()),
+        record,
         error: Some(error),
     }
 }

@@ -10,9 +10,7 @@ use crate::control::topics::placement::{PlacementError, place};
 use crate::control::topics::topic_rules::{Budget, BudgetError};
 use crate::control::{ControlContext, Decision, QuotaUsedUp};
 use crate::image::{ConfigMap, ConfigResource, MetadataImage, broker_ids, config_record};
-use crate::proto::{
-    CreateTopicItem, CreateTopicResult, CreateTopicsRequest, CreateTopicsResponse, MetadataRecord, Topic,
-};
+use crate::proto::{CreateTopicItem, CreateTopicResult, CreateTopicsRequest, CreateTopicsResponse, Topic};
 use crate::record::{CLUSTER_METADATA_TOPIC, uuid_bytes};
 
 /// Why a topic isn't created.
@@ -117,7 +115,7 @@ pub fn create_topics(
         };
         topics.push(match created {
             Ok(created) => {
-                let mut result = created.result;
+                let mut result = created.response;
                 if request.validate_only {
                     result.topic_id = bytes::Bytes::new();
                 } else {
@@ -162,17 +160,12 @@ struct EarlierTopics {
     collision_names: BTreeSet<String>,
 }
 
-struct Created {
-    records: Vec<MetadataRecord>,
-    result: CreateTopicResult,
-}
-
 fn create(
     image: &MetadataImage,
     item: &CreateTopicItem,
     earlier: &mut EarlierTopics,
     context: &mut ControlContext<'_>,
-) -> Result<Created, CreateTopicError> {
+) -> Result<Decision<CreateTopicResult>, CreateTopicError> {
     let name = TopicName::new(&item.name);
     check_name(image, &name, earlier)?;
     let configs = topic_configs(&name, item, context)?;
@@ -206,14 +199,14 @@ fn create(
     );
     records.extend(partition_records(image, topic_id, 0, assignments)?);
     earlier.collision_names.insert(item.name.replace('.', "_"));
-    let result = CreateTopicResult {
+    let response = CreateTopicResult {
         name: item.name.clone(),
         topic_id: uuid_bytes(topic_id.0),
         partitions,
         replication_factor: i32::try_from(replication_factor).unwrap_or(i32::MAX),
         ..CreateTopicResult::default()
     };
-    Ok(Created { records, result })
+    Ok(Decision { records, response })
 }
 
 fn check_name(image: &MetadataImage, name: &TopicName, earlier: &EarlierTopics) -> Result<(), CreateTopicError> {
