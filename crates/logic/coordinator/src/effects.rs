@@ -17,6 +17,13 @@ pub struct CoordinatorRecord {
     pub value: Option<Bytes>,
 }
 
+impl CoordinatorRecord {
+    /// The record that removes the entry with this key.
+    pub(crate) fn tombstone(key: Bytes) -> Self {
+        Self { key, value: None }
+    }
+}
+
 /// When a reply may be sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Wait {

@@ -48,6 +48,12 @@ impl TimestampMs {
     pub fn plus_ms(self, millis: i64) -> Self {
         Self(self.0.saturating_add(millis))
     }
+
+    /// The end of a timeout that starts at this time. A negative timeout counts as 0.
+    #[must_use]
+    pub fn plus_timeout(self, timeout_ms: i32) -> Self {
+        self.plus_ms(timeout_ms.max(0).into())
+    }
 }
 
 impl fmt::Display for TimestampMs {

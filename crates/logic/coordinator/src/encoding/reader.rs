@@ -87,15 +87,20 @@ impl<'a> Reader<'a> {
         Ok(self.uvarint()?.checked_sub(1).map(|length| length as usize))
     }
 
-    fn length(length: i32) -> Option<usize> {
-        usize::try_from(length).ok()
+    /// Reads the length of a byte string or an array. Returns `None` for a null value.
+    fn length(&mut self) -> Result<Option<usize>, RecordError> {
+        if self.flexible {
+            self.compact_length()
+        } else {
+            Ok(usize::try_from(self.i32()?).ok())
+        }
     }
 
     pub(crate) fn nullable_string(&mut self) -> Result<Option<&'a str>, RecordError> {
         let length = if self.flexible {
             self.compact_length()?
         } else {
-            Self::length(i32::from(self.i16()?))
+            usize::try_from(self.i16()?).ok()
         };
         let Some(length) = length else {
             return Ok(None);
@@ -114,12 +119,7 @@ impl<'a> Reader<'a> {
     }
 
     pub(crate) fn nullable_bytes(&mut self) -> Result<Option<Bytes>, RecordError> {
-        let length = if self.flexible {
-            self.compact_length()?
-        } else {
-            Self::length(self.i32()?)
-        };
-        length
+        self.length()?
             .map(|length| self.take(length).map(Bytes::copy_from_slice))
             .transpose()
     }
@@ -131,12 +131,7 @@ impl<'a> Reader<'a> {
 
     /// Like [`Self::count`], but returns `None` for a null array.
     pub(crate) fn nullable_count(&mut self, least_bytes: usize) -> Result<Option<usize>, RecordError> {
-        let length = if self.flexible {
-            self.compact_length()?
-        } else {
-            Self::length(self.i32()?)
-        };
-        let Some(count) = length else { return Ok(None) };
+        let Some(count) = self.length()? else { return Ok(None) };
         if count
             .checked_mul(least_bytes.max(1))
             .is_none_or(|needed| needed > self.left.len())

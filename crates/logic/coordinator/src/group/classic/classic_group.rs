@@ -288,17 +288,11 @@ impl ClassicGroup {
         {
             return Some(("SHARD-6", "the instance id map doesn't match the static members"));
         }
-        let mut counted: BTreeMap<&str, usize> = BTreeMap::new();
+        let mut counted: BTreeMap<String, usize> = BTreeMap::new();
         for protocol in members.values().flat_map(|member| &member.protocols) {
-            *counted.entry(&protocol.name).or_default() += 1;
+            *counted.entry(protocol.name.clone()).or_default() += 1;
         }
-        if !counted.iter().eq(self
-            .supported
-            .iter()
-            .map(|(name, count)| (name.as_str(), *count))
-            .collect::<BTreeMap<_, _>>()
-            .iter())
-        {
+        if counted != self.supported {
             return Some(("SHARD-7", "the count of supported protocols is wrong"));
         }
         if !members.is_empty() && self.select_protocol().is_none() {

@@ -37,7 +37,7 @@ impl Member {
     }
 
     pub(crate) fn restart_session(&mut self, now: TimestampMs) {
-        self.session_deadline = now.plus_ms(i64::from(self.session_timeout_ms.max(0)));
+        self.session_deadline = now.plus_timeout(self.session_timeout_ms);
     }
 
     /// The member's metadata for a protocol. Empty if the member doesn't support it.

@@ -39,16 +39,10 @@ impl ConsumerTimers {
     pub(crate) fn restart_session(&mut self, member_id: &str, until: TimestampMs) {
         let of = self.of.entry(member_id.to_owned()).or_default();
         let due = ConsumerDue::Session(member_id.to_owned());
-        match of.session.replace(until) {
-            Some(before) if before == until => {}
-            Some(before) => {
-                self.queue.remove(&(before, due.clone()));
-                self.queue.insert((until, due));
-            }
-            None => {
-                self.queue.insert((until, due));
-            }
+        if let Some(before) = of.session.replace(until) {
+            self.queue.remove(&(before, due.clone()));
         }
+        self.queue.insert((until, due));
     }
 
     /// Starts the rebalance timeout, within which the member must advance from `epoch`.

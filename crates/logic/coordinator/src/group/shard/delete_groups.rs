@@ -1,12 +1,10 @@
 //! DeleteGroups (KIP-229): deletes empty groups and all their offsets.
 
-use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use types::ErrorCode;
 
 use super::GroupShard;
-use super::consumer::Draft;
 use crate::group::record::RecordKey;
 use crate::{CoordinatorRecord, CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
 
@@ -33,47 +31,31 @@ impl GroupShard {
         let mut results = Vec::with_capacity(group_ids.len());
         let mut deleted = BTreeSet::new();
         for group_id in group_ids {
-            let consumers = self.consumer_groups.get(group_id.as_str());
-            let error = match self.groups.get(group_id.as_str()).map(|group| group.state) {
-                None => match consumers {
-                    None => ErrorCode::GroupIdNotFound,
-                    Some(group) if !group.members.is_empty() => ErrorCode::NonEmptyGroup,
-                    Some(group) => {
-                        if deleted.insert(group_id.clone()) {
-                            self.add_offset_tombstones(&group_id, &mut effects.records);
-                            let mut draft = Draft::new(Cow::Borrowed(group));
-                            draft.remove_group();
-                            effects.records.extend(draft.records);
-                        }
-                        ErrorCode::None
-                    }
-                },
-                Some(GroupState::Empty) => {
-                    if deleted.insert(group_id.clone()) {
-                        self.add_group_tombstones(&group_id, &mut effects.records);
-                    }
-                    ErrorCode::None
-                }
-                Some(_) => ErrorCode::NonEmptyGroup,
+            let classic = self.groups.get(group_id.as_str());
+            let error = match (classic, self.consumer_groups.get(group_id.as_str())) {
+                (None, None) => ErrorCode::GroupIdNotFound,
+                (Some(group), _) if group.state != GroupState::Empty => ErrorCode::NonEmptyGroup,
+                (None, Some(group)) if !group.members.is_empty() => ErrorCode::NonEmptyGroup,
+                _ => ErrorCode::None,
             };
+            if error.is_none() && deleted.insert(group_id.clone()) {
+                self.add_tombstones(&group_id, &mut effects.records);
+            }
             results.push((group_id, error));
         }
         effects.reply_committed(token, DeleteGroupsResponse { results });
         effects
     }
 
-    fn add_group_tombstones(&self, group_id: &str, records: &mut Vec<CoordinatorRecord>) {
-        self.add_offset_tombstones(group_id, records);
-        records.push(CoordinatorRecord {
-            key: RecordKey::encode_group_metadata(group_id),
-            value: None,
-        });
-    }
-
-    fn add_offset_tombstones(&self, group_id: &str, records: &mut Vec<CoordinatorRecord>) {
+    fn add_tombstones(&self, group_id: &str, records: &mut Vec<CoordinatorRecord>) {
         for (topic, partition) in self.partitions_with_offsets(group_id) {
             let key = RecordKey::encode_offset_commit(group_id, topic, partition);
-            records.push(CoordinatorRecord { key, value: None });
+            records.push(CoordinatorRecord::tombstone(key));
+        }
+        if self.groups.contains_key(group_id) {
+            records.push(CoordinatorRecord::tombstone(RecordKey::encode_group_metadata(group_id)));
+        } else if let Some(group) = self.consumer_groups.get(group_id) {
+            records.extend(group.tombstones());
         }
     }
 }

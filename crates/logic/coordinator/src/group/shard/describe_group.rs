@@ -52,8 +52,14 @@ pub struct DescribeGroupResponse {
 
 impl CoordinatorResponse for DescribeGroupResponse {
     fn with_error(self, error: ErrorCode) -> Self {
+        Self::dead(self.group_id, error)
+    }
+}
+
+impl DescribeGroupResponse {
+    fn dead(group_id: String, error: ErrorCode) -> Self {
         Self {
-            group_id: self.group_id,
+            group_id,
             error,
             state: GroupState::Dead,
             protocol_type: String::new(),
@@ -71,20 +77,12 @@ impl GroupShard {
     pub fn describe_group(&self, token: ReplyToken, request: DescribeGroupRequest) -> GroupEffects {
         let DescribeGroupRequest { api_version, group_id } = request;
         let Some(group) = self.groups.get(group_id.as_str()) else {
-            let missing = api_version >= FIRST_VERSION_WITH_GROUP_ID_NOT_FOUND;
-            let response = DescribeGroupResponse {
-                group_id,
-                error: if missing {
-                    ErrorCode::GroupIdNotFound
-                } else {
-                    ErrorCode::None
-                },
-                state: GroupState::Dead,
-                protocol_type: String::new(),
-                protocol_data: String::new(),
-                members: Vec::new(),
+            let error = if api_version >= FIRST_VERSION_WITH_GROUP_ID_NOT_FOUND {
+                ErrorCode::GroupIdNotFound
+            } else {
+                ErrorCode::None
             };
-            return GroupEffects::read(token, response);
+            return GroupEffects::read(token, DescribeGroupResponse::dead(group_id, error));
         };
         // The protocol is only reported for a Stable group, because a rebalance may still change it.
         let protocol = group.protocol.as_deref().filter(|_| group.state == GroupState::Stable);

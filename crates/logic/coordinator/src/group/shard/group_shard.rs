@@ -118,11 +118,16 @@ impl GroupShard {
             self.remove_if_unused(group_id);
         }
         self.arm(group_id);
-        let any = !self.groups.is_empty() || !self.consumer_groups.is_empty();
-        if self.expiry_at.is_none() && any {
-            self.expiry_at = Some(turn.now.plus_ms(self.config.offsets_retention_check_interval_ms.max(1)));
+        if !self.groups.is_empty() || !self.consumer_groups.is_empty() {
+            self.schedule_expiry(turn.now);
         }
         turn.effects
+    }
+
+    /// Schedules the next check for expired offsets, unless one is scheduled.
+    pub(super) fn schedule_expiry(&mut self, now: TimestampMs) {
+        let interval_ms = self.config.offsets_retention_check_interval_ms.max(1);
+        self.expiry_at.get_or_insert(now.plus_ms(interval_ms));
     }
 
     /// Removes a classic group that has no members, no offsets and no metadata record in the log. Kafka keeps such a

@@ -27,6 +27,11 @@ impl GroupShard {
     /// # Errors
     /// The first invariant that doesn't hold.
     pub fn check_invariants(&self) -> Result<(), BrokenInvariant> {
+        let broken_in = |group_id: &GroupId, (rule, detail)| BrokenInvariant {
+            rule,
+            group_id: group_id.to_string(),
+            detail,
+        };
         let mut parked = BTreeSet::new();
         for (group_id, group) in &self.groups {
             let own = group.violated_invariant().or_else(|| self.broken_by(group_id, group));
@@ -36,12 +41,8 @@ impl GroupShard {
                 .flat_map(|member| [member.awaiting_join, member.awaiting_sync]);
             let twice = twice.flatten().any(|token| !parked.insert(token));
             let broken = own.or(twice.then_some(("SHARD-3", "two pending requests have the same reply token")));
-            if let Some((rule, detail)) = broken {
-                return Err(BrokenInvariant {
-                    rule,
-                    group_id: group_id.to_string(),
-                    detail,
-                });
+            if let Some(broken) = broken {
+                return Err(broken_in(group_id, broken));
             }
         }
         for (group_id, group) in &self.consumer_groups {
@@ -50,22 +51,14 @@ impl GroupShard {
             let due = self.consumer_timers.get(group_id).and_then(ConsumerTimers::next_due);
             let late = due.is_some_and(|(due, _)| self.armed_at(group_id).is_none_or(|armed| armed > due));
             let late = late.then_some(("SHARD-9", "no timer is set for a deadline of the group"));
-            if let Some((rule, detail)) = group.violated_invariant().or(both).or(late) {
-                return Err(BrokenInvariant {
-                    rule,
-                    group_id: group_id.to_string(),
-                    detail,
-                });
+            if let Some(broken) = group.violated_invariant().or(both).or(late) {
+                return Err(broken_in(group_id, broken));
             }
         }
         let known = |id: &GroupId| self.groups.contains_key(id) || self.consumer_groups.contains_key(id);
         if let Some(group_id) = self.groups_with_offsets().find(|id| self.active && !known(id)) {
             let detail = "offsets are stored for a group that doesn't exist";
-            return Err(BrokenInvariant {
-                rule: "SHARD-2",
-                group_id: group_id.to_string(),
-                detail,
-            });
+            return Err(broken_in(group_id, ("SHARD-2", detail)));
         }
         Ok(())
     }

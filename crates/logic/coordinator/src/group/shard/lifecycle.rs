@@ -223,7 +223,7 @@ impl CoordinatorShard for GroupShard {
             for (topic, partition) in self.partitions_with_offsets(group_id) {
                 if deleted.contains(topic) {
                     let key = RecordKey::encode_offset_commit(group_id, topic, partition);
-                    records.push(CoordinatorRecord { key, value: None });
+                    records.push(CoordinatorRecord::tombstone(key));
                 }
             }
         }

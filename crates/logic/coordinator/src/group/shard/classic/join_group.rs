@@ -1,6 +1,5 @@
 //! JoinGroup: a client becomes a member, or a member joins the next generation.
 
-use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -11,7 +10,6 @@ use crate::encoding::MAX_STRING_BYTES;
 use crate::group::classic::{ClassicGroup, Member, Turn};
 use crate::group::consumer::{ClusterView, ConsumerGroup};
 use crate::group::shard::GroupShard;
-use crate::group::shard::consumer::Draft;
 use crate::{CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
 
 /// One protocol that a member supports.
@@ -202,10 +200,8 @@ impl GroupShard {
 /// Removes a consumer group without members, so that the classic protocol can use its id. The JoinGroup gets
 /// COORDINATOR_LOAD_IN_PROGRESS, so the client retries and creates a classic group.
 fn remove_empty_consumer_group(group: &ConsumerGroup, token: ReplyToken, request: &JoinGroupRequest) -> GroupEffects {
-    let mut draft = Draft::new(Cow::Borrowed(group));
-    draft.remove_group();
     let mut effects = GroupEffects {
-        records: draft.records,
+        records: group.tombstones(),
         ..GroupEffects::default()
     };
     let response = JoinGroupResponse::error(ErrorCode::CoordinatorLoadInProgress, &request.member_id);

@@ -41,10 +41,10 @@ impl GroupShard {
                 if let Some(replaced) = replaced {
                     timers.forget(&replaced);
                 }
-                let session = now.plus_ms(i64::from(request.session_timeout_ms.max(0)));
+                let session = now.plus_timeout(request.session_timeout_ms);
                 timers.restart_session(&response.member_id, session);
                 // The member must send SyncGroup within its rebalance timeout.
-                let until = now.plus_ms(i64::from(request.rebalance_timeout_ms.max(0)));
+                let until = now.plus_timeout(request.rebalance_timeout_ms);
                 timers.start_rebalance(&response.member_id, response.generation_id, until);
                 self.arm(&request.group_id);
                 effects.records = draft_records;
@@ -156,7 +156,7 @@ impl GroupShard {
                 let id = self.group_id(&request.group_id);
                 let timers = self.consumer_timers.entry(id).or_default();
                 timers.stop_rebalance(&request.member_id);
-                timers.restart_session(&request.member_id, now.plus_ms(i64::from(session_timeout_ms.max(0))));
+                timers.restart_session(&request.member_id, now.plus_timeout(session_timeout_ms));
                 effects.reply_committed(token, response);
             }
             Err(error) => {
@@ -232,7 +232,7 @@ impl GroupShard {
     ) -> Result<(), ErrorCode> {
         let speaker = (request.member_id.as_str(), request.group_instance_id.as_deref());
         let (group, member, classic) = self.classic_in_generation(&request.group_id, speaker, request.generation_id)?;
-        let session = now.plus_ms(i64::from(classic.session_timeout_ms.max(0)));
+        let session = now.plus_timeout(classic.session_timeout_ms);
         // If a new target assignment is due, the member must join again, because its JoinGroup computes the target.
         let rebalancing = is_rebalancing(group, &request.member_id, member)
             || self.is_to_be_assigned(group, now, cluster.overrides(&request.group_id));
@@ -262,7 +262,7 @@ impl GroupShard {
         if let Some(timers) = self.consumer_timers.get_mut(group_id)
             && !timers.is_rebalancing(member_id)
         {
-            timers.start_rebalance(member_id, epoch, now.plus_ms(i64::from(timeout.max(0))));
+            timers.start_rebalance(member_id, epoch, now.plus_timeout(timeout));
         }
     }
 

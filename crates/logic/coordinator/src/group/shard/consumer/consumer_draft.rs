@@ -7,20 +7,29 @@ use std::collections::BTreeMap;
 use types::TimestampMs;
 
 use crate::CoordinatorRecord;
-use crate::group::consumer::{ClusterView, ConsumerGroup, TopicFilter, metadata_hash, resolve_pattern};
+use crate::group::consumer::{ClusterView, ConsumerGroup, ConsumerMember, TopicFilter, metadata_hash, resolve_pattern};
 use crate::group::record::{
     Assignment, CurrentAssignment, GroupEpoch, MemberSubscription, RecordKey, ResolvedPattern, TargetEpoch,
     encode_target,
 };
 
 /// A working copy of a consumer group, with the records that describe the changes made to it.
-pub(in crate::group::shard) struct Draft<'a> {
+pub(super) struct Draft<'a> {
     pub(super) group: Cow<'a, ConsumerGroup>,
-    pub(in crate::group::shard) records: Vec<CoordinatorRecord>,
+    pub(super) records: Vec<CoordinatorRecord>,
+}
+
+impl ConsumerGroup {
+    /// The tombstones that remove the group with all its records, except for its offsets.
+    pub(in crate::group::shard) fn tombstones(&self) -> Vec<CoordinatorRecord> {
+        let mut draft = Draft::new(Cow::Borrowed(self));
+        draft.remove_group();
+        draft.records
+    }
 }
 
 impl<'a> Draft<'a> {
-    pub(in crate::group::shard) fn new(group: Cow<'a, ConsumerGroup>) -> Self {
+    pub(super) fn new(group: Cow<'a, ConsumerGroup>) -> Self {
         Self {
             group,
             records: Vec::new(),
@@ -35,7 +44,7 @@ impl<'a> Draft<'a> {
     }
 
     fn put_tombstone(&mut self, key: bytes::Bytes) {
-        self.records.push(CoordinatorRecord { key, value: None });
+        self.records.push(CoordinatorRecord::tombstone(key));
     }
 
     pub(super) fn set_subscription(&mut self, member_id: &str, subscription: MemberSubscription) {
@@ -45,8 +54,7 @@ impl<'a> Draft<'a> {
     }
 
     pub(super) fn set_current(&mut self, member_id: &str, current: CurrentAssignment) {
-        let key = RecordKey::encode_current_assignment(&self.group.id, member_id);
-        self.put(key, current.encode());
+        self.record_current(member_id, &current);
         self.group.to_mut().set_current(member_id, current);
     }
 
@@ -101,9 +109,7 @@ impl<'a> Draft<'a> {
     /// Removes regular expressions that no member uses.
     pub(super) fn forget_patterns(&mut self) {
         let unused = |pattern: &&String| {
-            let gives = |member: &crate::group::consumer::ConsumerMember| {
-                member.subscription.pattern.as_ref() == Some(*pattern)
-            };
+            let gives = |member: &ConsumerMember| member.subscription.pattern.as_ref() == Some(*pattern);
             !self.group.members.values().any(gives)
         };
         let unused: Vec<String> = self.group.patterns.keys().filter(unused).cloned().collect();
@@ -172,7 +178,7 @@ impl<'a> Draft<'a> {
     }
 
     /// Removes the group with all its records.
-    pub(in crate::group::shard) fn remove_group(&mut self) {
+    pub(super) fn remove_group(&mut self) {
         let members: Vec<String> = self.group.members.keys().cloned().collect();
         for member_id in members {
             self.remove_member(&member_id);

@@ -2,7 +2,6 @@
 
 use types::ErrorCode;
 
-use crate::group::consumer::AssignorKind;
 use crate::group::record::{Assignment, HeldPartitions, MemberSubscription};
 use crate::group::shard::GroupShard;
 use crate::{ConsumerGroupState, CoordinatorResponse, GroupEffects, ReplyToken};
@@ -78,7 +77,6 @@ impl GroupShard {
             assigned: all_held(&member.current.assigned),
             target: group.target_of(member_id),
         });
-        let preferred = group.preferred_assignor().and_then(AssignorKind::from_name);
         let response = ConsumerGroupDescribeResponse {
             group_id,
             error: ErrorCode::None,
@@ -86,10 +84,7 @@ impl GroupShard {
             state: group.state(),
             epoch: group.epoch.epoch,
             target_epoch: group.target_epoch.epoch,
-            assignor: preferred
-                .unwrap_or(self.config.consumer_default_assignor)
-                .name()
-                .to_owned(),
+            assignor: self.assignor_of(group).name().to_owned(),
             members: members.collect(),
         };
         GroupEffects::read(token, response)

@@ -249,7 +249,10 @@ impl GroupShard {
                 });
             }
         }
-        self.maybe_assign(draft, now, cluster.overrides(&group_id), cluster);
+        if self.is_to_be_assigned(&draft.group, now, cluster.overrides(&group_id)) {
+            let targets = new_targets(&draft.group, self.assignor_of(&draft.group), cluster);
+            draft.set_targets(targets, now);
+        }
         reconcile(draft, member_id, owned, cluster)
     }
 
@@ -282,31 +285,15 @@ impl GroupShard {
         }
         let mut draft = Draft::new(Cow::Owned(ConsumerGroup::new(self.group_id(group_id))));
         if self.metadata.contains_key(group_id) {
-            draft.records.push(CoordinatorRecord {
-                key: RecordKey::encode_group_metadata(group_id),
-                value: None,
-            });
+            draft
+                .records
+                .push(CoordinatorRecord::tombstone(RecordKey::encode_group_metadata(group_id)));
         }
         Ok((draft, false))
     }
 
-    fn maybe_assign(
-        &self,
-        draft: &mut Draft<'_>,
-        now: TimestampMs,
-        overrides: GroupOverrides,
-        cluster: &dyn ClusterView,
-    ) {
-        let group = &draft.group;
-        if !self.is_to_be_assigned(group, now, overrides) {
-            return;
-        }
-        let targets = new_targets(group, self.assignor_of(group), cluster);
-        draft.set_targets(targets, now);
-    }
-
     /// The assignor that most members prefer, or else the default.
-    fn assignor_of(&self, group: &ConsumerGroup) -> AssignorKind {
+    pub(super) fn assignor_of(&self, group: &ConsumerGroup) -> AssignorKind {
         let preferred = group.preferred_assignor().and_then(AssignorKind::from_name);
         preferred.unwrap_or(self.config.consumer_default_assignor)
     }
@@ -398,10 +385,10 @@ impl GroupShard {
             Some(_) => timers.stop_rebalance(member_id),
             None => {
                 timers.seen_version = Some(cluster.version());
-                timers.restart_session(member_id, now.plus_ms(i64::from(session.max(0))));
+                timers.restart_session(member_id, now.plus_timeout(session));
                 match outcome.revokes_in {
                     Some(Some(epoch)) => {
-                        let until = now.plus_ms(i64::from(outcome.rebalance_timeout_ms.max(0)));
+                        let until = now.plus_timeout(outcome.rebalance_timeout_ms);
                         timers.start_rebalance(member_id, epoch, until);
                     }
                     Some(None) => timers.stop_rebalance(member_id),
@@ -410,9 +397,7 @@ impl GroupShard {
             }
         }
         self.arm(group_id);
-        if self.expiry_at.is_none() {
-            self.expiry_at = Some(now.plus_ms(self.config.offsets_retention_check_interval_ms.max(1)));
-        }
+        self.schedule_expiry(now);
     }
 }
 

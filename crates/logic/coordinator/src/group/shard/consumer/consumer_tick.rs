@@ -103,11 +103,11 @@ fn start_timers(timers: &mut ConsumerTimers, group: &ConsumerGroup, now: Timesta
         let classic = member.subscription.classic.as_ref();
         let session = classic.map_or(session_timeout_ms, |classic| classic.session_timeout_ms);
         if !timers.has_session(member_id) {
-            timers.restart_session(member_id, now.plus_ms(i64::from(session.max(0))));
+            timers.restart_session(member_id, now.plus_timeout(session));
         }
         let revokes = classic.is_none() && member.current.state == MemberState::Unrevoked;
         if revokes && !timers.is_rebalancing(member_id) {
-            let until = now.plus_ms(i64::from(member.subscription.rebalance_timeout_ms.max(0)));
+            let until = now.plus_timeout(member.subscription.rebalance_timeout_ms);
             timers.start_rebalance(member_id, member.current.epoch, until);
         }
     }

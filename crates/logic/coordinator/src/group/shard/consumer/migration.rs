@@ -37,10 +37,11 @@ impl GroupShard {
             )
         };
         let mut draft = Draft::new(Cow::Owned(ConsumerGroup::new(classic.id.clone())));
-        draft.records.push(CoordinatorRecord {
-            key: RecordKey::encode_group_metadata(&classic.id),
-            value: None,
-        });
+        draft
+            .records
+            .push(CoordinatorRecord::tombstone(RecordKey::encode_group_metadata(
+                &classic.id,
+            )));
         draft.set_epoch(GroupEpoch {
             epoch: classic.generation,
             // A placeholder. The heartbeat that causes this conversion computes the real hash afterwards.
@@ -152,7 +153,7 @@ impl GroupShard {
             if let Some(token) = member.awaiting_sync.take() {
                 effects.reply(token, SyncGroupResponse::error(ErrorCode::RebalanceInProgress));
             }
-            timers.restart_session(member_id, now.plus_ms(i64::from(member.session_timeout_ms.max(0))));
+            timers.restart_session(member_id, now.plus_timeout(member.session_timeout_ms));
             // Restarts the member's session in the classic group, too. The classic group stays in use if the
             // conversion's records can't be appended.
             member.restart_session(now);

@@ -10,6 +10,5 @@ mod consumer_request;
 mod consumer_tick;
 mod migration;
 
-pub(super) use consumer_draft::Draft;
 pub use consumer_group_describe::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribedConsumer};
 pub use consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};

@@ -156,8 +156,8 @@ impl GroupShard {
                 error,
             });
         }
-        if self.expiry_at.is_none() && !effects.records.is_empty() {
-            self.expiry_at = Some(now.plus_ms(self.config.offsets_retention_check_interval_ms.max(1)));
+        if !effects.records.is_empty() {
+            self.schedule_expiry(now);
         }
         (effects, OffsetCommitResponse { partitions })
     }

@@ -72,7 +72,7 @@ impl GroupShard {
                     || self.pending_offsets.contains(&request.group_id, &each.topic, partition);
                 if !subscribed && exists {
                     let key = RecordKey::encode_offset_commit(&request.group_id, &each.topic, partition);
-                    effects.records.push(CoordinatorRecord { key, value: None });
+                    effects.records.push(CoordinatorRecord::tombstone(key));
                 }
                 partitions.push(PartitionResult {
                     topic: each.topic.clone(),

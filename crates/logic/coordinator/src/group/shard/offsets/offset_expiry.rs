@@ -10,15 +10,12 @@
 //! While an open transaction has an offset for a partition, neither that partition's committed offset nor the group
 //! expires (KAFKA-19163).
 
-use std::borrow::Cow;
-
 use types::{TimestampMs, TopicName};
 
 use crate::group::classic::{ClassicGroup, GroupId};
 use crate::group::consumer::ConsumerGroup;
 use crate::group::record::{CommittedOffset, RecordKey};
 use crate::group::shard::GroupShard;
-use crate::group::shard::consumer::Draft;
 use crate::{CoordinatorRecord, GroupState};
 
 /// The limit for tombstones in one round of expiry, so that each append stays small. If a round reaches it, the next
@@ -35,10 +32,9 @@ impl GroupShard {
             }
             let all_expired = self.expire_group_offsets(group, now, limit, records);
             if all_expired && group.state == GroupState::Empty && self.metadata.contains_key(&group.id) {
-                records.push(CoordinatorRecord {
-                    key: RecordKey::encode_group_metadata(&group.id),
-                    value: None,
-                });
+                records.push(CoordinatorRecord::tombstone(RecordKey::encode_group_metadata(
+                    &group.id,
+                )));
             }
         }
         for group in self.consumer_groups.values() {
@@ -47,9 +43,7 @@ impl GroupShard {
             }
             let all_expired = self.expire_consumer_offsets(group, now, limit, records);
             if all_expired && group.members.is_empty() {
-                let mut draft = Draft::new(Cow::Borrowed(group));
-                draft.remove_group();
-                records.extend(draft.records);
+                records.extend(group.tombstones());
             }
         }
         let full = records.len() >= limit;
@@ -113,7 +107,7 @@ impl GroupShard {
                 let is_pending = self.pending_offsets.contains(group_id, topic, *partition);
                 if records.len() < limit && !needed && !is_pending && is_expired(committed) {
                     let key = RecordKey::encode_offset_commit(group_id, topic, *partition);
-                    records.push(CoordinatorRecord { key, value: None });
+                    records.push(CoordinatorRecord::tombstone(key));
                 } else {
                     all_expired = false;
                 }

@@ -137,7 +137,7 @@ impl GroupShard {
             // Committing any record proves that this broker is still the coordinator. This tombstone changes nothing,
             // because no topic has the empty name.
             let key = RecordKey::encode_offset_commit("", &TopicName::new(""), PartitionIndex(0));
-            effects.records.push(CoordinatorRecord { key, value: None });
+            effects.records.push(CoordinatorRecord::tombstone(key));
         }
         effects
     }
