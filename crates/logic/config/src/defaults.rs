@@ -49,8 +49,8 @@ impl BrokerDefaults {
         };
         Self {
             file: self.file.clone(),
-            cluster: valid(BrokerScope::Cluster, owned(cluster)),
-            broker: valid(BrokerScope::Broker, owned(broker)),
+            cluster: valid(BrokerScope::Cluster, Properties::copy_of(cluster)),
+            broker: valid(BrokerScope::Broker, Properties::copy_of(broker)),
         }
     }
 
@@ -63,8 +63,8 @@ impl BrokerDefaults {
     {
         let mut next = self.clone();
         match scope {
-            BrokerScope::Broker => next.broker = owned(configs),
-            BrokerScope::Cluster => next.cluster = owned(configs),
+            BrokerScope::Broker => next.broker = Properties::copy_of(configs),
+            BrokerScope::Cluster => next.cluster = Properties::copy_of(configs),
         }
         next
     }
@@ -144,13 +144,6 @@ fn converted(synonym: BrokerSynonym, text: &str) -> String {
         Ok(count) if count >= 0 => count.saturating_mul(factor_ms).to_string(),
         Ok(_) | Err(_) => text.trim().to_owned(),
     }
-}
-
-fn owned<K: AsRef<str>, V: AsRef<str>>(entries: impl IntoIterator<Item = (K, V)>) -> Properties {
-    entries
-        .into_iter()
-        .map(|(key, value)| (key.as_ref().to_owned(), value.as_ref().to_owned()))
-        .collect()
 }
 
 #[cfg(test)]

@@ -4,11 +4,10 @@
 //! their defaults. If a stored value is invalid despite these checks, the broker's default replaces it. So a single bad
 //! value never takes a partition offline.
 
-use std::collections::BTreeMap;
-
 use crate::defaults::BrokerDefaults;
 use crate::error::ConfigError;
 use crate::nearest::nearest;
+use crate::sources::properties::Properties;
 use crate::throttled_replicas::ThrottledReplicas;
 use crate::topic_keys::{TOPIC_KEYS, topic_key};
 use crate::value;
@@ -42,11 +41,11 @@ where
     K: AsRef<str>,
     V: AsRef<str>,
 {
-    let overrides = owned(overrides);
-    for (key, value) in &overrides {
+    let overrides = Properties::copy_of(overrides);
+    for (key, value) in overrides.iter() {
         validate_topic_config(key, value)?;
     }
-    let settings = TopicSettings::resolve(&overrides, broker);
+    let settings = TopicSettings::resolve(overrides.iter(), broker);
     if settings.min_compaction_lag_ms > settings.max_compaction_lag_ms {
         return Err(ConfigError::invalid(
             "min.compaction.lag.ms",
@@ -74,32 +73,6 @@ pub struct CleanupPolicy {
     pub delete: bool,
     /// Compaction keeps only the last record of each key.
     pub compact: bool,
-}
-
-/// The codec in which a topic's batches are stored.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TopicCompression {
-    /// Batches keep the codec that the producer used.
-    Producer,
-    /// Not compressed.
-    Uncompressed,
-    /// gzip; level 1 to 9, or -1 for the codec's default.
-    Gzip {
-        /// The compression level.
-        level: i32,
-    },
-    /// LZ4; level 1 to 17.
-    Lz4 {
-        /// The compression level.
-        level: i32,
-    },
-    /// Snappy.
-    Snappy,
-    /// Zstandard; level up to 22.
-    Zstd {
-        /// The compression level.
-        level: i32,
-    },
 }
 
 /// The clock that sets the timestamps of records.
@@ -134,8 +107,6 @@ pub struct TopicSettings {
     pub max_message_bytes: u32,
     /// The minimum number of in-sync replicas for a write with acks=all. At least 1.
     pub min_insync_replicas: u32,
-    /// The codec in which batches are stored.
-    pub compression: TopicCompression,
     /// The clock that sets the timestamps of records.
     pub timestamp_type: TimestampType,
     /// A record's timestamp can be this much older than the broker's time.
@@ -177,7 +148,7 @@ impl TopicSettings {
         V: AsRef<str>,
     {
         Resolver {
-            overrides: owned(overrides),
+            overrides: Properties::copy_of(overrides),
             broker,
         }
         .settings()
@@ -191,7 +162,7 @@ impl Default for TopicSettings {
 }
 
 struct Resolver<'a> {
-    overrides: BTreeMap<String, String>,
+    overrides: Properties,
     broker: &'a BrokerDefaults,
 }
 
@@ -215,7 +186,6 @@ impl Resolver<'_> {
             cleanup_policy: self.cleanup_policy(),
             max_message_bytes: u32::try_from(self.unsigned("max.message.bytes")).unwrap_or(u32::MAX),
             min_insync_replicas: u32::try_from(self.long("min.insync.replicas")).unwrap_or(1).max(1),
-            compression: self.compression(),
             timestamp_type: self.timestamp_type(),
             timestamp_before_max_ms: self.long("message.timestamp.before.max.ms"),
             timestamp_after_max_ms: self.long("message.timestamp.after.max.ms"),
@@ -237,7 +207,7 @@ impl Resolver<'_> {
     fn typed<T>(&self, key: &str, parse: impl Fn(&str) -> Result<T, String>) -> Option<T> {
         let row = topic_key(key)?;
         let valid = |text: &str| row.validate(text).ok().and_then(|()| parse(text).ok());
-        let own = self.overrides.get(key).and_then(|text| valid(text));
+        let own = self.overrides.get(key).and_then(valid);
         own.or_else(|| self.broker.topic_value(key).and_then(|text| parse(&text).ok()))
             .or_else(|| row.default_text().and_then(|text| parse(text).ok()))
     }
@@ -258,33 +228,12 @@ impl Resolver<'_> {
         self.typed(key, |text| Ok(text.trim().to_owned())).unwrap_or_default()
     }
 
-    fn level(&self, key: &str) -> i32 {
-        self.typed(key, value::int).unwrap_or_default()
-    }
-
     fn cleanup_policy(&self) -> CleanupPolicy {
         let text = self.text("cleanup.policy");
         let entries = value::list(&text);
         CleanupPolicy {
             delete: entries.contains(&"delete"),
             compact: entries.contains(&"compact"),
-        }
-    }
-
-    fn compression(&self) -> TopicCompression {
-        match self.text("compression.type").as_str() {
-            "uncompressed" => TopicCompression::Uncompressed,
-            "gzip" => TopicCompression::Gzip {
-                level: self.level("compression.gzip.level"),
-            },
-            "lz4" => TopicCompression::Lz4 {
-                level: self.level("compression.lz4.level"),
-            },
-            "snappy" => TopicCompression::Snappy,
-            "zstd" => TopicCompression::Zstd {
-                level: self.level("compression.zstd.level"),
-            },
-            _ => TopicCompression::Producer,
         }
     }
 
@@ -298,13 +247,6 @@ impl Resolver<'_> {
             _ => TimestampType::CreateTime,
         }
     }
-}
-
-fn owned<K: AsRef<str>, V: AsRef<str>>(entries: impl IntoIterator<Item = (K, V)>) -> BTreeMap<String, String> {
-    entries
-        .into_iter()
-        .map(|(key, value)| (key.as_ref().to_owned(), value.as_ref().to_owned()))
-        .collect()
 }
 
 #[cfg(test)]
@@ -335,7 +277,6 @@ mod tests {
         );
         assert_eq!(settings.max_message_bytes, 1_048_588);
         assert_eq!(settings.min_insync_replicas, 1);
-        assert_eq!(settings.compression, TopicCompression::Producer);
         assert_eq!(settings.timestamp_type, TimestampType::CreateTime);
         assert_eq!(settings.flush_messages, None);
         assert_eq!(settings.flush_ms, None);
@@ -344,8 +285,7 @@ mod tests {
 
     #[test]
     fn a_topics_own_value_wins_over_the_brokers() {
-        let broker =
-            "log.retention.hours=1\nmin.insync.replicas=2\nlog.cleanup.policy=compact,delete\ncompression.type=zstd";
+        let broker = "log.retention.hours=1\nmin.insync.replicas=2\nlog.cleanup.policy=compact,delete";
         let settings = resolved(&[("retention.ms", "-1"), ("flush.messages", "1")], broker);
         assert_eq!(settings.retention_ms, None);
         assert_eq!(settings.min_insync_replicas, 2);
@@ -356,7 +296,6 @@ mod tests {
                 compact: true
             }
         );
-        assert_eq!(settings.compression, TopicCompression::Zstd { level: 3 });
         assert_eq!(settings.flush_messages, Some(1));
         assert_eq!(resolved(&[], broker).retention_ms, Some(3_600_000));
     }

@@ -50,9 +50,11 @@ impl Validator {
         let text = text.trim();
         match *self {
             Self::Any => Ok(()),
-            Self::AtLeast(low) => ensure(whole(text)? >= low, || format!("must be at least {low}")),
-            Self::Limit => ensure(whole(text)? != 0, || "must be -1 (no limit) or at least 1".to_owned()),
-            Self::Between(low, high) => ensure((low..=high).contains(&whole(text)?), || {
+            Self::AtLeast(low) => ensure(value::long(text)? >= low, || format!("must be at least {low}")),
+            Self::Limit => ensure(value::long(text)? != 0, || {
+                "must be -1 (no limit) or at least 1".to_owned()
+            }),
+            Self::Between(low, high) => ensure((low..=high).contains(&value::long(text)?), || {
                 format!("must be between {low} and {high}")
             }),
             Self::BetweenReal(low, high) => ensure((low..=high).contains(&value::double(text)?), || {
@@ -77,7 +79,7 @@ impl Validator {
                 })
             }
             Self::GzipLevel => {
-                let level = whole(text)?;
+                let level = value::long(text)?;
                 ensure(level == -1 || (1..=9).contains(&level), || {
                     "must be between 1 and 9, or -1".to_owned()
                 })
@@ -87,27 +89,18 @@ impl Validator {
                 "must be earliest, latest or by_duration: with an ISO 8601 duration, as in by_duration:PT1H".to_owned()
             }),
         }
-        .map_err(|expected| match kind {
-            ConfigType::List if !text.is_empty() => format!("each entry {expected}"),
-            ConfigType::List
-            | ConfigType::Boolean
-            | ConfigType::String
-            | ConfigType::Int
-            | ConfigType::Short
-            | ConfigType::Long
-            | ConfigType::Double
-            | ConfigType::Class
-            | ConfigType::Password => expected,
+        .map_err(|expected| {
+            if kind == ConfigType::List && !text.is_empty() {
+                format!("each entry {expected}")
+            } else {
+                expected
+            }
         })
     }
 }
 
 fn ensure(holds: bool, expected: impl FnOnce() -> String) -> Result<(), String> {
     if holds { Ok(()) } else { Err(expected()) }
-}
-
-fn whole(text: &str) -> Result<i64, String> {
-    value::long(text)
 }
 
 fn one_of(allowed: &[&str]) -> String {

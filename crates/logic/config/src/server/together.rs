@@ -153,20 +153,12 @@ impl ServerConfig {
                 format!("{value} can't be loaded, so consumers fetch from leaders; use {RACK_AWARE_SELECTOR}");
             reader.doubtful("replica.selector.class", message);
         }
-        let elsewhere = |voter: &crate::quorum::QuorumVoter| !voter.endpoint.is_loopback();
-        let loopback = self
-            .listeners
-            .advertised
-            .iter()
-            .find(|listener| listener.endpoint.is_loopback());
-        if let Some(listener) = loopback.filter(|_| {
-            self.listeners
-                .advertised
-                .iter()
-                .all(|other| other.endpoint.is_loopback())
-                && self.quorum.voters.len() > 1
-                && self.quorum.voters.iter().any(elsewhere)
-        }) {
+        let (advertised, voters) = (&self.listeners.advertised, &self.quorum.voters);
+        if let Some(listener) = advertised.first()
+            && advertised.iter().all(|listener| listener.endpoint.is_loopback())
+            && voters.len() > 1
+            && voters.iter().any(|voter| !voter.endpoint.is_loopback())
+        {
             let message = format!(
                 "only this machine can connect to {listener}, but some controllers are on other machines: advertise a \
                  name that clients and the other brokers can resolve"

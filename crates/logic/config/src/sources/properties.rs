@@ -24,6 +24,12 @@ impl Properties {
         Self::default()
     }
 
+    /// Copies the entries of any map. If a key occurs twice, the later entry counts.
+    pub(crate) fn copy_of<K: AsRef<str>, V: AsRef<str>>(entries: impl IntoIterator<Item = (K, V)>) -> Self {
+        let owned = |(key, value): (K, V)| (key.as_ref().to_owned(), value.as_ref().to_owned());
+        entries.into_iter().map(owned).collect()
+    }
+
     /// Reads `.properties` text. This never fails: a malformed `\u` escape stays in the value.
     #[must_use]
     pub fn parse(text: &str) -> Self {
