@@ -289,19 +289,13 @@ impl Ledger {
     pub(crate) fn partition(&mut self, partition: u32) -> Result<&mut Partition, MalformedHistory> {
         self.partitions
             .get_mut(partition as usize)
-            .ok_or(MalformedHistory::Unknown {
-                what: "partition",
-                number: u64::from(partition),
-            })
+            .ok_or(unknown("partition", partition))
     }
 
     pub(crate) fn reader(&mut self, reader: u16) -> Result<&mut Reader, MalformedHistory> {
         self.readers
             .get_mut(usize::from(reader))
-            .ok_or(MalformedHistory::Unknown {
-                what: "reader",
-                number: u64::from(reader),
-            })
+            .ok_or(unknown("reader", reader))
     }
 
     pub(crate) fn position(&mut self, reader: u16, partition: u32) -> Option<&mut Position> {
@@ -320,30 +314,28 @@ impl Ledger {
         let of_group = self.groups.get_mut(usize::from(group));
         of_group
             .and_then(|partitions| partitions.get_mut(partition as usize))
-            .ok_or(MalformedHistory::Unknown {
-                what: "partition",
-                number: u64::from(partition),
-            })
+            .ok_or(unknown("partition", partition))
     }
 
     fn group_exists(&self, group: u16) -> Result<(), MalformedHistory> {
         if usize::from(group) < self.groups.len() {
             return Ok(());
         }
-        Err(MalformedHistory::Unknown {
-            what: "group",
-            number: u64::from(group),
-        })
+        Err(unknown("group", group))
     }
 
     fn lane(&mut self, producer: u16, partition: u32) -> Result<&mut Vec<PackedAnswer>, MalformedHistory> {
         self.partition(partition)?
             .lanes
             .get_mut(usize::from(producer))
-            .ok_or(MalformedHistory::Unknown {
-                what: "producer",
-                number: u64::from(producer),
-            })
+            .ok_or(unknown("producer", producer))
+    }
+}
+
+fn unknown(what: &'static str, number: impl Into<u64>) -> MalformedHistory {
+    MalformedHistory::Unknown {
+        what,
+        number: number.into(),
     }
 }
 

@@ -1,6 +1,7 @@
 //! The promises (such as ACK-1) that a recorded run has violated. All violations are counted, and the first few per
 //! promise are described.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -149,12 +150,11 @@ impl fmt::Display for Property {
 /// The violations of a history.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Violations {
-    found: Vec<PropertyViolations>,
+    found: BTreeMap<Property, PropertyViolations>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct PropertyViolations {
-    property: Property,
     count: u64,
     named: Vec<String>,
 }
@@ -162,18 +162,7 @@ struct PropertyViolations {
 impl Violations {
     /// Adds a violation. The description is only built if it is stored.
     pub(crate) fn add(&mut self, property: Property, text: impl FnOnce() -> String) {
-        let at = match self.found.iter().position(|found| found.property == property) {
-            Some(at) => at,
-            None => {
-                self.found.push(PropertyViolations {
-                    property,
-                    count: 0,
-                    named: Vec::new(),
-                });
-                self.found.len() - 1
-            }
-        };
-        let Some(found) = self.found.get_mut(at) else { return };
+        let found = self.found.entry(property).or_default();
         found.count += 1;
         if found.named.len() < NAMED {
             found.named.push(text());
@@ -187,23 +176,18 @@ impl Violations {
 
     /// The number of violations of a property.
     pub fn count(&self, property: Property) -> u64 {
-        self.found(property).map_or(0, |found| found.count)
+        self.found.get(&property).map_or(0, |found| found.count)
     }
 
     /// The descriptions of a property's first violations, at most twenty.
     pub fn named(&self, property: Property) -> &[String] {
-        self.found(property).map_or(&[], |found| found.named.as_slice())
-    }
-
-    fn found(&self, property: Property) -> Option<&PropertyViolations> {
-        self.found.iter().find(|found| found.property == property)
+        self.found.get(&property).map_or(&[], |found| found.named.as_slice())
     }
 }
 
 impl fmt::Display for Violations {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for property in Property::ALL {
-            let Some(found) = self.found(property) else { continue };
+        for (property, found) in &self.found {
             writeln!(f, "{property} broken {} times: {}", found.count, property.promise())?;
             for text in &found.named {
                 writeln!(f, "  {text}")?;

@@ -67,7 +67,7 @@ impl Rate {
         };
         // Count the windows before the client's first request as empty. Otherwise a new client's short burst would be
         // measured as a sustained rate.
-        let elapsed_ms = now.since(*oldest).max(0);
+        let elapsed_ms = now.since(*oldest);
         let missing = i64::from(windows.count.max(1)) - 1 - elapsed_ms / windows.length_ms;
         let elapsed_ms = (elapsed_ms + windows.length_ms.saturating_mul(missing.max(0))).max(1);
         let used = self.used(windows, now);

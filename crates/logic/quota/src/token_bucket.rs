@@ -27,7 +27,7 @@ impl TokenBucket {
         let missing_ms = (limit * seconds(windows.total_ms()) - self.tokens) * 1_000.0 / limit;
         #[expect(clippy::cast_possible_truncation, reason = "a cast saturates, and NaN is 0")]
         let missing_ms = missing_ms.ceil() as i64;
-        self.full_at = TimestampMs(now.0.saturating_add(missing_ms.clamp(0, REMEMBERED_MS)));
+        self.full_at = now.plus_ms(missing_ms.clamp(0, REMEMBERED_MS));
     }
 
     /// Puts tokens back after a request used fewer than it took.
@@ -58,7 +58,7 @@ impl TokenBucket {
         let burst = limit * seconds(windows.total_ms());
         self.tokens = match self.filled {
             None => burst,
-            Some(filled) => (self.tokens + limit * seconds(now.since(filled).max(0))).min(burst),
+            Some(filled) => (self.tokens + limit * seconds(now.since(filled))).min(burst),
         };
         self.filled = Some(self.filled.map_or(now, |filled| filled.max(now)));
     }

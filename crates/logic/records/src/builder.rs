@@ -269,18 +269,6 @@ impl BatchBuilder {
         self.max_timestamp = self.max_timestamp.max(timestamp);
     }
 
-    /// The number of records so far.
-    #[must_use]
-    pub fn record_count(&self) -> usize {
-        self.records
-    }
-
-    /// The size of the batch so far, before compression.
-    #[must_use]
-    pub fn size_bytes(&self) -> usize {
-        BATCH_HEADER_BYTES + self.payload.len()
-    }
-
     /// The finished batch with its CRC.
     ///
     /// # Errors

@@ -86,12 +86,6 @@ impl Batch {
 }
 
 impl Records {
-    /// The index of the next record in the batch.
-    #[must_use]
-    pub fn index(&self) -> usize {
-        self.index
-    }
-
     fn record(&mut self) -> Result<Record, &'static str> {
         let length = self
             .reader
