@@ -7,26 +7,30 @@ use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use metadata::proto::{ControlRequest, MutationClient};
 use types::{ErrorCode, MetadataOffset};
-use wire::RequestHeader;
 use wire::protocol::StrBytes;
 
 use super::error_codes::KafkaError;
-use super::exchange::CONTROLLER_WAIT_MAX;
-use crate::context::{BrokerContext, ClientConnection};
+use super::exchange::{text, timeout};
+use crate::context::{ApiRequest, BrokerContext, ClientConnection};
 use crate::metadata::ControllerError;
 
 /// Minimum wait for the controller, even if the client's timeout is shorter. A shorter wait could end before a
 /// controller election does.
 const WAIT_MIN: Duration = Duration::from_secs(1);
+/// Maximum wait for the controller, even if the client's timeout is longer.
+const WAIT_MAX: Duration = Duration::from_secs(30);
 /// The timeout for requests that have no timeout field: half of the clients' default `request.timeout.ms`.
 pub(super) const DEFAULT_TIMEOUT_MS: i32 = 15_000;
 
-/// An error code with its message, for a request that failed as a whole (Kafka: `ApiError`).
+/// An error code with its message, for a request or for one of its entries (Kafka: `ApiError`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct ApiError {
     pub(super) code: ErrorCode,
     pub(super) message: String,
 }
+
+/// The result of one entry of a request.
+pub(super) type Outcome = Result<(), ApiError>;
 
 impl ApiError {
     pub(super) fn new(code: ErrorCode, message: impl Into<String>) -> Self {
@@ -58,9 +62,8 @@ pub(super) async fn ask_controller(
     request: Request,
     timeout_ms: i32,
 ) -> Result<Response, ApiError> {
-    ask(broker, request.into(), wait(timeout_ms))
-        .await
-        .map(|(answer, _)| answer)
+    let (answer, _) = ask(broker, request.into(), wait(timeout_ms)).await?;
+    Ok(answer)
 }
 
 /// Like [`ask_controller`], but also charges the client's controller mutation quota (KIP-599), and throttles the
@@ -70,23 +73,19 @@ pub(super) async fn ask_controller(
 /// # Errors
 /// As [`ask_controller`].
 pub(super) async fn ask_controller_for(
-    client: &ClientConnection,
-    header: &RequestHeader,
-    strict_since: i16,
     broker: &BrokerContext,
+    ApiRequest { header, client, .. }: &ApiRequest,
+    strict_since: i16,
     request: Request,
     timeout_ms: i32,
 ) -> Result<(Response, i32), ApiError> {
+    let strict = header.api_version >= strict_since;
     let request = ControlRequest {
         request: Some(request),
-        client: Some(account_of(
-            client,
-            header.client_id.as_deref(),
-            header.api_version >= strict_since,
-        )),
+        client: Some(account_of(client, header.client_id.as_deref(), strict)),
     };
     let (answer, wait_ms) = ask(broker, request, wait(timeout_ms)).await?;
-    client.mute(Duration::from_millis(u64::try_from(wait_ms).unwrap_or(0)));
+    client.mute(timeout(wait_ms));
     Ok((answer, wait_ms))
 }
 
@@ -99,8 +98,9 @@ pub(super) fn account_of(client: &ClientConnection, client_id: Option<&str>, str
     }
 }
 
-fn wait(timeout_ms: i32) -> Duration {
-    super::exchange::timeout(timeout_ms).clamp(WAIT_MIN, CONTROLLER_WAIT_MAX)
+/// How long to wait for the controller, given the client's timeout.
+pub(super) fn wait(timeout_ms: i32) -> Duration {
+    timeout(timeout_ms).clamp(WAIT_MIN, WAIT_MAX)
 }
 
 /// Sends a client's request to the active controller. Returns the response and the client's throttle time in
@@ -140,6 +140,43 @@ pub(super) fn mismatched() -> ApiError {
     )
 }
 
+/// The error of a call to the controller that didn't return the expected response.
+pub(super) fn error_of<T>(unexpected: Result<T, ApiError>) -> ApiError {
+    unexpected.err().unwrap_or_else(mismatched)
+}
+
+/// Converts the controller's error code and message for one entry.
+pub(super) fn outcome_of(code: i32, message: &str) -> Outcome {
+    match error_code(code) {
+        ErrorCode::None => Ok(()),
+        code => Err(ApiError::new(code, message)),
+    }
+}
+
+/// Returns one outcome per entry. `checked` has this broker's checks of all entries. `decided` has the controller's
+/// outcomes for the entries that passed these checks, in the same order.
+pub(super) fn merge_outcomes<T>(
+    checked: Vec<Result<T, ApiError>>,
+    decided: Result<Vec<Outcome>, ApiError>,
+) -> Vec<Outcome> {
+    let count = checked.iter().flatten().count();
+    let mut decided = match decided {
+        Ok(outcomes) if outcomes.len() == count => outcomes.into_iter(),
+        other => vec![Err(error_of(other)); count].into_iter(),
+    };
+    let merge =
+        |checked: Result<T, ApiError>| checked.and_then(|_| decided.next().unwrap_or_else(|| Err(mismatched())));
+    checked.into_iter().map(merge).collect()
+}
+
+/// The error code and the error message of an outcome, for a Kafka response.
+pub(super) fn code_and_message(outcome: &Outcome) -> (i16, Option<StrBytes>) {
+    match outcome {
+        Ok(()) => (ErrorCode::None.code(), None),
+        Err(error) => (error.code.code(), error.text()),
+    }
+}
+
 /// Converts an error code from the controller.
 pub(super) fn error_code(code: i32) -> ErrorCode {
     ErrorCode::from_code(i16::try_from(code).unwrap_or(-1))
@@ -147,5 +184,5 @@ pub(super) fn error_code(code: i32) -> ErrorCode {
 
 /// Converts an error message for a Kafka response. An empty message becomes null.
 pub(super) fn message_of(message: &str) -> Option<StrBytes> {
-    (!message.is_empty()).then(|| super::exchange::text(message))
+    (!message.is_empty()).then(|| text(message))
 }

@@ -30,9 +30,6 @@ pub(crate) enum ApiFault {
     UnacknowledgedFailure(String),
 }
 
-/// Maximum wait for the controller, even if the client's timeout is longer.
-pub(crate) const CONTROLLER_WAIT_MAX: Duration = Duration::from_secs(30);
-
 /// Decodes a request's body.
 pub(crate) fn decode<T: Request>(header: &RequestHeader, body: Bytes) -> Result<T, ApiFault> {
     Ok(decode_body(header.api_version, body)?)

@@ -13,7 +13,9 @@ use wire::messages::alter_client_quotas_request::EntryData as AlteredEntry;
 use wire::messages::alter_client_quotas_response::{EntityData, EntryData};
 use wire::messages::{AlterClientQuotasRequest, AlterClientQuotasResponse};
 
-use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS, ask_controller, error_code, mismatched};
+use crate::apis::controller_call::{
+    ApiError, DEFAULT_TIMEOUT_MS, Outcome, ask_controller, code_and_message, merge_outcomes, mismatched, outcome_of,
+};
 use crate::apis::exchange::{Handled, decode, respond};
 use crate::context::{ApiRequest, BrokerContext};
 
@@ -21,16 +23,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let header = request.header;
     let body: AlterClientQuotasRequest = decode(&header, request.body)?;
     let checked: Vec<Result<ClientQuotaChange, ApiError>> = body.entries.iter().map(change).collect();
-    let sent: Vec<ClientQuotaChange> = checked
-        .iter()
-        .filter_map(|change| change.as_ref().ok())
-        .cloned()
-        .collect();
-    let mut decided = decide(&broker, sent, body.validate_only).await.into_iter();
-    let outcomes = checked.into_iter().map(|checked| match checked {
-        Ok(_) => decided.next().unwrap_or_else(|| Err(mismatched())),
-        Err(refused) => Err(refused),
-    });
+    let sent = checked.iter().flatten().cloned().collect();
+    let outcomes = merge_outcomes(checked, decide(&broker, sent, body.validate_only).await);
     respond(&header, &answer(body.entries.into_iter().zip(outcomes)))
 }
 
@@ -40,36 +34,34 @@ pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {
     respond(&request.header, &answer(entries))
 }
 
-fn answer(outcomes: impl Iterator<Item = (AlteredEntry, Result<(), ApiError>)>) -> AlterClientQuotasResponse {
+fn answer(outcomes: impl Iterator<Item = (AlteredEntry, Outcome)>) -> AlterClientQuotasResponse {
     let entries = outcomes.map(|(entry, outcome)| {
         let entity = entry.entity.into_iter().map(|part| {
             EntityData::default()
                 .with_entity_type(part.entity_type)
                 .with_entity_name(part.entity_name)
         });
-        let answer = EntryData::default().with_entity(entity.collect());
-        match outcome {
-            Ok(()) => answer.with_error_message(None),
-            Err(refused) => answer
-                .with_error_code(refused.code.code())
-                .with_error_message(refused.text()),
-        }
+        let (code, message) = code_and_message(&outcome);
+        EntryData::default()
+            .with_entity(entity.collect())
+            .with_error_code(code)
+            .with_error_message(message)
     });
     // Each entity gets one result. An entity that is named twice gets its last result, which reports the duplicate.
-    let mut told: Vec<EntryData> = Vec::new();
+    let mut results: Vec<EntryData> = Vec::new();
     let mut places = HashMap::new();
     for answer in entries {
         let parts = answer.entity.iter();
         let entity: Vec<_> = parts
             .map(|part| (part.entity_type.clone(), part.entity_name.clone()))
             .collect();
-        let place = *places.entry(entity).or_insert(told.len());
-        match told.get_mut(place) {
+        let place = *places.entry(entity).or_insert(results.len());
+        match results.get_mut(place) {
             Some(earlier) => *earlier = answer,
-            None => told.push(answer),
+            None => results.push(answer),
         }
     }
-    AlterClientQuotasResponse::default().with_entries(told)
+    AlterClientQuotasResponse::default().with_entries(results)
 }
 
 /// Converts an entry for the controller. Refuses invalid IP addresses.
@@ -102,24 +94,16 @@ async fn decide(
     broker: &BrokerContext,
     entries: Vec<ClientQuotaChange>,
     validate_only: bool,
-) -> Vec<Result<(), ApiError>> {
-    let count = entries.len();
-    if count == 0 {
-        return Vec::new();
+) -> Result<Vec<Outcome>, ApiError> {
+    if entries.is_empty() {
+        return Ok(Vec::new());
     }
-    let asked = proto::AlterClientQuotasRequest { entries, validate_only };
-    match ask_controller(broker, Request::AlterClientQuotas(asked), DEFAULT_TIMEOUT_MS).await {
-        Ok(Response::AlterClientQuotas(answer)) if answer.entries.len() == count => {
-            let outcomes = answer
-                .entries
-                .into_iter()
-                .map(|entry| match error_code(entry.error_code) {
-                    ErrorCode::None => Ok(()),
-                    code => Err(ApiError::new(code, entry.error_message)),
-                });
-            outcomes.collect()
-        }
-        Ok(_) => vec![Err(mismatched()); count],
-        Err(refused) => vec![Err(refused); count],
-    }
+    let asked = Request::AlterClientQuotas(proto::AlterClientQuotasRequest { entries, validate_only });
+    let Response::AlterClientQuotas(answer) = ask_controller(broker, asked, DEFAULT_TIMEOUT_MS).await? else {
+        return Err(mismatched());
+    };
+    let results = answer.entries.iter();
+    Ok(results
+        .map(|result| outcome_of(result.error_code, &result.error_message))
+        .collect())
 }

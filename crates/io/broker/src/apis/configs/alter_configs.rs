@@ -9,31 +9,24 @@ use wire::messages::alter_configs_response::AlterConfigsResourceResponse;
 use wire::messages::{AlterConfigsRequest, AlterConfigsResponse};
 
 use super::config_changes::alter;
-use crate::apis::access::RequestAccess;
+use crate::apis::controller_call::code_and_message;
 use crate::apis::exchange::{Handled, decode, respond};
 use crate::context::{ApiRequest, BrokerContext};
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
-    let header = request.header;
-    let access = RequestAccess::new(&broker, &request.client, header.api_key);
-    let body: AlterConfigsRequest = decode(&header, request.body)?;
+    let body: AlterConfigsRequest = decode(&request.header, request.body.clone())?;
     let items = body.resources.iter().map(item).collect();
-    let outcomes = alter(&broker, &access, items, body.validate_only).await;
+    let outcomes = alter(&broker, &request, items, body.validate_only).await;
     let responses = body.resources.into_iter().zip(outcomes).map(|(resource, outcome)| {
-        let response = AlterConfigsResourceResponse::default()
+        let (code, message) = code_and_message(&outcome);
+        AlterConfigsResourceResponse::default()
             .with_resource_type(resource.resource_type)
-            .with_resource_name(resource.resource_name);
-        match outcome {
-            Ok(()) => response.with_error_message(None),
-            Err(refused) => response
-                .with_error_code(refused.code.code())
-                .with_error_message(refused.text()),
-        }
+            .with_resource_name(resource.resource_name)
+            .with_error_code(code)
+            .with_error_message(message)
     });
-    respond(
-        &header,
-        &AlterConfigsResponse::default().with_responses(responses.collect()),
-    )
+    let response = AlterConfigsResponse::default().with_responses(responses.collect());
+    respond(&request.header, &response)
 }
 
 fn item(resource: &AlterConfigsResource) -> AlterConfigsItem {

@@ -16,48 +16,40 @@ use metadata::proto::{AlterConfigsItem, AlterConfigsRequest, ConfigResourceType}
 use types::ErrorCode;
 
 use crate::apis::access::RequestAccess;
-use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS, ask_controller, error_code, mismatched};
-use crate::context::BrokerContext;
-
-/// The type and name of a resource.
-type ResourceKey = (i32, String);
+use crate::apis::controller_call::{
+    ApiError, DEFAULT_TIMEOUT_MS, Outcome, ask_controller, merge_outcomes, mismatched, outcome_of,
+};
+use crate::context::{ApiRequest, BrokerContext};
 
 /// Applies the changes. Returns one outcome per item, in the same order. A resource that is named twice is refused each
 /// time.
 pub(crate) async fn alter(
     broker: &BrokerContext,
-    access: &RequestAccess<'_>,
+    request: &ApiRequest,
     items: Vec<AlterConfigsItem>,
     validate_only: bool,
-) -> Vec<Result<(), ApiError>> {
-    let keys: Vec<ResourceKey> = items
-        .iter()
-        .map(|item| (item.resource_type, item.resource_name.clone()))
-        .collect();
+) -> Vec<Outcome> {
+    let access = RequestAccess::new(broker, &request.client, request.header.api_key);
+    let key = |item: &AlterConfigsItem| (item.resource_type, item.resource_name.clone());
     let mut seen = HashSet::new();
-    let twice: HashSet<_> = keys.iter().filter(|key| !seen.insert(*key)).collect();
-    let mut checked = Vec::new();
-    for (item, key) in items.iter().zip(&keys) {
-        checked.push(if twice.contains(key) {
+    let twice: HashSet<_> = items.iter().map(key).filter(|key| !seen.insert(key.clone())).collect();
+    let (mut checked, mut resources) = (Vec::new(), Vec::new());
+    for item in items {
+        let outcome = if twice.contains(&key(&item)) {
             Err(ApiError::new(
                 ErrorCode::InvalidRequest,
                 "Each resource must appear at most once.",
             ))
         } else {
-            check(broker, access, item).await
-        });
+            check(broker, &access, &item).await
+        };
+        if outcome.is_ok() {
+            resources.push(item);
+        }
+        checked.push(outcome);
     }
-    let reloads = !validate_only
-        && items
-            .iter()
-            .zip(&checked)
-            .any(|(item, checked)| checked.is_ok() && changes_stores(item));
-    let resources: Vec<AlterConfigsItem> = items
-        .into_iter()
-        .zip(&checked)
-        .filter_map(|(item, checked)| checked.is_ok().then_some(item))
-        .collect();
-    let mut decided = decide(broker, resources, validate_only).await.into_iter();
+    let reloads = !validate_only && resources.iter().any(changes_stores);
+    let decided = decide(broker, resources, validate_only).await;
     if reloads {
         let configs = broker.replicas.configs(&broker.shared.image.load());
         let (security, config) = (Arc::clone(&broker.security), Arc::clone(&broker.config));
@@ -67,15 +59,12 @@ pub(crate) async fn alter(
             .run(move || security.reload_stores_at_once(&config, &configs))
             .await;
     }
-    let outcomes = checked
-        .into_iter()
-        .map(|checked| checked.and_then(|()| decided.next().unwrap_or_else(|| Err(mismatched()))));
-    outcomes.collect()
+    merge_outcomes(checked, decided)
 }
 
 /// Checks the client's permission. A change of broker configuration is also validated against this broker's files and
 /// current values.
-async fn check(broker: &BrokerContext, access: &RequestAccess<'_>, item: &AlterConfigsItem) -> Result<(), ApiError> {
+async fn check(broker: &BrokerContext, access: &RequestAccess<'_>, item: &AlterConfigsItem) -> Outcome {
     access.check_config(Operation::AlterConfigs, item.resource_type, &item.resource_name)?;
     if item.resource_type() != ConfigResourceType::Broker {
         return Ok(());
@@ -122,30 +111,21 @@ async fn decide(
     broker: &BrokerContext,
     resources: Vec<AlterConfigsItem>,
     validate_only: bool,
-) -> Vec<Result<(), ApiError>> {
-    let count = resources.len();
-    if count == 0 {
-        return Vec::new();
+) -> Result<Vec<Outcome>, ApiError> {
+    if resources.is_empty() {
+        return Ok(Vec::new());
     }
     let asked = Request::AlterConfigs(AlterConfigsRequest {
         resources,
         validate_only,
     });
-    let refused = match ask_controller(broker, asked, DEFAULT_TIMEOUT_MS).await {
-        Ok(Response::AlterConfigs(answer)) if answer.resources.len() == count => {
-            let outcomes = answer
-                .resources
-                .into_iter()
-                .map(|result| match error_code(result.error_code) {
-                    ErrorCode::None => Ok(()),
-                    code => Err(ApiError::new(code, result.error_message)),
-                });
-            return outcomes.collect();
-        }
-        Ok(_) => mismatched(),
-        Err(refused) => refused,
+    let Response::AlterConfigs(answer) = ask_controller(broker, asked, DEFAULT_TIMEOUT_MS).await? else {
+        return Err(mismatched());
     };
-    vec![Err(refused); count]
+    let results = answer.resources.iter();
+    Ok(results
+        .map(|result| outcome_of(result.error_code, &result.error_message))
+        .collect())
 }
 
 #[cfg(test)]

@@ -18,27 +18,24 @@ const DEFAULT: i8 = 1;
 const ANY: i8 = 2;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
-    let header = request.header;
-    let body: DescribeClientQuotasRequest = decode(&header, request.body)?;
+    let header = &request.header;
+    let body: DescribeClientQuotasRequest = decode(header, request.body.clone())?;
     let response = match entries(&broker.shared.image.load(), &body) {
         Ok(entries) => DescribeClientQuotasResponse::default()
             .with_error_message(None)
             .with_entries(Some(entries)),
-        Err(refused) => refusal(&refused),
+        Err(refused) => return refuse(&request, &refused),
     };
-    respond(&header, &response)
+    respond(header, &response)
 }
 
 pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {
     let _: DescribeClientQuotasRequest = decode(&request.header, request.body.clone())?;
-    respond(&request.header, &refusal(refused))
-}
-
-fn refusal(refused: &ApiError) -> DescribeClientQuotasResponse {
-    DescribeClientQuotasResponse::default()
+    let response = DescribeClientQuotasResponse::default()
         .with_error_code(refused.code.code())
         .with_error_message(refused.text())
-        .with_entries(None)
+        .with_entries(None);
+    respond(&request.header, &response)
 }
 
 fn entries(image: &MetadataImage, body: &DescribeClientQuotasRequest) -> Result<Vec<EntryData>, ApiError> {

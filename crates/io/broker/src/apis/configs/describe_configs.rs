@@ -6,7 +6,7 @@ use std::sync::Arc;
 use access::Operation;
 use config::client_metrics::DEFAULT_INTERVAL_MS;
 use config::describe::{describe_broker, describe_cluster_default, describe_group, describe_topic};
-use config::{BrokerDefaults, ConfigEntry, ConfigSource, ConfigType};
+use config::{ConfigEntry, ConfigSource, ConfigType};
 use metadata::proto::ConfigResourceType;
 use metadata::{ConfigMap, ConfigResource, MetadataImage};
 use types::{BrokerId, ErrorCode, TopicName};
@@ -67,16 +67,6 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     )
 }
 
-/// This broker's configuration: its configuration file, overridden by the dynamic values in the metadata.
-pub(crate) fn broker_defaults(broker: &BrokerContext) -> BrokerDefaults {
-    defaults_in(broker, &broker.shared.image.load())
-}
-
-fn defaults_in(broker: &BrokerContext, image: &MetadataImage) -> BrokerDefaults {
-    let own = image.broker_config(Some(broker.shared.local));
-    broker.replicas.defaults().with_dynamic(image.broker_config(None), own)
-}
-
 fn describe(
     broker: &BrokerContext,
     resource: &DescribeConfigsResource,
@@ -97,19 +87,19 @@ fn describe(
     let entries = match &wanted {
         ConfigResource::Topic(topic) => {
             check_topic(&image, topic)?;
-            describe_topic(image.topic_config(topic), &defaults_in(broker, &image))
+            describe_topic(image.topic_config(topic), &broker.replicas.configs(&image))
         }
-        ConfigResource::DefaultBroker => describe_cluster_default(&defaults_in(broker, &image)),
+        ConfigResource::DefaultBroker => describe_cluster_default(&broker.replicas.configs(&image)),
         ConfigResource::Broker(id) => {
             check_broker(broker.shared.local, *id)?;
-            describe_broker(&defaults_in(broker, &image))
+            describe_broker(&broker.replicas.configs(&image))
         }
         ConfigResource::Group(group) if group.is_empty() => {
             return Err(ApiError::new(ErrorCode::InvalidRequest, "Group name must not be empty"));
         }
         ConfigResource::Group(_) => {
             let own = image.config(&wanted);
-            describe_group(|key| own.get(key).map(String::as_str), &defaults_in(broker, &image))
+            describe_group(|key| own.get(key).map(String::as_str), &broker.replicas.configs(&image))
         }
         ConfigResource::ClientMetrics(name) if name.is_empty() => {
             let message = "Client metrics subscription name must not be empty";

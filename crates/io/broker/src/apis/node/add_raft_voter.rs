@@ -14,8 +14,7 @@ use crate::context::{ApiRequest, BrokerContext};
 const MAX_LISTENERS: usize = 64;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
-    let header = request.header;
-    let body: AddRaftVoterRequest = decode(&header, request.body)?;
+    let body: AddRaftVoterRequest = decode(&request.header, request.body.clone())?;
     let listeners = body
         .listeners
         .iter()
@@ -36,20 +35,16 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         listeners: listeners.collect(),
         ..ChangeVotersCall::default()
     };
-    let response = match change_voters(&broker, body.cluster_id.as_deref(), change, body.timeout_ms).await {
-        Ok(()) => AddRaftVoterResponse::default(),
-        Err(refused) => refusal(&refused),
-    };
-    respond(&header, &response)
+    match change_voters(&broker, body.cluster_id.as_deref(), change, body.timeout_ms).await {
+        Ok(()) => respond(&request.header, &AddRaftVoterResponse::default()),
+        Err(refused) => refuse(&request, &refused),
+    }
 }
 
 pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {
     let _: AddRaftVoterRequest = decode(&request.header, request.body.clone())?;
-    respond(&request.header, &refusal(refused))
-}
-
-fn refusal(refused: &ApiError) -> AddRaftVoterResponse {
-    AddRaftVoterResponse::default()
+    let response = AddRaftVoterResponse::default()
         .with_error_code(refused.code.code())
-        .with_error_message(refused.text())
+        .with_error_message(refused.text());
+    respond(&request.header, &response)
 }

@@ -6,13 +6,11 @@ use std::time::Duration;
 use rpc::proto::ChangeVotersCall;
 use types::ErrorCode;
 
-use crate::apis::controller_call::{ApiError, error_code};
-use crate::apis::exchange::CONTROLLER_WAIT_MAX;
+use crate::apis::controller_call::{ApiError, outcome_of, wait};
 use crate::context::BrokerContext;
 
 /// The broker waits this much longer than the controller's deadline, so that it receives the controller's own error.
 const GRACE: Duration = Duration::from_secs(2);
-const WAIT_MIN: Duration = Duration::from_secs(1);
 
 /// Sends the change to the active controller.
 ///
@@ -31,16 +29,11 @@ pub(crate) async fn change_voters(
         let message = format!("this is cluster {ours}, not {asked}");
         return Err(ApiError::new(ErrorCode::InconsistentClusterId, message));
     }
-    let wait = crate::apis::exchange::timeout(timeout_ms).clamp(WAIT_MIN, CONTROLLER_WAIT_MAX);
+    let wait = wait(timeout_ms);
     let change = ChangeVotersCall {
         deadline_ms: u32::try_from(wait.as_millis()).unwrap_or(u32::MAX),
         ..change
     };
     let reply = broker.controllers.change_voters(change, wait + GRACE).await?;
-    let code = error_code(reply.error_code);
-    if code.is_none() {
-        Ok(())
-    } else {
-        Err(ApiError::new(code, reply.error_message))
-    }
+    outcome_of(reply.error_code, &reply.error_message)
 }

@@ -24,18 +24,18 @@ const FIRST_VERSION_WITH_NODES: i16 = 2;
 const WAIT: Duration = Duration::from_secs(2);
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
-    let header = request.header;
+    let header = &request.header;
     let version = header.api_version;
-    let body: DescribeQuorumRequest = decode(&header, request.body)?;
+    let body: DescribeQuorumRequest = decode(header, request.body.clone())?;
     if !asks_for_the_quorum(&body.topics) {
         return respond(
-            &header,
+            header,
             &DescribeQuorumResponse::default().with_topics(unknown(&body.topics)),
         );
     }
     let status = match broker.controllers.quorum_status(WAIT).await {
         Ok(status) => status,
-        Err(error) => return respond(&header, &refusal(&error.into(), version)),
+        Err(error) => return refuse(&request, &error.into()),
     };
     let now = broker.shared.clock.now();
     let replicas = |replicas: &[QuorumReplica]| {
@@ -61,19 +61,18 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         let versions = broker.controllers.versions(&status).await.encode_to_vec();
         response.unknown_tagged_fields.insert(VERSIONS_TAG, versions.into());
     }
-    respond(&header, &response)
+    respond(header, &response)
 }
 
 pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {
     let _: DescribeQuorumRequest = decode(&request.header, request.body.clone())?;
-    respond(&request.header, &refusal(refused, request.header.api_version))
-}
-
-fn refusal(refused: &ApiError, version: i16) -> DescribeQuorumResponse {
-    let message = (version >= FIRST_VERSION_WITH_NODES).then(|| refused.text()).flatten();
-    DescribeQuorumResponse::default()
+    let message = refused
+        .text()
+        .filter(|_| request.header.api_version >= FIRST_VERSION_WITH_NODES);
+    let response = DescribeQuorumResponse::default()
         .with_error_code(refused.code.code())
-        .with_error_message(message)
+        .with_error_message(message);
+    respond(&request.header, &response)
 }
 
 /// Whether the request names exactly partition 0 of the metadata topic.

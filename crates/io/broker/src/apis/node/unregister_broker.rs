@@ -7,35 +7,25 @@ use metadata::proto::control_request::Request;
 use metadata::proto::control_response::Response;
 use wire::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 
-use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS, ask_controller, mismatched};
+use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS, ask_controller, error_of};
 use crate::apis::exchange::{Handled, decode, respond};
 use crate::context::{ApiRequest, BrokerContext};
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
-    let header = request.header;
-    let body: UnregisterBrokerRequest = decode(&header, request.body)?;
+    let body: UnregisterBrokerRequest = decode(&request.header, request.body.clone())?;
     let asked = proto::UnregisterBrokerRequest {
         broker_id: body.broker_id.0,
     };
-    let refused = match ask_controller(&broker, Request::UnregisterBroker(asked), DEFAULT_TIMEOUT_MS).await {
-        Ok(Response::UnregisterBroker(_)) => None,
-        Ok(_) => Some(mismatched()),
-        Err(refused) => Some(refused),
-    };
-    let response = match refused {
-        None => UnregisterBrokerResponse::default(),
-        Some(refused) => refusal(&refused),
-    };
-    respond(&header, &response)
+    match ask_controller(&broker, Request::UnregisterBroker(asked), DEFAULT_TIMEOUT_MS).await {
+        Ok(Response::UnregisterBroker(_)) => respond(&request.header, &UnregisterBrokerResponse::default()),
+        other => refuse(&request, &error_of(other)),
+    }
 }
 
 pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {
     let _: UnregisterBrokerRequest = decode(&request.header, request.body.clone())?;
-    respond(&request.header, &refusal(refused))
-}
-
-fn refusal(refused: &ApiError) -> UnregisterBrokerResponse {
-    UnregisterBrokerResponse::default()
+    let response = UnregisterBrokerResponse::default()
         .with_error_code(refused.code.code())
-        .with_error_message(refused.text())
+        .with_error_message(refused.text());
+    respond(&request.header, &response)
 }

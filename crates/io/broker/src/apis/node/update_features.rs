@@ -10,7 +10,7 @@ use types::ErrorCode;
 use wire::messages::update_features_response::UpdatableFeatureResult;
 use wire::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 
-use crate::apis::controller_call::{ApiError, ask_controller, mismatched};
+use crate::apis::controller_call::{ApiError, ask_controller, error_of};
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::context::{ApiRequest, BrokerContext};
 
@@ -20,8 +20,8 @@ const FIRST_VERSION_WITH_TYPE: i16 = 1;
 const FIRST_VERSION_WITHOUT_RESULTS: i16 = 2;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
-    let header = request.header;
-    let body: UpdateFeaturesRequest = decode(&header, request.body)?;
+    let header = &request.header;
+    let body: UpdateFeaturesRequest = decode(header, request.body.clone())?;
     let updates = body.feature_updates.iter().map(|update| FeatureUpdate {
         name: update.feature.to_string(),
         level: i32::from(update.max_version_level),
@@ -36,36 +36,27 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         validate_only: body.validate_only,
         controllers: Vec::new(),
     };
-    let refused = match ask_controller(&broker, Request::UpdateFeatures(asked), body.timeout_ms).await {
-        Ok(Response::UpdateFeatures(_)) => None,
-        Ok(_) => Some(mismatched()),
-        Err(refused) => Some(refused),
-    };
-    let response = match refused {
-        None if header.api_version < FIRST_VERSION_WITHOUT_RESULTS => {
-            let results = body.feature_updates.into_iter().map(|update| {
-                UpdatableFeatureResult::default()
-                    .with_feature(update.feature)
-                    .with_error_code(ErrorCode::None.code())
-                    .with_error_message(Some(text("NONE")))
-            });
-            UpdateFeaturesResponse::default()
-                .with_error_message(None)
-                .with_results(results.collect())
-        }
-        None => UpdateFeaturesResponse::default().with_error_message(None),
-        Some(refused) => refusal(&refused),
-    };
-    respond(&header, &response)
+    match ask_controller(&broker, Request::UpdateFeatures(asked), body.timeout_ms).await {
+        Ok(Response::UpdateFeatures(_)) => {}
+        other => return refuse(&request, &error_of(other)),
+    }
+    let mut response = UpdateFeaturesResponse::default().with_error_message(None);
+    if header.api_version < FIRST_VERSION_WITHOUT_RESULTS {
+        let results = body.feature_updates.into_iter().map(|update| {
+            UpdatableFeatureResult::default()
+                .with_feature(update.feature)
+                .with_error_code(ErrorCode::None.code())
+                .with_error_message(Some(text("NONE")))
+        });
+        response.results = results.collect();
+    }
+    respond(header, &response)
 }
 
 pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {
     let _: UpdateFeaturesRequest = decode(&request.header, request.body.clone())?;
-    respond(&request.header, &refusal(refused))
-}
-
-fn refusal(refused: &ApiError) -> UpdateFeaturesResponse {
-    UpdateFeaturesResponse::default()
+    let response = UpdateFeaturesResponse::default()
         .with_error_code(refused.code.code())
-        .with_error_message(refused.text())
+        .with_error_message(refused.text());
+    respond(&request.header, &response)
 }

@@ -12,7 +12,7 @@ use wire::messages::alter_user_scram_credentials_response::AlterUserScramCredent
 use wire::messages::{AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse};
 
 use super::change::change;
-use crate::apis::controller_call::{ApiError, error_code, message_of, mismatched};
+use crate::apis::controller_call::{ApiError, error_code, error_of, message_of};
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::context::{ApiRequest, BrokerContext};
 
@@ -28,8 +28,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     };
     let answer = match change(&broker, Request::AlterScramCredentials(asked)).await {
         Ok(Response::AlterScramCredentials(answer)) => answer,
-        Ok(_) => return refuse(&request, &mismatched()),
-        Err(refused) => return refuse(&request, &refused),
+        other => return refuse(&request, &error_of(other)),
     };
     let results = answer.results.iter().map(|result| {
         AlterUserScramCredentialsResult::default()

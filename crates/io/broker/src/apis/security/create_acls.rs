@@ -10,7 +10,7 @@ use wire::messages::{CreateAclsRequest, CreateAclsResponse};
 
 use super::change::change;
 use super::describe_acls::no_authorizer;
-use crate::apis::controller_call::{ApiError, error_code, mismatched};
+use crate::apis::controller_call::{ApiError, error_code, error_of};
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::context::{ApiRequest, BrokerContext};
 
@@ -31,8 +31,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let asked = proto::CreateAclsRequest { acls: acls.collect() };
     let answer = match change(&broker, Request::CreateAcls(asked)).await {
         Ok(Response::CreateAcls(answer)) => answer,
-        Ok(_) => return refuse(&request, &mismatched()),
-        Err(refused) => return refuse(&request, &refused),
+        other => return refuse(&request, &error_of(other)),
     };
     let results = answer.results.iter().map(|result| {
         AclCreationResult::default()

@@ -10,7 +10,7 @@ use wire::messages::{DeleteAclsRequest, DeleteAclsResponse};
 
 use super::change::change;
 use super::describe_acls::no_authorizer;
-use crate::apis::controller_call::{ApiError, error_code, message_of, mismatched};
+use crate::apis::controller_call::{ApiError, error_code, error_of, message_of};
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::context::{ApiRequest, BrokerContext};
 
@@ -33,8 +33,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     };
     let answer = match change(&broker, Request::DeleteAcls(asked)).await {
         Ok(Response::DeleteAcls(answer)) => answer,
-        Ok(_) => return refuse(&request, &mismatched()),
-        Err(refused) => return refuse(&request, &refused),
+        other => return refuse(&request, &error_of(other)),
     };
     let results = answer.results.iter().map(|result| {
         DeleteAclsFilterResult::default()

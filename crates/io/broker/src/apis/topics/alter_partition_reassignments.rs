@@ -12,7 +12,7 @@ use wire::messages::alter_partition_reassignments_response::{
 };
 use wire::messages::{AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse};
 
-use crate::apis::controller_call::{ApiError, ask_controller, error_code, message_of, mismatched};
+use crate::apis::controller_call::{ApiError, ask_controller, error_code, error_of, message_of};
 use crate::apis::exchange::{Handled, decode, respond, topic_name};
 use crate::context::{ApiRequest, BrokerContext};
 
@@ -31,8 +31,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         let asked = Request::AlterPartitionReassignments(to_control_request(&body));
         match ask_controller(&broker, asked, body.timeout_ms).await {
             Ok(Response::AlterPartitionReassignments(answer)) => Ok(answer.partitions),
-            Ok(_) => Err(mismatched()),
-            Err(refused) => Err(refused),
+            other => Err(error_of(other)),
         }
     };
     respond(&header, &answer(&body, outcome))
@@ -45,20 +44,24 @@ pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {
 
 /// Whether the topic's name is valid. Topics with invalid names aren't sent to the controller. Such a name may be very
 /// long, and the request would repeat it for each partition.
-fn is_name(topic: &ReassignableTopic) -> bool {
+fn has_valid_name(topic: &ReassignableTopic) -> bool {
     topic_name(&topic.name).validate().is_ok()
 }
 
 fn to_control_request(body: &AlterPartitionReassignmentsRequest) -> proto::AlterPartitionReassignmentsRequest {
-    let partitions = body.topics.iter().filter(|topic| is_name(topic)).flat_map(|topic| {
-        topic.partitions.iter().map(|partition| ReassignmentItem {
-            name: topic.name.0.to_string(),
-            partition: partition.partition_index,
-            replicas: partition.replicas.as_ref().map(|replicas| BrokerIds {
-                ids: replicas.iter().map(|id| id.0).collect(),
-            }),
-        })
-    });
+    let partitions = body
+        .topics
+        .iter()
+        .filter(|topic| has_valid_name(topic))
+        .flat_map(|topic| {
+            topic.partitions.iter().map(|partition| ReassignmentItem {
+                name: topic.name.0.to_string(),
+                partition: partition.partition_index,
+                replicas: partition.replicas.as_ref().map(|replicas| BrokerIds {
+                    ids: replicas.iter().map(|id| id.0).collect(),
+                }),
+            })
+        });
     proto::AlterPartitionReassignmentsRequest {
         partitions: partitions.collect(),
         keep_replication_factor: !body.allow_replication_factor_change,
@@ -87,7 +90,7 @@ fn answer(
         for partition in &topic.partitions {
             let index = partition.partition_index;
             let answered = ReassignablePartitionResponse::default().with_partition_index(index);
-            let result = if is_name(topic) { results.next() } else { None };
+            let result = if has_valid_name(topic) { results.next() } else { None };
             answer.partitions.push(match result {
                 Some(result) => answered
                     .with_error_code(error_code(result.error_code).code())

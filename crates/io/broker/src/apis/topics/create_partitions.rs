@@ -11,7 +11,7 @@ use wire::messages::create_partitions_response::CreatePartitionsTopicResult;
 use wire::messages::{CreatePartitionsRequest, CreatePartitionsResponse, TopicName};
 
 use crate::apis::access::{RequestAccess, denied};
-use crate::apis::controller_call::{ApiError, ask_controller_for, error_code, message_of, mismatched};
+use crate::apis::controller_call::{ApiError, ask_controller_for, error_code, error_of, message_of};
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::context::{ApiRequest, BrokerContext};
 
@@ -19,9 +19,9 @@ use crate::context::{ApiRequest, BrokerContext};
 const STRICT_SINCE: i16 = 3;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
-    let header = request.header;
+    let header = &request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
-    let body: CreatePartitionsRequest = decode(&header, request.body)?;
+    let body: CreatePartitionsRequest = decode(header, request.body.clone())?;
     let (permitted, forbidden): (Vec<_>, Vec<_>) = body
         .topics
         .iter()
@@ -34,8 +34,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             topics: permitted.iter().map(|topic| item(topic)).collect(),
             validate_only: body.validate_only,
         });
-        let answer = ask_controller_for(&request.client, &header, STRICT_SINCE, &broker, asked, body.timeout_ms).await;
-        let refusal = match answer {
+        match ask_controller_for(&broker, &request, STRICT_SINCE, asked, body.timeout_ms).await {
             Ok((Response::CreatePartitions(answer), wait_ms)) => {
                 throttle_time_ms = wait_ms;
                 results.extend(answer.topics.iter().map(|result| {
@@ -44,19 +43,17 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
                         .with_error_code(error_code(result.error_code).code())
                         .with_error_message(message_of(&result.error_message))
                 }));
-                None
             }
-            Ok(_) => Some(mismatched()),
-            Err(refusal) => Some(refusal),
-        };
-        if let Some(refusal) = refusal {
-            results.extend(permitted.iter().map(|topic| refused(&topic.name, &refusal)));
+            other => {
+                let error = error_of(other);
+                results.extend(permitted.iter().map(|topic| refused(&topic.name, &error)));
+            }
         }
     }
     let response = CreatePartitionsResponse::default()
         .with_throttle_time_ms(throttle_time_ms)
         .with_results(results);
-    respond(&header, &response)
+    respond(header, &response)
 }
 
 fn item(topic: &CreatePartitionsTopic) -> CreatePartitionsItem {

@@ -14,7 +14,7 @@ use wire::messages::create_topics_response::{CreatableTopicConfigs, CreatableTop
 use wire::messages::{CreateTopicsRequest, CreateTopicsResponse, TopicName};
 
 use crate::apis::access::{RequestAccess, denied};
-use crate::apis::controller_call::{ApiError, ask_controller_for, error_code, message_of, mismatched};
+use crate::apis::controller_call::{ApiError, ask_controller_for, error_of, message_of, outcome_of};
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::context::{ApiRequest, BrokerContext};
 
@@ -24,9 +24,9 @@ const FIRST_VERSION_WITH_DETAILS: i16 = 5;
 const STRICT_SINCE: i16 = 6;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
-    let header = request.header;
+    let header = &request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
-    let body: CreateTopicsRequest = decode(&header, request.body)?;
+    let body: CreateTopicsRequest = decode(header, request.body.clone())?;
     let (permitted, forbidden): (Vec<_>, Vec<_>) = body
         .topics
         .iter()
@@ -39,8 +39,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             topics: permitted.iter().map(|topic| item(topic)).collect(),
             validate_only: body.validate_only,
         });
-        let answer = ask_controller_for(&request.client, &header, STRICT_SINCE, &broker, asked, body.timeout_ms).await;
-        let refusal = match answer {
+        match ask_controller_for(&broker, &request, STRICT_SINCE, asked, body.timeout_ms).await {
             Ok((Response::CreateTopics(answer), wait_ms)) => {
                 throttle_time_ms = wait_ms;
                 let by_name: HashMap<&str, &CreatableTopic> =
@@ -49,19 +48,17 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
                     let topic = by_name.get(created.name.as_str())?;
                     Some(to_response(&broker, &access, topic, created, header.api_version))
                 }));
-                None
             }
-            Ok(_) => Some(mismatched()),
-            Err(refusal) => Some(refusal),
-        };
-        if let Some(refusal) = refusal {
-            results.extend(permitted.iter().map(|topic| refused(&topic.name, &refusal)));
+            other => {
+                let error = error_of(other);
+                results.extend(permitted.iter().map(|topic| refused(&topic.name, &error)));
+            }
         }
     }
     let response = CreateTopicsResponse::default()
         .with_throttle_time_ms(throttle_time_ms)
         .with_topics(results);
-    respond(&header, &response)
+    respond(header, &response)
 }
 
 fn item(topic: &CreatableTopic) -> CreateTopicItem {
@@ -100,15 +97,8 @@ fn to_response(
     created: &CreateTopicResult,
     version: i16,
 ) -> CreatableTopicResult {
-    let code = error_code(created.error_code);
-    if !code.is_none() {
-        return refused(
-            &topic.name,
-            &ApiError {
-                code,
-                message: created.error_message.clone(),
-            },
-        );
+    if let Err(error) = outcome_of(created.error_code, &created.error_message) {
+        return refused(&topic.name, &error);
     }
     let result = CreatableTopicResult::default()
         .with_name(topic.name.clone())
@@ -137,7 +127,7 @@ fn configs(broker: &BrokerContext, topic: &CreatableTopic) -> Vec<CreatableTopic
         .configs
         .iter()
         .filter_map(|config| Some((config.name.as_str(), config.value.as_ref()?.as_str())));
-    config::describe::effective_topic(own, &crate::apis::configs::describe_configs::broker_defaults(broker))
+    config::describe::effective_topic(own, &broker.replicas.configs(&broker.shared.image.load()))
         .into_iter()
         .map(|entry| {
             CreatableTopicConfigs::default()

@@ -1,6 +1,6 @@
 //! DeleteTopics (20), by name or, from version 6, by id.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use access::{Operation, Resource, ResourceType};
@@ -15,7 +15,7 @@ use wire::messages::delete_topics_response::DeletableTopicResult;
 use wire::messages::{DeleteTopicsRequest, DeleteTopicsResponse, TopicName};
 
 use crate::apis::access::{RequestAccess, denied};
-use crate::apis::controller_call::{ApiError, ask_controller_for, error_code, mismatched};
+use crate::apis::controller_call::{ApiError, ask_controller_for, error_of, outcome_of};
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::context::{ApiRequest, BrokerContext};
 
@@ -26,10 +26,10 @@ const FIRST_VERSION_WITH_DELETION_DISABLED: i16 = 3;
 const STRICT_SINCE: i16 = 5;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
-    let header = request.header;
+    let header = &request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
-    let body: DeleteTopicsRequest = decode(&header, request.body)?;
-    let asked: Vec<DeleteTopicState> = if header.api_version >= FIRST_VERSION_WITH_IDS {
+    let body: DeleteTopicsRequest = decode(header, request.body.clone())?;
+    let topics: Vec<DeleteTopicState> = if header.api_version >= FIRST_VERSION_WITH_IDS {
         body.topics
     } else {
         body.topic_names
@@ -37,87 +37,68 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .map(|name| DeleteTopicState::default().with_name(Some(name)))
             .collect()
     };
-    let mut results = Vec::with_capacity(asked.len());
-    // A topic that the request names several times gets only one result.
-    let mut told = HashSet::new();
-    let mut is_new = |result: &DeletableTopicResult| {
-        let key = (result.name.clone(), result.topic_id, result.error_code);
-        told.insert(key)
-    };
-    let mut items = Vec::with_capacity(asked.len());
-    if broker.config.topics.delete_topic_enable {
-        let mut times: HashMap<(Option<&TopicName>, Uuid), usize> = HashMap::new();
-        for topic in &asked {
-            *times.entry((topic.name.as_ref(), topic.topic_id)).or_default() += 1;
-        }
-        for topic in &asked {
-            let message = match (&topic.name, topic.topic_id.is_nil()) {
-                (Some(_), false) => "You may not specify both topic name and topic id.",
-                (None, true) => "Neither topic name nor id were specified.",
-                (name, _)
-                    if times
-                        .get(&(name.as_ref(), topic.topic_id))
-                        .is_some_and(|times| *times > 1) =>
-                {
-                    if name.is_some() {
-                        "Duplicate topic name."
-                    } else {
-                        "Duplicate topic id."
-                    }
-                }
-                (Some(name), _) if name.is_empty() => {
-                    let unknown = ApiError::new(ErrorCode::UnknownTopicOrPartition, "no topic of that name");
-                    results.push(refused(topic, &unknown));
-                    continue;
-                }
-                _ => {
-                    match denial(&broker.shared.image.load(), &access, topic) {
-                        Some(denied) => results.push(denied),
-                        None => items.push(topic.clone()),
-                    }
-                    continue;
-                }
-            };
-            let result = refused(topic, &ApiError::new(ErrorCode::InvalidRequest, message));
-            if is_new(&result) {
-                results.push(result);
-            }
-        }
-    } else {
+    let mut response = DeleteTopicsResponse::default();
+    if !broker.config.topics.delete_topic_enable {
         let code = if header.api_version >= FIRST_VERSION_WITH_DELETION_DISABLED {
             ErrorCode::TopicDeletionDisabled
         } else {
             ErrorCode::InvalidRequest
         };
-        let refusal = ApiError::new(code, "Topic deletion is disabled.");
-        results.extend(asked.iter().map(|topic| refused(topic, &refusal)));
+        let error = ApiError::new(code, "Topic deletion is disabled.");
+        response.responses = topics.iter().map(|topic| refused(topic, &error)).collect();
+        return respond(header, &response);
     }
-    let mut throttle_time_ms = 0;
-    if !items.is_empty() {
-        let asked = to_control_request(&items);
-        let answer = ask_controller_for(&request.client, &header, STRICT_SINCE, &broker, asked, body.timeout_ms).await;
-        let refusal = match answer {
-            Ok((Response::DeleteTopics(answer), wait_ms)) if answer.topics.len() == items.len() => {
-                throttle_time_ms = wait_ms;
-                let shown = answer
-                    .topics
-                    .iter()
-                    .zip(&items)
-                    .map(|(result, item)| to_response(result, item));
-                results.extend(shown.filter(is_new));
-                None
+    let (permitted, mut results) = check(&broker.shared.image.load(), &access, &topics);
+    if !permitted.is_empty() {
+        let asked = to_control_request(&permitted);
+        match ask_controller_for(&broker, &request, STRICT_SINCE, asked, body.timeout_ms).await {
+            Ok((Response::DeleteTopics(answer), wait_ms)) if answer.topics.len() == permitted.len() => {
+                response.throttle_time_ms = wait_ms;
+                let decided = answer.topics.iter().zip(permitted);
+                results.extend(decided.map(|(result, topic)| to_response(result, topic)));
             }
-            Ok(_) => Some(mismatched()),
-            Err(refusal) => Some(refusal),
-        };
-        if let Some(refusal) = refusal {
-            results.extend(items.iter().map(|topic| refused(topic, &refusal)));
+            other => {
+                let error = error_of(other);
+                results.extend(permitted.iter().map(|topic| refused(topic, &error)));
+            }
         }
     }
-    let response = DeleteTopicsResponse::default()
-        .with_throttle_time_ms(throttle_time_ms)
-        .with_responses(results);
-    respond(&header, &response)
+    // A topic that the request names several times gets only one result.
+    let mut seen = HashSet::new();
+    results.retain(|result| seen.insert((result.name.clone(), result.topic_id, result.error_code)));
+    respond(header, &response.with_responses(results))
+}
+
+/// Returns the entries to send to the controller, and the error results of the other entries.
+///
+/// The broker refuses malformed and duplicate entries itself. Kafka reports them before it checks permissions, and the
+/// controller never sees an entry that the client may not delete. Also, a controller of release 0.1 has other messages.
+fn check<'a>(
+    image: &MetadataImage,
+    access: &RequestAccess<'_>,
+    topics: &'a [DeleteTopicState],
+) -> (Vec<&'a DeleteTopicState>, Vec<DeletableTopicResult>) {
+    let mut seen = HashSet::new();
+    let entries = topics.iter().map(|topic| (&topic.name, topic.topic_id));
+    let duplicates: HashSet<_> = entries.filter(|entry| !seen.insert(*entry)).collect();
+    let (mut permitted, mut results) = (Vec::new(), Vec::new());
+    for topic in topics {
+        let is_duplicate = duplicates.contains(&(&topic.name, topic.topic_id));
+        let invalid = |message: &str| Some(refused(topic, &ApiError::new(ErrorCode::InvalidRequest, message)));
+        let refusal = match &topic.name {
+            Some(_) if !topic.topic_id.is_nil() => invalid("You may not specify both topic name and topic id."),
+            None if topic.topic_id.is_nil() => invalid("Neither topic name nor id were specified."),
+            Some(_) if is_duplicate => invalid("Duplicate topic name."),
+            None if is_duplicate => invalid("Duplicate topic id."),
+            Some(name) if name.is_empty() => Some(unknown_name(topic)),
+            _ => denial(image, access, topic),
+        };
+        match refusal {
+            Some(result) => results.push(result),
+            None => permitted.push(topic),
+        }
+    }
+    (permitted, results)
 }
 
 /// The error result for a topic that the client may not delete. If the request names the topic by id, the result
@@ -132,16 +113,13 @@ fn denial(image: &MetadataImage, access: &RequestAccess<'_>, topic: &DeleteTopic
             return Some(denial);
         }
         access.check(Operation::Delete, Resource::topic(name)).err()?;
-        let unknown = ApiError::new(ErrorCode::UnknownTopicOrPartition, "no topic of that name");
-        return Some(image.topic(name).map_or_else(|| refused(topic, &unknown), |_| denial));
+        return Some(image.topic(name).map_or_else(|| unknown_name(topic), |_| denial));
     }
     // An id that this broker doesn't know is refused here. The controller may know it already, and would delete the
     // topic without a permission check.
     let Some(found) = image.topic_by_id(TopicId(topic.topic_id)) else {
-        return Some(refused(
-            topic,
-            &ApiError::new(ErrorCode::UnknownTopicId, "no topic with that id"),
-        ));
+        let unknown = ApiError::new(ErrorCode::UnknownTopicId, "no topic with that id");
+        return Some(refused(topic, &unknown));
     };
     let resource = Resource::topic(found.name.as_str());
     access.check(Operation::Delete, resource).err()?;
@@ -149,7 +127,7 @@ fn denial(image: &MetadataImage, access: &RequestAccess<'_>, topic: &DeleteTopic
     Some(denial.with_name(is_visible.then(|| TopicName(text(resource.name)))))
 }
 
-fn to_control_request(items: &[DeleteTopicState]) -> Request {
+fn to_control_request(items: &[&DeleteTopicState]) -> Request {
     let topics = items.iter().map(|topic| DeleteTopicItem {
         name: topic.name.as_ref().map(|name| name.0.to_string()).unwrap_or_default(),
         topic_id: if topic.name.is_some() {
@@ -164,15 +142,9 @@ fn to_control_request(items: &[DeleteTopicState]) -> Request {
 }
 
 fn to_response(result: &proto::DeleteTopicResult, item: &DeleteTopicState) -> DeletableTopicResult {
-    let code = error_code(result.error_code);
-    let refusal = ApiError {
-        code,
-        message: result.error_message.clone(),
-    };
-    let shown = if code.is_none() {
-        DeletableTopicResult::default()
-    } else {
-        refused(item, &refusal)
+    let shown = match outcome_of(result.error_code, &result.error_message) {
+        Ok(()) => DeletableTopicResult::default(),
+        Err(error) => refused(item, &error),
     };
     // If the controller's result names the topic, the response gets both the topic's name and its id.
     if result.name.is_empty() {
@@ -181,6 +153,11 @@ fn to_response(result: &proto::DeleteTopicResult, item: &DeleteTopicState) -> De
     shown
         .with_name(Some(TopicName(text(&result.name))))
         .with_topic_id(Uuid::from_slice(&result.topic_id).unwrap_or_default())
+}
+
+fn unknown_name(topic: &DeleteTopicState) -> DeletableTopicResult {
+    let unknown = ApiError::new(ErrorCode::UnknownTopicOrPartition, "no topic of that name");
+    refused(topic, &unknown)
 }
 
 fn refused(topic: &DeleteTopicState, refusal: &ApiError) -> DeletableTopicResult {

@@ -11,7 +11,7 @@ use types::ErrorCode;
 use wire::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use wire::messages::{ElectLeadersRequest, ElectLeadersResponse, TopicName};
 
-use crate::apis::controller_call::{ApiError, ask_controller, error_code, message_of, mismatched};
+use crate::apis::controller_call::{ApiError, ask_controller, error_code, error_of, message_of};
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::context::{ApiRequest, BrokerContext};
 
@@ -19,40 +19,29 @@ const FIRST_VERSION_WITH_TYPE: i16 = 1;
 const UNCLEAN: i8 = 1;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
-    let header = request.header;
+    let header = &request.header;
     let version = header.api_version;
-    let body: ElectLeadersRequest = decode(&header, request.body)?;
-    let outcome = if version >= FIRST_VERSION_WITH_TYPE && !(0..=UNCLEAN).contains(&body.election_type) {
+    let body: ElectLeadersRequest = decode(header, request.body.clone())?;
+    if version >= FIRST_VERSION_WITH_TYPE && !(0..=UNCLEAN).contains(&body.election_type) {
         let message = format!("Unknown election type {}", body.election_type);
-        Err(ApiError::new(ErrorCode::InvalidRequest, message))
-    } else {
-        let asked = to_control_request(&body, version);
-        match ask_controller(&broker, Request::ElectLeaders(asked), body.timeout_ms).await {
-            Ok(Response::ElectLeaders(answer)) => Ok(answer.partitions),
-            Ok(_) => Err(mismatched()),
-            Err(refused) => Err(refused),
-        }
+        return refuse(&request, &ApiError::new(ErrorCode::InvalidRequest, message));
+    }
+    let asked = Request::ElectLeaders(to_control_request(&body, version));
+    let results = match ask_controller(&broker, asked, body.timeout_ms).await {
+        Ok(Response::ElectLeaders(answer)) => by_topic(answer.partitions),
+        other => return refuse(&request, &error_of(other)),
     };
-    let response = match outcome {
-        Ok(results) => ElectLeadersResponse::default().with_replica_election_results(by_topic(results)),
-        Err(refused) => refusal(&body, &refused, version),
-    };
-    respond(&header, &response)
+    let response = ElectLeadersResponse::default().with_replica_election_results(results);
+    respond(header, &response)
 }
 
 pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {
-    let header = &request.header;
-    let body: ElectLeadersRequest = decode(header, request.body.clone())?;
-    respond(header, &refusal(&body, refused, header.api_version))
-}
-
-fn refusal(body: &ElectLeadersRequest, refused: &ApiError, version: i16) -> ElectLeadersResponse {
-    let response = ElectLeadersResponse::default().with_replica_election_results(all_refused(body, refused));
-    if version >= FIRST_VERSION_WITH_TYPE {
-        response.with_error_code(refused.code.code())
-    } else {
-        response
+    let body: ElectLeadersRequest = decode(&request.header, request.body.clone())?;
+    let mut response = ElectLeadersResponse::default().with_replica_election_results(all_refused(&body, refused));
+    if request.header.api_version >= FIRST_VERSION_WITH_TYPE {
+        response.error_code = refused.code.code();
     }
+    respond(&request.header, &response)
 }
 
 fn to_control_request(body: &ElectLeadersRequest, version: i16) -> proto::ElectLeadersRequest {

@@ -7,7 +7,7 @@ use thiserror::Error;
 use types::TopicId;
 
 use crate::control::{ControlContext, Decision, QuotaUsedUp};
-use crate::image::MetadataImage;
+use crate::image::{MetadataImage, TopicImage};
 use crate::proto::{DeleteTopicItem, DeleteTopicResult, DeleteTopicsRequest, DeleteTopicsResponse, RemoveTopic};
 use crate::record::{uuid_bytes, uuid_from};
 
@@ -38,19 +38,18 @@ pub fn delete_topics(
     let mut topics = Vec::with_capacity(request.topics.len());
     let found: Vec<_> = request.topics.iter().map(|item| find(image, item)).collect();
     let mut times: BTreeMap<TopicId, usize> = BTreeMap::new();
-    for id in found.iter().flatten() {
-        *times.entry(*id).or_default() += 1;
+    for topic in found.iter().flatten() {
+        *times.entry(topic.id).or_default() += 1;
     }
     for (item, found) in request.topics.iter().zip(found) {
-        let decided = found.and_then(|id| {
+        let decided = found.and_then(|topic| {
             // As in Kafka, a topic that is named twice, by name and by id, isn't deleted. The client may have meant two
             // topics.
-            if times.get(&id).is_some_and(|times| *times > 1) {
+            if times.get(&topic.id).is_some_and(|times| *times > 1) {
                 let message = "The provided topic name maps to an ID that was already supplied.";
                 return Err(DeleteTopicError::Invalid(message));
             }
-            let partitions = image.topic_by_id(id).map_or(0, |topic| topic.partition_count());
-            context.charge(image, usize::try_from(partitions).unwrap_or(0))?;
+            context.charge(image, usize::try_from(topic.partition_count()).unwrap_or(0))?;
             Ok(())
         });
         let error = decided.err();
@@ -60,14 +59,11 @@ pub fn delete_topics(
             error_code: error.map_or(0, |error| error.code().code().into()),
             error_message: error.map(|error| error.to_string()).unwrap_or_default(),
         };
-        if let Ok(id) = found {
-            result.topic_id = uuid_bytes(id.0);
-            result.name = image
-                .topic_by_id(id)
-                .map(|topic| topic.name.as_str().to_owned())
-                .unwrap_or_default();
+        if let Ok(topic) = found {
+            result.topic_id = uuid_bytes(topic.id.0);
+            result.name = topic.name.as_str().to_owned();
             if decided.is_ok() {
-                let topic_id = uuid_bytes(id.0);
+                let topic_id = result.topic_id.clone();
                 records.push(RemoveTopic { topic_id }.into());
             }
         }
@@ -79,18 +75,15 @@ pub fn delete_topics(
     }
 }
 
-fn find(image: &MetadataImage, item: &DeleteTopicItem) -> Result<TopicId, DeleteTopicError> {
-    match (item.name.is_empty(), item.topic_id.is_empty()) {
-        (false, true) => image
-            .topic(&item.name)
-            .map(|topic| topic.id)
-            .ok_or(DeleteTopicError::UnknownName),
+fn find<'a>(image: &'a MetadataImage, item: &DeleteTopicItem) -> Result<&'a TopicImage, DeleteTopicError> {
+    let topic = match (item.name.is_empty(), item.topic_id.is_empty()) {
+        (false, true) => image.topic(&item.name).ok_or(DeleteTopicError::UnknownName)?,
         (true, false) => uuid_from(&item.topic_id)
             .ok()
             .and_then(|id| image.topic_by_id(TopicId(id)))
-            .map(|topic| topic.id)
-            .ok_or(DeleteTopicError::UnknownId),
-        (true, true) => Err(DeleteTopicError::Invalid("neither topic name nor id were specified")),
-        (false, false) => Err(DeleteTopicError::Invalid("topic name and id were both specified")),
-    }
+            .ok_or(DeleteTopicError::UnknownId)?,
+        // Brokers don't send such entries. They refuse them with Kafka's messages.
+        _ => return Err(DeleteTopicError::Invalid("give either a topic name or a topic id")),
+    };
+    Ok(topic)
 }
