@@ -31,7 +31,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let body: messages::ConsumerGroupDescribeRequest = decode(&header, request.body)?;
     let described = body.group_ids.iter().map(|group| describe(&broker, &access, group));
-    let image = broker.replicas.shared().image.load_full();
+    let image = broker.shared.image.load_full();
     let groups = join_all(described).await.into_iter().zip(&body.group_ids);
     let groups = groups.map(|(answer, group)| match answer {
         Ok(answer) => {
@@ -95,16 +95,16 @@ fn to_response(
     let group = DescribedGroup::default()
         .with_group_id(wire_group(&answer.group_id))
         .with_error_code(answer.error.code())
-        .with_error_message(wire_text(answer.message.as_deref()));
+        .with_error_message(wire_text(answer.message.as_deref()))
+        .with_authorized_operations(operations);
     if !answer.error.is_none() {
-        return group.with_authorized_operations(operations);
+        return group;
     }
     let members = answer
         .members
         .iter()
         .map(|member| to_response_member(member, image, version));
     group
-        .with_authorized_operations(operations)
         .with_group_state(text(answer.state.name()))
         .with_group_epoch(answer.epoch)
         .with_assignment_epoch(answer.target_epoch)

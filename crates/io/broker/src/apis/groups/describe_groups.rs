@@ -59,17 +59,11 @@ async fn describe(
     version: i16,
 ) -> Result<DescribeGroupResponse, ErrorCode> {
     access.check(Operation::Describe, Resource::group(&group.0))?;
-    let asked = DescribeGroupRequest {
+    let request = GroupRequest::DescribeGroup(DescribeGroupRequest {
         api_version: version,
         group_id: group.0.to_string(),
-    };
-    ask(
-        broker,
-        &group.0,
-        GroupRequest::DescribeGroup(asked),
-        pick!(DescribeGroup),
-    )
-    .await
+    });
+    ask(broker, &group.0, request, pick!(DescribeGroup)).await
 }
 
 fn to_response(answer: DescribeGroupResponse, version: i16, operations: i32) -> DescribedGroup {

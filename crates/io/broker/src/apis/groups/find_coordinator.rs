@@ -106,9 +106,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             response.node_id = (-1).into();
             response.port = -1;
             response.error_code = refused.code.code();
-            response.error_message = (version >= FIRST_VERSION_WITH_MESSAGE)
-                .then(|| refused.text())
-                .flatten();
+            response.error_message = refused.text().filter(|_| version >= FIRST_VERSION_WITH_MESSAGE);
         }
     }
     respond(&header, &response)

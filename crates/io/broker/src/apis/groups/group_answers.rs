@@ -1,6 +1,7 @@
 //! Common code of the group APIs: sends requests to the group's coordinator, and converts text.
 
 use access::{Operation, Resource};
+use coordinator::OffsetCommitResponse;
 use types::ErrorCode;
 use wire::messages::GroupId;
 use wire::protocol::StrBytes;
@@ -34,6 +35,15 @@ macro_rules! pick {
     };
 }
 pub(crate) use pick;
+
+/// The coordinator's result for the offset at `position` in a commit, or the error of the whole commit.
+pub(crate) fn commit_error(answer: &Result<OffsetCommitResponse, ErrorCode>, position: usize) -> ErrorCode {
+    match answer.as_ref().map(|answer| answer.partitions.get(position)) {
+        Ok(Some(result)) => result.error,
+        Ok(None) => ErrorCode::UnknownServerError,
+        Err(error) => *error,
+    }
+}
 
 /// Converts optional text from the wire.
 pub(crate) fn owned(text: Option<StrBytes>) -> Option<String> {

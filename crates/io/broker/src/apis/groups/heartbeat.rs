@@ -16,24 +16,16 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let header = request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let body: messages::HeartbeatRequest = decode(&header, request.body)?;
-    let answer = match check_group(&access, Operation::Read, &body.group_id) {
-        Ok(()) => {
-            let asked = HeartbeatRequest {
-                group_id: body.group_id.0.to_string(),
-                generation_id: body.generation_id,
-                member_id: body.member_id.to_string(),
-                group_instance_id: owned(body.group_instance_id),
-            };
-            ask(
-                &broker,
-                &body.group_id.0,
-                GroupRequest::Heartbeat(asked),
-                pick!(Heartbeat),
-            )
-            .await
-        }
-        Err(error) => Err(error),
+    let answer = async {
+        check_group(&access, Operation::Read, &body.group_id)?;
+        let request = GroupRequest::Heartbeat(HeartbeatRequest {
+            group_id: body.group_id.0.to_string(),
+            generation_id: body.generation_id,
+            member_id: body.member_id.to_string(),
+            group_instance_id: owned(body.group_instance_id),
+        });
+        ask(&broker, &body.group_id.0, request, pick!(Heartbeat)).await
     };
-    let error = answer.map_or_else(|error| error, |answer| answer.error);
+    let error = answer.await.map_or_else(|error| error, |answer| answer.error);
     respond(&header, &HeartbeatResponse::default().with_error_code(error.code()))
 }

@@ -5,9 +5,8 @@ use std::sync::Arc;
 use access::Operation;
 use coordinator::{JoinGroupRequest, JoinGroupResponse, JoinProtocol, new_member_id};
 use types::ErrorCode;
-use wire::RequestHeader;
 use wire::messages::join_group_response::JoinGroupResponseMember;
-use wire::messages::{self};
+use wire::{RequestHeader, messages};
 
 use super::group_answers::{ask, check_group, owned, pick, wire_text};
 use crate::apis::access::RequestAccess;
@@ -29,13 +28,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let answer = match check_group(&access, Operation::Read, &body.group_id) {
         Ok(()) => {
             let asked = to_coordinator_request(&broker, &header, &request.client, body);
-            ask(
-                &broker,
-                &group_id,
-                GroupRequest::JoinGroup(Box::new(asked)),
-                pick!(JoinGroup),
-            )
-            .await
+            let request = GroupRequest::JoinGroup(Box::new(asked));
+            ask(&broker, &group_id, request, pick!(JoinGroup)).await
         }
         Err(error) => Err(error),
     };

@@ -10,11 +10,14 @@ use wire::messages::offset_commit_response::{OffsetCommitResponsePartition, Offs
 use wire::messages::{self, OffsetCommitResponse};
 use wire::{TopicReference, topic_reference};
 
-use super::group_answers::{ask, owned, pick};
+use super::group_answers::{ask, commit_error, owned, pick};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, topic_name, wire_topic};
 use crate::context::{ApiRequest, BrokerContext};
 use crate::coordinator::GroupRequest;
+
+/// From this version on, OffsetCommit names topics by id.
+const FIRST_VERSION_WITH_TOPIC_IDS: i16 = 10;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;
@@ -41,29 +44,15 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             retention_time_ms: body.retention_time_ms,
             offsets,
         };
-        let answer = ask(
-            &broker,
-            &group_id,
-            GroupRequest::OffsetCommit(asked),
-            pick!(OffsetCommit),
-        )
-        .await;
+        let request = GroupRequest::OffsetCommit(asked);
+        let answer = ask(&broker, &group_id, request, pick!(OffsetCommit)).await;
         // The coordinator's results have the same order as the partitions without an error.
         let open = topics
             .iter_mut()
             .flat_map(|topic| &mut topic.partitions)
             .filter(|partition| partition.error_code == ErrorCode::None.code());
-        match answer {
-            Ok(answer) => {
-                let mut answers = answer.partitions.iter();
-                for partition in open {
-                    let error = answers
-                        .next()
-                        .map_or(ErrorCode::UnknownServerError, |answer| answer.error);
-                    partition.error_code = error.code();
-                }
-            }
-            Err(error) => open.for_each(|partition| partition.error_code = error.code()),
+        for (position, partition) in open.enumerate() {
+            partition.error_code = commit_error(&answer, position).code();
         }
     }
     if header.api_version >= FIRST_VERSION_WITH_TOPIC_IDS {
@@ -75,9 +64,6 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     topics.retain(|topic| !topic.partitions.is_empty());
     respond(&header, &OffsetCommitResponse::default().with_topics(topics))
 }
-
-/// From this version on, OffsetCommit names topics by id.
-const FIRST_VERSION_WITH_TOPIC_IDS: i16 = 10;
 
 /// Fills in the names of topics that the request names by id. An unknown id gets an empty name.
 fn name_topics(image: &MetadataImage, body: &mut messages::OffsetCommitRequest) {
@@ -108,11 +94,11 @@ fn skeleton(
         let partitions = topic.partitions.iter().map(|partition| {
             let index = PartitionIndex(partition.partition_index);
             let exists = found.is_some_and(|topic| topic.partition(index).is_some());
-            let error = match found {
-                _ if permitted.is_err() => permitted.err().unwrap_or(ErrorCode::None),
-                _ if exists => ErrorCode::None,
-                None if version >= FIRST_VERSION_WITH_TOPIC_IDS => ErrorCode::UnknownTopicId,
-                _ => ErrorCode::UnknownTopicOrPartition,
+            let error = match permitted {
+                Err(error) => error,
+                Ok(()) if exists => ErrorCode::None,
+                Ok(()) if found.is_none() && version >= FIRST_VERSION_WITH_TOPIC_IDS => ErrorCode::UnknownTopicId,
+                Ok(()) => ErrorCode::UnknownTopicOrPartition,
             };
             OffsetCommitResponsePartition::default()
                 .with_partition_index(index.0)

@@ -56,14 +56,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             let member_id = owned(group.member_id.clone()).filter(|id| !id.is_empty());
             let member = member_id.filter(|_| version >= FIRST_VERSION_WITH_MEMBERS);
             let member = member.map(|id| (id, group.member_epoch));
-            fetch(
-                &broker,
-                &access,
-                group.group_id.0.to_string(),
-                topics.clone(),
-                member,
-                stability,
-            )
+            let group_id = group.group_id.0.to_string();
+            fetch(&broker, &access, group_id, topics.clone(), member, stability)
         });
         let answers = join_all(asked).await.into_iter().zip(&topics);
         let groups = answers.zip(&body.groups).map(|((answer, topics), asked)| {
@@ -83,15 +77,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .map(|topic| partitions(&topic.name, &topic.partition_indexes))
             .collect()
     });
-    let mut answer = fetch(
-        &broker,
-        &access,
-        body.group_id.0.to_string(),
-        topics.clone(),
-        None,
-        stability,
-    )
-    .await;
+    let group_id = body.group_id.0.to_string();
+    let mut answer = fetch(&broker, &access, group_id, topics.clone(), None, stability).await;
     if version < FIRST_VERSION_WITH_ERROR && !answer.error.is_none() {
         // Before version 2, the response has no field for the group's error. Every partition carries it instead.
         answer.offsets = failed(topics.clone().unwrap_or_default(), answer.error);
@@ -165,15 +152,12 @@ fn partitions(name: &messages::TopicName, indexes: &[i32]) -> TopicPartitions {
 }
 
 fn failed(topics: Vec<TopicPartitions>, error: ErrorCode) -> Vec<FetchedOffset> {
-    let partitions = topics.into_iter().flat_map(|topic| {
-        topic
-            .partitions
+    let offsets = topics.into_iter().flat_map(|TopicPartitions { topic, partitions }| {
+        partitions
             .into_iter()
-            .map(move |partition| (topic.topic.clone(), partition))
+            .map(move |partition| no_offset(topic.clone(), partition, error))
     });
-    partitions
-        .map(|(topic, partition)| no_offset(topic, partition, error))
-        .collect()
+    offsets.collect()
 }
 
 fn no_offset(topic: TopicName, partition: PartitionIndex, error: ErrorCode) -> FetchedOffset {

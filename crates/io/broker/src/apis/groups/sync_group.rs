@@ -26,13 +26,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             Err(ErrorCode::InconsistentGroupProtocol)
         }
         Ok(()) => {
-            ask(
-                &broker,
-                &group_id,
-                GroupRequest::SyncGroup(to_coordinator_request(body)),
-                pick!(SyncGroup),
-            )
-            .await
+            let request = GroupRequest::SyncGroup(to_coordinator_request(body));
+            ask(&broker, &group_id, request, pick!(SyncGroup)).await
         }
         Err(error) => Err(error),
     };

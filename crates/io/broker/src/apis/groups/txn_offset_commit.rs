@@ -13,7 +13,7 @@ use wire::messages::txn_offset_commit_response::{TxnOffsetCommitResponsePartitio
 use wire::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 use wire::{TopicReference, topic_reference};
 
-use super::group_answers::owned;
+use super::group_answers::{commit_error, owned};
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond};
 use crate::context::{ApiRequest, BrokerContext};
@@ -37,14 +37,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         let partitions = topics.iter_mut().flat_map(|topic| &mut topic.partitions);
         let open = partitions.filter(|partition| partition.error_code == ErrorCode::None.code());
         for (position, partition) in open.enumerate() {
-            let error = match &result {
-                Ok(response) => response
-                    .partitions
-                    .get(position)
-                    .map_or(ErrorCode::UnknownServerError, |result| result.error),
-                Err(error) => *error,
-            };
-            partition.error_code = known_in(version, error).code();
+            partition.error_code = known_in(version, commit_error(&result, position)).code();
         }
     }
     respond(&header, &TxnOffsetCommitResponse::default().with_topics(topics))

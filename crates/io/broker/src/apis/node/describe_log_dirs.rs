@@ -108,7 +108,6 @@ fn directory(broker: &BrokerContext, at: usize, wanted: &RequestedPartitions) ->
     DescribeLogDirsResult::default()
         .with_total_bytes(total)
         .with_usable_bytes(usable)
-        .with_error_code(ErrorCode::None.code())
         .with_log_dir(text(&path))
         .with_topics(topics.collect())
 }

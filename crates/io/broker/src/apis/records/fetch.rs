@@ -44,11 +44,11 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let version = header.api_version;
     let body: FetchRequest = decode(&header, request.body)?;
-    let refused = |error| {
+    let without_records = |error, session_id, throttle_time_ms| {
         let response = FetchResponse {
-            throttle_time_ms: 0,
+            throttle_time_ms,
             error,
-            session_id: NO_SESSION,
+            session_id,
             topics: Vec::new(),
             node_endpoints: Vec::new(),
         };
@@ -56,7 +56,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     };
     let claims_replica = is_replica(&body, version);
     if claims_replica && access.check(Operation::ClusterAction, Resource::CLUSTER).is_ok() {
-        return refused(ErrorCode::InvalidRequest);
+        return without_records(ErrorCode::InvalidRequest, NO_SESSION, 0);
     }
     let arrived = Instant::now();
     let client = request.client.quota_client(header.client_id.as_deref());
@@ -75,7 +75,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         .begin(session_request(body, version, &request.client.principal.name), arrived)
     {
         Ok(context) => context,
-        Err(error) => return refused(error),
+        Err(error) => return without_records(error, NO_SESSION, 0),
     };
     let reader = Reader {
         broker: &broker,
@@ -99,14 +99,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             // The throttled client gets an empty response, so the bytes aren't charged. It fetches again after the
             // throttle time.
             broker.quotas.take_back(&charge);
-            let response = FetchResponse {
-                throttle_time_ms,
-                error: ErrorCode::None,
-                session_id: context.session_id(),
-                topics: Vec::new(),
-                node_endpoints: Vec::new(),
-            };
-            return Ok(Some(response.encode(version, header.correlation_id)?));
+            return without_records(ErrorCode::None, context.session_id(), throttle_time_ms);
         }
     }
     count_by_topic(&broker, &image, &answers);

@@ -59,12 +59,13 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         let mut answers = Vec::with_capacity(topic.partitions.len());
         for some in topic.partitions.chunks(LOOKUPS_AT_ONCE) {
             let lookups = some.iter().map(|asked| {
-                let once = !twice.contains(&(topic.name.0.clone(), asked.partition_index));
+                let is_duplicate = twice.contains(&(topic.name.0.clone(), asked.partition_index));
                 let name = topic.name.0.as_str();
                 let broker = &broker;
                 async move {
                     match permitted {
-                        Ok(()) => answer(broker, name, asked, version, isolation, once).await,
+                        Ok(()) if is_duplicate => failed(asked, ErrorCode::InvalidRequest),
+                        Ok(()) => answer(broker, name, asked, version, isolation).await,
                         Err(error) => failed(asked, error),
                     }
                 }
@@ -85,11 +86,7 @@ async fn answer(
     asked: &ListOffsetsPartition,
     version: i16,
     isolation: IsolationLevel,
-    once: bool,
 ) -> ListOffsetsPartitionResponse {
-    if !once {
-        return failed(asked, ErrorCode::InvalidRequest);
-    }
     match find(broker, topic, asked, version, isolation).await {
         Ok(Some((timestamp, offset, epoch))) => {
             let answer = ListOffsetsPartitionResponse::default()

@@ -50,12 +50,7 @@ impl From<AppendError> for Failure {
     fn from(error: AppendError) -> Self {
         match error {
             AppendError::Invalid(error) => error.into(),
-            other => Self {
-                error: other.code(),
-                message: other.to_string(),
-                records: Vec::new(),
-                log_start_offset: -1,
-            },
+            other => Self::new(other.code(), &other.to_string()),
         }
     }
 }

@@ -59,13 +59,10 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         left: limit,
         next: None,
     };
-    let topics = names.iter().map_while(|name| {
-        let from = std::mem::take(&mut first);
-        // A topic that was requested by name gets an error if it was deleted meanwhile. Otherwise the client would
-        // assume that the earlier pages held all of its partitions.
-        page.topic(name, from, body.topics.is_empty())
-    });
-    let topics = topics.flatten().map(|topic| {
+    let topics = names
+        .iter()
+        .map_while(|name| page.topic(name, std::mem::take(&mut first)));
+    let topics = topics.map(|topic| {
         let name = topic.name.clone().unwrap_or_default();
         let operations = access.authorized_operations(Resource::topic(&name.0));
         topic.with_topic_authorized_operations(operations)
@@ -104,19 +101,13 @@ struct Page<'a> {
 impl Page<'_> {
     /// Adds a topic's partitions to the page, starting at the given partition. Returns `None` if the page was already
     /// full.
-    fn topic(
-        &mut self,
-        name: &TopicName,
-        from: i32,
-        may_be_gone: bool,
-    ) -> Option<Option<DescribeTopicPartitionsResponseTopic>> {
+    fn topic(&mut self, name: &TopicName, from: i32) -> Option<DescribeTopicPartitionsResponseTopic> {
         if self.next.is_some() {
             return None;
         }
         let Some(topic) = self.image.topic(name.as_str()) else {
-            if may_be_gone {
-                return Some(None);
-            }
+            // A topic that was deleted between two pages gets an error, too. Otherwise the client would assume that the
+            // earlier pages held all of its partitions.
             let code = match name.validate() {
                 Ok(()) => ErrorCode::UnknownTopicOrPartition,
                 Err(_) => ErrorCode::InvalidTopicException,
@@ -124,7 +115,7 @@ impl Page<'_> {
             let absent = DescribeTopicPartitionsResponseTopic::default()
                 .with_name(Some(wire_topic(name)))
                 .with_error_code(code.code());
-            return Some(Some(absent));
+            return Some(absent);
         };
         if self.left == 0 {
             self.next = Some(cursor(topic, from));
@@ -145,7 +136,7 @@ impl Page<'_> {
             .with_topic_id(topic.id.0)
             .with_is_internal(is_internal(name.as_str()))
             .with_partitions(partitions);
-        Some(Some(topic))
+        Some(topic)
     }
 
     fn partition(
@@ -234,10 +225,10 @@ mod tests {
                 .filter(|name| at.as_ref().is_none_or(|(at, _)| *name >= at))
             {
                 let from = at.as_ref().filter(|(at, _)| at == name).map_or(0, |(_, from)| *from);
-                let Some(shown) = page.topic(name, from, true) else {
+                let Some(shown) = page.topic(name, from) else {
                     break;
                 };
-                for partition in shown.into_iter().flat_map(|topic| topic.partitions) {
+                for partition in shown.partitions {
                     seen.push((name.as_str().to_owned(), partition.partition_index));
                 }
             }
@@ -261,7 +252,7 @@ mod tests {
             left: 2,
             next: None,
         };
-        let topic = page.topic(&TopicName::new("x"), 0, false).flatten().unwrap();
+        let topic = page.topic(&TopicName::new("x"), 0).unwrap();
         let response = DescribeTopicPartitionsResponse::default().with_topics(vec![topic]);
         let received = received::<DescribeTopicPartitionsRequest>(0, &response);
         let topic = &received.topics[0];
