@@ -55,8 +55,8 @@ impl<Response> HeldReplies<Response> {
     }
 
     /// Removes and returns all replies. Called when this broker stops leading the partition.
-    pub(super) fn take_all(&mut self) -> impl Iterator<Item = Reply<Response>> {
-        std::mem::take(&mut self.queue).into_iter().map(|held| held.reply)
+    pub(super) fn take_all(&mut self) -> Vec<Reply<Response>> {
+        self.queue.drain(..).map(|held| held.reply).collect()
     }
 
     /// The deadline of the next reply.

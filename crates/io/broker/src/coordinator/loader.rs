@@ -7,8 +7,9 @@
 use coordinator::CoordinatorShard;
 use records::{Tail, batches};
 use thiserror::Error;
-use types::{Offset, ProducerId};
+use types::{Offset, PartitionIndex, ProducerId};
 
+use super::coordinator_kind::CoordinatorKind;
 use super::shard_log::ShardLog;
 
 /// Why a shard couldn't be loaded.
@@ -31,7 +32,7 @@ pub(super) enum LoadError {
 ///
 /// # Errors
 /// The leadership has ended, or the log is unreadable. The shard is then incomplete and must be dropped.
-pub(super) async fn load(log: &dyn ShardLog, shard: &mut impl CoordinatorShard) -> Result<u64, LoadError> {
+pub(super) async fn load<Kind: CoordinatorKind>(partition: PartitionIndex, log: &dyn ShardLog, shard: &mut Kind::Shard) -> Result<u64, LoadError> {
     let first = log.offsets().ok_or(LoadError::LeadershipOver)?;
     let end = first.log_end_offset;
     let mut at = first.log_start_offset;
@@ -63,13 +64,8 @@ pub(super) async fn load(log: &dyn ShardLog, shard: &mut impl CoordinatorShard) 
                 for record in batch.records().map_err(damaged)? {
                     let record = record.map_err(damaged)?;
                     if record.offset >= at {
-                        replay(
-                            shard,
-                            transaction,
-                            record.key.as_deref(),
-                            record.value.as_deref(),
-                            record.offset,
-                        );
+                        let (key, value) = (record.key.as_deref(), record.value.as_deref());
+                        replay::<Kind>(partition, shard, transaction, key, value, record.offset);
                         replayed += 1;
                     }
                 }
@@ -92,15 +88,16 @@ pub(super) async fn load(log: &dyn ShardLog, shard: &mut impl CoordinatorShard) 
 }
 
 /// Replays one record. A record that the coordinator can't read is logged and skipped.
-pub(super) fn replay(
-    shard: &mut impl CoordinatorShard,
+pub(super) fn replay<Kind: CoordinatorKind>(
+    partition: PartitionIndex,
+    shard: &mut Kind::Shard,
     transaction: Option<ProducerId>,
     key: Option<&[u8]>,
     value: Option<&[u8]>,
     offset: Offset,
 ) {
     let Some(key) = key else {
-        tracing::warn!(%offset, "skipping a coordinator record without a key");
+        tracing::warn!(topic = Kind::TOPIC, %partition, %offset, "skipping a coordinator record without a key");
         return;
     };
     let result = match transaction {
@@ -108,6 +105,6 @@ pub(super) fn replay(
         None => shard.replay(key, value, offset),
     };
     if let Err(error) = result {
-        tracing::error!(%offset, %error, "skipping an unreadable coordinator record");
+        tracing::error!(topic = Kind::TOPIC, %partition, %offset, %error, "skipping an unreadable coordinator record");
     }
 }

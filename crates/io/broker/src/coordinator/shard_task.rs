@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use coordinator::{CoordinatorRecord, CoordinatorResponse, CoordinatorShard, Reply, ReplyToken, ShardEffects, Wait};
+use coordinator::{CoordinatorRecord, CoordinatorResponse, CoordinatorShard, ReplyToken, ShardEffects, Wait};
 use records::{Batch, BatchBuilder, NO_SEQUENCE, NewRecord};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until};
@@ -113,7 +113,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
     async fn load(&mut self) -> bool {
         let began = Instant::now();
         loop {
-            match load(&*self.log, &mut self.shard).await {
+            match load::<Kind>(self.partition, &*self.log, &mut self.shard).await {
                 Ok(records) => {
                     self.on_loaded(records, began.elapsed());
                     return true;
@@ -308,18 +308,14 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         for records in records.chunks(per_batch) {
             let batch = self.batch_of(records, transaction).map_err(|error| {
                 let partition = self.partition.0;
-                tracing::error!(topic = Kind::TOPIC, partition, %error, "building a batch of coordinator records failed");
+                tracing::error!(topic = Kind::TOPIC, partition, %error,
+                    "building a batch of coordinator records failed");
                 ErrorCode::UnknownServerError
             })?;
             let mut offset = self.log.append(&batch, transaction)?;
             for record in records {
-                replay(
-                    &mut self.shard,
-                    producer_id,
-                    Some(&record.key),
-                    record.value.as_deref(),
-                    offset,
-                );
+                let (key, value) = (Some(&record.key[..]), record.value.as_deref());
+                replay::<Kind>(self.partition, &mut self.shard, producer_id, key, value, offset);
                 offset = offset.next();
             }
         }
@@ -364,8 +360,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         for reply in self.shard.on_unload() {
             self.send(reply.token, reply.response);
         }
-        let held: Vec<Reply<Response<Kind>>> = self.held.take_all().collect();
-        for reply in held {
+        for reply in self.held.take_all() {
             self.send(reply.token, reply.response.with_error(ErrorCode::NotCoordinator));
         }
         tracing::info!(

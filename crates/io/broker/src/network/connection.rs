@@ -287,46 +287,23 @@ impl Connection {
     }
 
     fn log(&self, end: &End) {
-        let ClientConnection {
-            listener, address, id, ..
-        } = &*self.client;
+        let (listener, client_address, connection_id) = (&self.client.listener, self.client.address, self.client.id);
         let client_id = self.client_id.as_deref().unwrap_or_default();
         let software = self.client.software.get();
-        let (name, version) = software.map_or(("unknown", "unknown"), |software| (&software.name, &software.version));
+        let client_software = software.map_or("unknown", |software| &software.name);
+        let client_software_version = software.map_or("unknown", |software| &software.version);
         let reason: &dyn std::fmt::Display = match end {
             End::Quiet(reason) => {
-                tracing::debug!(
-                    %listener,
-                    client_address = %address,
-                    connection_id = id,
-                    client_id,
-                    reason,
-                    "connection closed"
-                );
+                tracing::debug!(%listener, %client_address, connection_id, client_id, reason, "connection closed");
                 return;
             }
             End::Frame(FrameError::Io(error)) | End::Write(error) => {
-                tracing::debug!(
-                    %listener,
-                    client_address = %address,
-                    connection_id = id,
-                    client_id,
-                    %error,
-                    "connection lost"
-                );
+                tracing::debug!(%listener, %client_address, connection_id, client_id, %error, "connection lost");
                 return;
             }
             End::Fault(ApiFault::Encode(error)) => {
-                tracing::error!(
-                    %listener,
-                    client_address = %address,
-                    connection_id = id,
-                    client_id,
-                    client_software = name,
-                    client_software_version = version,
-                    %error,
-                    "a response could not be encoded"
-                );
+                tracing::error!(%listener, %client_address, connection_id, client_id,
+                    client_software, client_software_version, %error, "a response could not be encoded");
                 return;
             }
             End::Frame(error) => error,
@@ -334,16 +311,8 @@ impl Connection {
             End::Session(reason) => reason,
             End::Stalled => &"the client doesn't read its responses",
         };
-        tracing::info!(
-            %listener,
-            client_address = %address,
-            connection_id = id,
-            client_id,
-            client_software = name,
-            client_software_version = version,
-            %reason,
-            "closing a connection"
-        );
+        tracing::info!(%listener, %client_address, connection_id, client_id,
+            client_software, client_software_version, %reason, "closing a connection");
     }
 }
 
