@@ -65,8 +65,8 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
     /// Sends a request to the shard of one partition and waits for its response.
     ///
     /// # Errors
-    /// NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS or COORDINATOR_NOT_AVAILABLE. Clients retry after each, or look
-    /// for the coordinator again.
+    /// NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS or COORDINATOR_NOT_AVAILABLE. After each of these errors, clients
+    /// retry or send FindCoordinator again.
     pub(super) async fn ask(
         &self,
         partition: PartitionIndex,
@@ -167,7 +167,8 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
             tracing::error!(
                 topic = Kind::TOPIC,
                 partition = %id.partition,
-                reason = "this broker is the partition's leader, but its log is missing", "failed to start a coordinator"
+                reason = "this broker is the partition's leader, but its log is missing",
+                "failed to start a coordinator"
             );
             return None;
         };

@@ -1,8 +1,8 @@
 //! Loading a shard: replaying its log.
 //!
-//! LOAD-1: a shard replays the log up to the end offset that it had when this broker became leader. It waits for each
-//! record to be committed. It can't stop at the high watermark, because the previous leader may have acknowledged later
-//! records to a client. From then on only the shard's task appends to the log, so the shard misses no record.
+//! LOAD-1: a shard replays all records that the log had when this broker became leader, and waits for each to be
+//! committed. The shard can't stop at the high watermark, because the previous leader may have acknowledged later
+//! records to a client. Under this leader only the shard's task appends to the log, so the shard misses no record.
 
 use coordinator::CoordinatorShard;
 use records::{Tail, batches};
@@ -32,7 +32,11 @@ pub(super) enum LoadError {
 ///
 /// # Errors
 /// The leadership has ended, or the log is unreadable. The shard is then incomplete and must be dropped.
-pub(super) async fn load<Kind: CoordinatorKind>(partition: PartitionIndex, log: &dyn ShardLog, shard: &mut Kind::Shard) -> Result<u64, LoadError> {
+pub(super) async fn load<Kind: CoordinatorKind>(
+    partition: PartitionIndex,
+    log: &dyn ShardLog,
+    shard: &mut Kind::Shard,
+) -> Result<u64, LoadError> {
     let first = log.offsets().ok_or(LoadError::LeadershipOver)?;
     let end = first.log_end_offset;
     let mut at = first.log_start_offset;

@@ -1,8 +1,9 @@
-//! The runtime of coordinators: one task for each partition of a coordinator's topic that this broker leads.
+//! The runtime of coordinators: one task for each partition of a coordinator's topic that this broker leads. The
+//! coordinator's state for one such partition is called a shard.
 //!
 //! ```text
-//! apis/… → GroupCoordinator → CoordinatorRuntime (is the partition led here, is it loaded) → the shard's channel → ShardTask
-//!            decide → append to the partition → replay → responses held until the high watermark covers them
+//! apis/… → GroupCoordinator → CoordinatorRuntime (finds the shard) → ShardHandle (is the shard loaded?) → ShardTask
+//! ShardTask: decide → append to the partition → replay → hold the response until its records are committed
 //! ```
 //! - CO-1: a shard acts only in the leader epoch in which it was loaded. Another epoch of the partition ends it.
 //! - CO-2: a response that depends on a record is sent when that record is committed, never before. Meanwhile the shard

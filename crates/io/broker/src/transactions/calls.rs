@@ -21,7 +21,7 @@ use crate::coordinator::{GroupCoordinator, TRANSACTIONS_TOPIC, TransactionCoordi
 use crate::metadata::{ControllerClient, ImageListener};
 use crate::replicas::ReplicaManager;
 
-/// The partitions that failed verification because the transaction lacks them, or the error of the whole call.
+/// The partitions that failed verification because they aren't in the transaction, or the error of the whole call.
 pub(super) type CallResult = Result<Vec<TopicPartition>, ErrorCode>;
 
 /// Sends and answers the calls between brokers about transactions. Holds this broker's transaction coordinator.

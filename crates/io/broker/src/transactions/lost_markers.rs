@@ -56,7 +56,8 @@ impl TransactionCalls {
             let due = std::mem::take(&mut *self.unclean.0.lock());
             for partition in due.into_iter().filter_map(|id| self.replicas.partition(id)) {
                 if let Err(error) = self.check_partition(&partition).await {
-                    tracing::debug!(partition = %partition.id(), %error, "failed to check the open transactions for lost markers, retrying");
+                    tracing::debug!(partition = %partition.id(), %error,
+                        "failed to check the open transactions for lost markers, retrying");
                     self.unclean.0.lock().insert(partition.id());
                 }
             }

@@ -54,7 +54,8 @@ impl TransactionCalls {
             let Err(error) = delivered.await else { break };
             if attempt == WARN_AT_ATTEMPT {
                 let transactional_id = &*job.transactional_id;
-                tracing::warn!(transactional_id, topic = %to.topic, partition = %to.partition, %error, "failed to write a transaction marker, retrying");
+                tracing::warn!(transactional_id, topic = %to.topic, partition = %to.partition, %error,
+                    "failed to write a transaction marker, retrying");
             }
             let _ = timeout(pause, images.changed()).await;
             pause = (pause * 2).min(PAUSES.1);

@@ -22,7 +22,7 @@ use crate::coordinator::OFFSETS_TOPIC;
 /// Producers that use an earlier version treat COORDINATOR_LOAD_IN_PROGRESS as fatal (KAFKA-7296).
 const FIRST_VERSION_WITH_LOAD_IN_PROGRESS: i16 = 2;
 const FIRST_VERSION_WITH_ABORTABLE: i16 = 4;
-/// From this version on, the group's coordinator adds its partition to the transaction.
+/// From this version on, the group's coordinator adds its partition to the transaction (transaction version 2).
 const FIRST_VERSION_OF_SECOND_PROTOCOL: i16 = 5;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {

@@ -1,7 +1,8 @@
 //! Creates missing topics that a request refers to: for Metadata with `auto.create.topics.enable`, and the topics of
 //! coordinators.
 //!
-//! The controller answers when every unfenced broker has applied the topic, so it can be used at once (promise META).
+//! The controller answers when every unfenced broker has applied the topic, so clients can use it at once
+//! (promise META).
 
 use std::time::Duration;
 
