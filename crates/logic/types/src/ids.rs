@@ -2,6 +2,9 @@
 
 use std::fmt;
 
+use base64::Engine as _;
+use base64::alphabet::URL_SAFE;
+use base64::engine::general_purpose::{GeneralPurpose, NO_PAD};
 use uuid::{Builder, Uuid};
 
 macro_rules! number {
@@ -108,7 +111,7 @@ macro_rules! kafka_uuid {
 
         impl fmt::Display for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str(&encode_base64(self.0.as_bytes()))
+                f.write_str(&BASE64.encode(self.0))
             }
         }
     };
@@ -135,7 +138,7 @@ pub fn random_uuid(mut random: impl FnMut() -> u64) -> Uuid {
     loop {
         let drawn = Uuid::from_u64_pair(random(), random());
         let id = Builder::from_random_bytes(drawn.into_bytes()).into_uuid();
-        if !encode_base64(id.as_bytes()).starts_with('-') {
+        if !BASE64.encode(id).starts_with('-') {
             return id;
         }
     }
@@ -156,46 +159,11 @@ impl fmt::Display for ClusterId {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BootId(pub String);
 
-const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-
-fn encode_base64(bytes: &[u8; 16]) -> String {
-    let mut text = String::with_capacity(22);
-    let mut bits = 0_u32;
-    let mut held = 0_u32;
-    for &byte in bytes {
-        bits = (bits << 8) | u32::from(byte);
-        held += 8;
-        while held >= 6 {
-            held -= 6;
-            text.push(char::from(ALPHABET[((bits >> held) & 63) as usize]));
-        }
-    }
-    if held > 0 {
-        text.push(char::from(ALPHABET[((bits << (6 - held)) & 63) as usize]));
-    }
-    text
-}
+/// The encoding of Kafka's UUIDs. Like Java's decoder, it ignores the unused bits of the last character.
+const BASE64: GeneralPurpose = GeneralPurpose::new(&URL_SAFE, NO_PAD.with_decode_allow_trailing_bits(true));
 
 fn decode_base64(text: &str) -> Option<[u8; 16]> {
-    let text = text.trim_end_matches('=');
-    if text.len() != 22 {
-        return None;
-    }
-    let mut bytes = [0_u8; 16];
-    let mut at = 0;
-    let mut bits = 0_u32;
-    let mut held = 0_u32;
-    for symbol in text.bytes() {
-        let value = ALPHABET.iter().position(|&known| known == symbol)?;
-        bits = (bits << 6) | value as u32;
-        held += 6;
-        if held >= 8 {
-            held -= 8;
-            *bytes.get_mut(at)? = ((bits >> held) & 255) as u8;
-            at += 1;
-        }
-    }
-    Some(bytes)
+    BASE64.decode(text.trim_end_matches('=')).ok()?.try_into().ok()
 }
 
 #[cfg(test)]
@@ -208,6 +176,8 @@ mod tests {
         assert_eq!(id.to_string(), "_____________________w");
         assert_eq!(TopicId::parse("_____________________w"), Some(id));
         assert_eq!(TopicId::ZERO.to_string(), "AAAAAAAAAAAAAAAAAAAAAA");
+        assert_eq!(TopicId::parse("______________________=="), Some(id));
+        assert_eq!(TopicId::parse("_____________________wA"), None);
         assert_eq!(TopicId::parse("too short"), None);
     }
 
