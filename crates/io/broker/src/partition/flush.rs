@@ -47,7 +47,7 @@ impl Partition {
                 if state.retired {
                     // Ignores the sync error, because the replica is out of service (retired). Its files may be renamed
                     // or deleted by now.
-                    return Ok(state.log.synced_end());
+                    return Ok(state.log.recovery_point());
                 }
                 let synced = synced.inspect_err(|error| self.report_fault(error))?;
                 state.log.on_flushed(synced);
@@ -55,7 +55,7 @@ impl Partition {
             };
             self.run(wakes);
         }
-        Ok(self.lock().log.synced_end())
+        Ok(self.lock().log.recovery_point())
     }
 
     /// Acknowledges the offset up to which the log is synced. A leader counts this offset toward the high watermark. A
@@ -79,7 +79,7 @@ impl Partition {
     #[must_use]
     pub fn has_unsynced(&self) -> bool {
         let state = self.lock();
-        state.log.synced_end() < state.log.log_end_offset()
+        state.log.recovery_point() < state.log.log_end_offset()
     }
 
     /// Recovery after a crash starts at this offset.
@@ -124,7 +124,7 @@ impl State {
 
     /// The time within which `flush.messages` and `flush.ms` require the next sync; `None` if neither requires one.
     pub(super) fn sync_due(&self) -> Option<Duration> {
-        let unsynced = self.log.log_end_offset().0 - self.log.synced_end().0;
+        let unsynced = self.log.log_end_offset().0 - self.log.recovery_point().0;
         self.settings.log.sync_within(unsynced)
     }
 }

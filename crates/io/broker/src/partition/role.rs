@@ -206,7 +206,7 @@ impl State {
         #[cfg(feature = "bugs")]
         let waits_for_sync = waits_for_sync && !bugs::is_planted(bugs::Bug::AckBeforeWrite);
         if waits_for_sync {
-            self.log.synced_end()
+            self.log.recovery_point()
         } else {
             self.log.log_end_offset()
         }

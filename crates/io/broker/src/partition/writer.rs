@@ -114,7 +114,7 @@ impl Partition {
             return Err(NotWritten::Full);
         }
         let pending = match state.log.begin_append(batches, now) {
-            Ok(BegunAppend::Done(_)) => return Ok(Written::Done(state)),
+            Ok(BegunAppend::Done) => return Ok(Written::Done(state)),
             Ok(BegunAppend::Pending(pending)) => pending,
             Err(error) => return Err(self.not_written(error)),
         };

@@ -59,8 +59,8 @@ impl PendingAppend {
 /// The result of [`Log::begin_append`].
 #[derive(Debug)]
 pub enum BegunAppend {
-    /// The append is already finished, because it rolled a segment or had no batches. The log now ends at this offset.
-    Done(Offset),
+    /// The append is already finished, because it rolled a segment or had no batches.
+    Done,
     /// The caller still has to write the bytes, outside the log's lock.
     Pending(PendingAppend),
 }
@@ -82,7 +82,7 @@ impl Log {
             && active.reaches(limits.last_offset);
         if !fits {
             self.append_checked(&headers, batches, now)?;
-            return Ok(BegunAppend::Done(self.log_end_offset));
+            return Ok(BegunAppend::Done);
         }
         Ok(BegunAppend::Pending(PendingAppend {
             file_system: self.files.shared_fs(),

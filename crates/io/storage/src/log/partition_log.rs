@@ -116,12 +116,6 @@ impl Log {
         self.durability.recovery_point()
     }
 
-    /// The offset below which all records are synced. The same as [`Log::recovery_point`].
-    #[must_use]
-    pub fn synced_end(&self) -> Offset {
-        self.recovery_point()
-    }
-
     /// The latest leader epoch. It has no records yet if it began at the log end.
     #[must_use]
     pub fn latest_epoch(&self) -> Option<LeaderEpoch> {

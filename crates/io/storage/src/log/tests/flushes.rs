@@ -22,7 +22,7 @@ fn a_failed_sync_is_never_retried() {
         log.append(&[batch(9, 1, 1, 1, 0)], NOW),
         Err(LogError::Poisoned { .. })
     ));
-    assert_eq!(log.synced_end(), Offset(0));
+    assert_eq!(log.recovery_point(), Offset(0));
 }
 
 #[test]

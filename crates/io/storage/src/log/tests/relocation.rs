@@ -54,7 +54,7 @@ fn appends_during_the_copy_are_copied_and_later_ones_go_to_the_copy() {
     all.extend(fill(&mut log, 1, 2));
     let producers = log.producers().entries().count();
     finish(&disk, &mut log, copy);
-    assert_eq!(log.synced_end(), log.log_end_offset());
+    assert_eq!(log.recovery_point(), log.log_end_offset());
     assert_eq!(read_all(&log, Offset(0), 400), all);
     all.extend(fill(&mut log, 15, 2));
     assert_eq!(read_all(&log, Offset(0), 400), all);

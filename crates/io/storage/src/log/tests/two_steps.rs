@@ -15,7 +15,7 @@ fn begin(log: &mut Log, epoch: i32) -> (Bytes, PendingAppend) {
     let bytes = batch(base, epoch, 3, 20, base * 10);
     match log.begin_append(std::slice::from_ref(&bytes), NOW).unwrap() {
         BegunAppend::Pending(pending) => (bytes, pending),
-        BegunAppend::Done(end) => panic!("the append is already finished at {end}"),
+        BegunAppend::Done => panic!("the append is already finished"),
     }
 }
 
