@@ -168,6 +168,32 @@ mod tests {
     }
 
     #[test]
+    fn records_survive_their_encoding() {
+        assert_eq!(decode_records(&encode_records(&records())), Ok(records()));
+    }
+
+    #[test]
+    fn a_cut_off_record_is_refused_and_no_damaged_byte_panics() {
+        let bytes = encode_records(&records()[..1]);
+        for at in 0..bytes.len() {
+            assert_eq!(decode_records(&bytes.slice(..at)).is_ok(), at == 0, "cut at {at}");
+            for byte in 0..=u8::MAX {
+                let mut damaged = bytes.to_vec();
+                damaged[at] = byte;
+                let _ = decode_records(&damaged.into());
+            }
+        }
+    }
+
+    fn records() -> Vec<MetadataRecord> {
+        let topic = |name: &str| metadata::proto::Topic {
+            topic_id: Bytes::from_static(&[7; 16]),
+            name: name.to_owned(),
+        };
+        vec![topic("orders").into(), topic("payments").into()]
+    }
+
+    #[test]
     fn the_oldest_batches_go_when_the_budget_is_spent() {
         let recent = RecentBatches::new(500);
         for base in 0..10 {
