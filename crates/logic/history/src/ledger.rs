@@ -45,7 +45,7 @@ pub enum MalformedHistory {
         sequence: u64,
     },
     /// An event has too many records, or the run has too many partitions and clients.
-    #[error("the count, sequence or offset {0} exceeds the limit of a history")]
+    #[error("the history has a count, sequence or offset that is too large to check: {0}")]
     TooMuch(u64),
 }
 

@@ -30,7 +30,7 @@ pub struct Identity {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Damage {
     /// The value doesn't have the format of a test record.
-    #[error("not a record of klamm verify")]
+    #[error("the record doesn't have the format that `klamm verify` writes")]
     Foreign,
     /// The checksum is wrong.
     #[error("the checksum doesn't match the content")]

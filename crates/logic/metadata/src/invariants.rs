@@ -15,7 +15,10 @@ use crate::image::{LeaderRecovery, MetadataImage, PartitionRegistration};
 
 /// A broken invariant.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("{id} is broken{}: {why}", .partition.map(|partition| format!(" at {partition}")).unwrap_or_default())]
+#[error(
+    "invariant {id} is broken{}: {why}",
+    .partition.map(|partition| format!(" in partition {partition}")).unwrap_or_default()
+)]
 pub struct Violation {
     /// The invariant, META-1 to META-11.
     pub id: &'static str,

@@ -89,7 +89,10 @@ pub enum AdmissionRefusal {
         min: usize,
     },
     /// An earlier batch of the producer is missing, and its retry may be in flight (ADM-4, ADM-5).
-    #[error("an earlier batch of producer {0} is missing, its retry may be in flight")]
+    #[error(
+        "the batch is refused for now, because producer {0} may still be retrying an earlier batch that must be \
+         appended first"
+    )]
     MayOvertake(ProducerId),
     /// The producer's epoch or sequence is wrong.
     #[error(transparent)]

@@ -7,10 +7,10 @@ use types::LeaderEpoch;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum EpochMismatch {
     /// The sender's metadata is older than the replica's.
-    #[error("fenced leader epoch, the current one is {0}")]
+    #[error("the request's leader epoch is fenced: it is older than this broker's leader epoch {0}")]
     Fenced(LeaderEpoch),
     /// The sender's metadata is newer than the replica's.
-    #[error("unknown leader epoch, the current one is {0}")]
+    #[error("the request's leader epoch is unknown: it is newer than this broker's leader epoch {0}")]
     Unknown(LeaderEpoch),
 }
 

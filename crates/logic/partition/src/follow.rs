@@ -53,10 +53,10 @@ pub enum FollowRefusal {
     #[error(transparent)]
     Epoch(#[from] EpochMismatch),
     /// The broker that sent the request has no replica of this partition.
-    #[error("broker {0} is not a replica")]
+    #[error("broker {0} is not a replica of this partition")]
     NotReplica(BrokerId),
     /// The leader has already answered a newer request of that broker.
-    #[error("broker {0} has already sent a newer follow request")]
+    #[error("broker {0} has already sent a newer request to replicate this partition")]
     Superseded(BrokerId),
 }
 

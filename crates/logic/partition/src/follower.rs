@@ -25,10 +25,10 @@ pub struct FollowerState {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum PushRefusal {
     /// The push belongs to another replication session than the current one.
-    #[error("the pushed batches belong to another replication session")]
+    #[error("the batches from the leader don't belong to this follower's current replication session")]
     OtherFollow,
     /// A batch doesn't continue the log. The follower has to send a new follow request.
-    #[error("a pushed batch starts at {at}, the log ends at {log_end}")]
+    #[error("a batch from the leader starts at offset {at}, but this follower's log ends at offset {log_end}")]
     Gap {
         /// Base offset of the batch.
         at: Offset,

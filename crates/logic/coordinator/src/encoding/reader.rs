@@ -16,7 +16,7 @@ pub enum RecordError {
     #[error("a string in the record isn't utf-8")]
     NotUtf8,
     /// The version of the value is unknown.
-    #[error("unknown value version {0}")]
+    #[error("the record's value has the unknown schema version {0}")]
     UnknownVersion(i16),
     /// The state of a transaction is unknown.
     #[error("unknown transaction state {0}")]

@@ -78,7 +78,8 @@ fn check_fits(request: &ControlRequest, decision: &Decision<Response>, bytes: us
     Err(ApiError::new(
         ErrorCode::PolicyViolation,
         format!(
-            "the request changes {largest} bytes of metadata at once, more than {MAX_ENTRY_BYTES}: split the request"
+            "the request changes {largest} bytes of metadata at once, but the limit is {MAX_ENTRY_BYTES} bytes: \
+             split the request"
         ),
     ))
 }

@@ -11,7 +11,7 @@ pub enum ReplayError {
     #[error("a metadata record of an unknown kind")]
     UnknownRecord,
     /// An id that isn't a UUID.
-    #[error("an id has {0} bytes instead of 16")]
+    #[error("a UUID has {0} bytes instead of 16")]
     InvalidUuid(usize),
     /// A listener with an invalid port or protocol.
     #[error("listener {0} has an invalid port or security protocol")]
@@ -53,7 +53,7 @@ pub enum ReplayError {
     #[error("partition {0} is out of order: its index must equal the topic's partition count")]
     PartitionOutOfOrder(TopicIdPartition),
     /// META-2: the record's partition epoch isn't the next one, so the record was based on a different state.
-    #[error("the partition epoch is {present}, but the record says {record}")]
+    #[error("the record's partition epoch {record} isn't the next one after the current partition epoch {present}")]
     PartitionEpoch {
         /// The partition epoch in the current metadata image.
         present: PartitionEpoch,
@@ -61,7 +61,7 @@ pub enum ReplayError {
         record: PartitionEpoch,
     },
     /// META-2: the record's leader epoch doesn't follow from the current one.
-    #[error("the leader epoch is {present}, but the record says {record}")]
+    #[error("the record's leader epoch {record} doesn't follow from the current leader epoch {present}")]
     LeaderEpoch {
         /// The leader epoch in the current metadata image.
         present: LeaderEpoch,
@@ -75,7 +75,7 @@ pub enum ReplayError {
     #[error("the record configures an unknown resource (type {0})")]
     UnknownResource(i32),
     /// The record would lower the next producer id.
-    #[error("the next producer id is {present}, but the record says {record}")]
+    #[error("the record would lower the next producer id from {present} to {record}")]
     ProducerId {
         /// The next producer id in the current metadata image.
         present: i64,
@@ -83,7 +83,7 @@ pub enum ReplayError {
         record: i64,
     },
     /// A quota entity has no parts, or a part's type is repeated or unknown.
-    #[error("invalid quota entity")]
+    #[error("the record's client quota entity is empty, or has a repeated or unknown entity type")]
     InvalidQuotaEntity,
     /// An ACL with an unknown code.
     #[error(transparent)]

@@ -60,7 +60,7 @@ pub enum SequenceError {
         current: ProducerEpoch,
     },
     /// A non-transactional batch arrived while the producer's transaction is open. `INVALID_TXN_STATE`.
-    #[error("expected transactional write from producer {producer_id}")]
+    #[error("producer {producer_id} sent a non-transactional batch while its transaction is open")]
     InvalidTxnState {
         /// The producer.
         producer_id: ProducerId,
@@ -73,13 +73,19 @@ pub enum SequenceError {
         producer_id: ProducerId,
     },
     /// The leader epoch changed while the batch waited for the coordinator. The producer retries.
-    #[error("the transaction of producer {producer_id} has to be verified again")]
+    #[error(
+        "the transaction of producer {producer_id} has to be verified again, because the leader epoch or the \
+         producer's state has changed"
+    )]
     VerificationOutdated {
         /// The producer.
         producer_id: ProducerId,
     },
     /// A marker from a fenced transaction coordinator. `TRANSACTION_COORDINATOR_FENCED`.
-    #[error("coordinator epoch for producer {producer_id} is {epoch} (zombie), {current} (current)")]
+    #[error(
+        "the transaction marker for producer {producer_id} is from a fenced coordinator: its coordinator epoch \
+         {epoch} is older than the current epoch {current}"
+    )]
     TransactionCoordinatorFenced {
         /// The producer whose transaction the marker ends.
         producer_id: ProducerId,

@@ -11,7 +11,7 @@ use crate::group::consumer::ConsumerTimers;
 
 /// An invariant that doesn't hold. This is always a bug.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error("{rule} is broken in group {group_id}: {detail}")]
+#[error("invariant {rule} is broken in group {group_id}: {detail}")]
 pub struct BrokenInvariant {
     /// The invariant's id, as in the module headers.
     pub rule: &'static str,

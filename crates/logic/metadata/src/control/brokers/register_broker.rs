@@ -28,7 +28,7 @@ pub enum RegisterBrokerError {
         actual: String,
     },
     /// The cluster has no id yet.
-    #[error("the cluster has no id yet")]
+    #[error("the broker can't register yet, because the controller hasn't created the cluster id")]
     NotFormed,
     /// Another running process has this broker id.
     #[error("another broker is registered with that broker id ({0}) and its session is alive")]

@@ -47,7 +47,10 @@ pub enum AlterClientQuotasError {
     #[error("Invalid configuration key {0}")]
     InvalidKey(String),
     /// A value that the quota doesn't accept.
-    #[error("{key} cannot be {value}")]
+    #[error(
+        "{key} cannot be {value}: a quota must be a finite number above 0. Byte rates must be whole numbers that fit \
+         in a long, and connection_creation_rate must be a whole number that fits in an int"
+    )]
     InvalidValue {
         /// The quota's key, such as `producer_byte_rate`.
         key: String,

@@ -35,7 +35,7 @@ pub enum AlterPartitionError {
     UnknownPartition,
     /// The request has a newer leader or partition epoch than this controller knows, so this isn't the active
     /// controller.
-    #[error("the leader knows a newer epoch than this controller")]
+    #[error("the request has a newer leader epoch or partition epoch than this controller knows")]
     NotController,
     /// Another leader has been elected.
     #[error("leader epoch {requested} is fenced: the current leader epoch is {present}")]

@@ -30,10 +30,10 @@ pub enum ReassignmentError {
     #[error(transparent)]
     Assignment(#[from] AssignmentError),
     /// None of the replicas that would remain is in sync.
-    #[error("none of the replicas that would remain is in sync")]
+    #[error("the change would leave the partition without a replica that is in sync or eligible to become leader")]
     NoneInSync,
     /// The number of replicas would change, which the request forbids (KIP-860).
-    #[error("the replication factor would change from {from} to {to}")]
+    #[error("the replication factor would change from {from} to {to}, but the request doesn't allow that")]
     OtherReplicationFactor {
         /// The current number of replicas.
         from: usize,
@@ -41,7 +41,7 @@ pub enum ReassignmentError {
         to: usize,
     },
     /// The partition is named twice.
-    #[error("the partition is named twice")]
+    #[error("the partition is named twice in the request")]
     Duplicate,
 }
 

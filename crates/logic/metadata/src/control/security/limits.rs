@@ -28,6 +28,6 @@ pub(super) fn check_count(count: usize, max: usize, what: &str) -> Result<(), Ap
     }
     Err(ApiError::new(
         ErrorCode::PolicyViolation,
-        format!("the limit is {max} {what}"),
+        format!("the request would exceed the limit of {max} {what}"),
     ))
 }

@@ -47,7 +47,9 @@ pub enum CreateTopicError {
     #[error(transparent)]
     Placement(#[from] PlacementError),
     /// Too few brokers are registered, and the request asks to wait for them.
-    #[error("replication factor {wanted} needs {wanted} brokers, registered: {registered}")]
+    #[error(
+        "replication factor {wanted} needs {wanted} broker(s), but the cluster has {registered} registered broker(s)"
+    )]
     WaitForBrokers {
         /// The replication factor.
         wanted: usize,

@@ -16,8 +16,8 @@ pub enum BudgetError {
     PerRequest,
     /// The new replicas would exceed the cluster's limit on replicas.
     #[error(
-        "{wanted} new replicas exceed the limit: the cluster has {present} and can have {limit} \
-         ({per_broker} on each of {brokers} broker(s)); add brokers or delete topics"
+        "{wanted} new replicas exceed the cluster's replica limit. The cluster has {present} replicas and can have \
+         {limit} ({per_broker} on each of {brokers} broker(s)). Add brokers or delete topics"
     )]
     Cluster {
         /// The number of new replicas.
