@@ -89,7 +89,10 @@ impl Group {
             || {
                 let progress = self.lock();
                 let missing: Vec<_> = records.difference(&progress.read).take(5).collect();
-                ensure!(missing.is_empty(), "not read: {missing:?}, …");
+                ensure!(
+                    missing.is_empty(),
+                    "no member has read these records (up to 5, as partition and offset): {missing:?}"
+                );
                 Ok(Some(()))
             },
         )

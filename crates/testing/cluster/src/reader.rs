@@ -32,7 +32,7 @@ impl ReadRecord {
         let own = u32::try_from(self.partition)?;
         ensure!(
             identity.partition == own,
-            "it was sent to partition {}",
+            "the record was sent to partition {}, but read from partition {own}",
             identity.partition
         );
         Ok((identity.producer, identity.sequence))
@@ -63,7 +63,7 @@ pub fn read_all(cluster: &Cluster, topic: &str, seconds: u64) -> anyhow::Result<
     while !left.is_empty() {
         ensure!(
             !deadline.is_over(),
-            "read {} records in {seconds} s; (partition, end) not reached: {left:?}",
+            "the consumer read {} records in {seconds} s, but did not reach these end offsets (by partition): {left:?}",
             records.len()
         );
         let Some(Ok(message)) = consumer.poll(Duration::from_millis(200)) else {

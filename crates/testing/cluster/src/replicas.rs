@@ -63,7 +63,11 @@ pub fn wait_identical(cluster: &Cluster, topic: &str, seconds: u64) -> anyhow::R
                         ))));
                     }
                     let held = log.last().map_or(0, |batch| batch.last_offset + 1);
-                    ensure!(held == end, "{} ends at {held}", folder.display());
+                    ensure!(
+                        held == end,
+                        "the log in {} ends at offset {held} instead of {end}",
+                        folder.display()
+                    );
                 }
                 Ok(Some(Ok(())))
             },
@@ -119,7 +123,7 @@ fn parse(bytes: &[u8], batches: &mut Vec<Batch>) -> anyhow::Result<()> {
         let last_offset = base_offset + i64::from(delta);
         let before = batches.last().map_or(-1, |batch| batch.last_offset);
         if base_offset <= before {
-            bail!("batch at {base_offset} after offset {before}");
+            bail!("a batch begins at offset {base_offset}, but the batch before it ends at offset {before}");
         }
         batches.push(Batch {
             base_offset,

@@ -131,7 +131,7 @@ fn new_places(count: u16, choice: PortChoice) -> anyhow::Result<Vec<NodePlace>> 
     match choice {
         PortChoice::Preferred(_) | PortChoice::Free => free_places(count),
         PortChoice::From(_) => bail!(
-            "not all of the ports {wanted}, {}, {} and the {count} after each are free",
+            "a port isn't free: the cluster needs three ranges of {count} ports, starting at {wanted}, {} and {}",
             wanted.saturating_add(1_000),
             wanted.saturating_add(2_000)
         ),

@@ -43,7 +43,11 @@ impl ServerProcess {
     /// # Errors
     /// The process is running.
     pub fn ensure_stopped(&self) -> Result<()> {
-        ensure!(self.child.is_none(), "{} is running", self.node);
+        ensure!(
+            self.child.is_none(),
+            "{} must be stopped first, but it is running",
+            self.node
+        );
         Ok(())
     }
 

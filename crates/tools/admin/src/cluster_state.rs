@@ -152,7 +152,7 @@ impl ClusterState {
         partition
             .map(|partition| partition.leader_id.0)
             .filter(|leader| *leader >= 0)
-            .ok_or_else(|| anyhow!("the partition has no leader"))
+            .ok_or_else(|| anyhow!("the requested partition of topic {topic} has no leader"))
     }
 
     /// The addresses of the partitions' current leaders, in the order of the partitions.
@@ -198,7 +198,7 @@ impl ClusterState {
         found
             .filter(|found| found.error_code == 0)
             .map(|found| found.node_id.0)
-            .ok_or_else(|| anyhow!("the group has no coordinator"))
+            .ok_or_else(|| anyhow!("no coordinator was found for group {group}"))
     }
 
     /// The current coordinator of a transactional id. The first request creates `__transaction_state`, so this waits

@@ -185,8 +185,8 @@ pub fn directory_of(quorum: &QuorumDescription, node: i32, votes: bool, given: O
             bail!("node {node} is a voter already; see `klamm quorum describe`")
         }
         ([], false) => bail!(
-            "node {node} isn't in the metadata quorum; start it with process.roles=controller and the controllers' \
-             addresses, and add it when `klamm quorum describe` shows it as an observer"
+            "node {node} isn't in the metadata quorum. Start it with process.roles=controller and the controllers' \
+             addresses. Add it when `klamm quorum describe` shows it as an observer"
         ),
         ([], true) => bail!("node {node} is not a voter; `klamm quorum describe` lists the voters"),
         (several, _) => bail!(

@@ -188,7 +188,10 @@ impl ConnectionsArgs {
                     let response = client.call_up_to(&request, NAMES_UNTIL, GIVE_UP_AFTER).await?;
                     let partitions = response.responses.iter().flat_map(|topic| &topic.partition_responses);
                     if let Some(refused) = partitions.map(|partition| partition.error_code).find(|code| *code != 0) {
-                        return Err(anyhow!("a batch was refused: {}", ErrorCode::from_code(refused)));
+                        return Err(anyhow!(
+                            "the broker refused a Produce request: {}",
+                            ErrorCode::from_code(refused)
+                        ));
                     }
                     latencies.lock().add(due.elapsed());
                     due += every;

@@ -47,7 +47,7 @@ impl HealthcheckArgs {
             )
         })?;
         if status != 200 {
-            bail!("not ready (HTTP status {status}): {}", body.trim());
+            bail!("the node is not ready (HTTP status {status}): {}", body.trim());
         }
         if let Some(server) = self.bootstrap_server {
             let connection = Connection::to(server, timeout).with_command_config(self.command_config.as_deref())?;

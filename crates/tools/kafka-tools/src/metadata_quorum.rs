@@ -35,7 +35,7 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode> {
         [command] if command == "describe" => {}
         [] => {
             return Err(UsageError::of(
-                "too few arguments: kafka-metadata-quorum takes describe",
+                "too few arguments: kafka-metadata-quorum needs the subcommand describe",
             ));
         }
         [command, ..] => {

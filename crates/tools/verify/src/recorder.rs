@@ -143,7 +143,9 @@ impl Recording {
     /// Ends the history. Later events are dropped.
     pub(super) fn finish(self) -> Result<Recorded> {
         let _ = self.sender.send(None);
-        self.thread.join().map_err(|_| anyhow!("the recorder panicked"))?
+        self.thread
+            .join()
+            .map_err(|_| anyhow!("the thread that records the history panicked"))?
     }
 }
 

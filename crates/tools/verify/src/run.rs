@@ -210,7 +210,7 @@ impl Run<'_> {
 pub(super) fn check_plan(plan: &Plan) -> Result<()> {
     let readers = u32::from(plan.consumers) + u32::from(plan.groups) * u32::from(plan.members) + 1;
     if readers > u32::from(u16::MAX) {
-        bail!("{readers} consumers are too many");
+        bail!("the run needs {readers} consumers, including group members, but at most 65535 are supported");
     }
     Ok(())
 }

@@ -59,7 +59,7 @@ impl AddArgs {
                 });
             }
         }
-        ensure!(!acls.is_empty(), "name a resource with {OPTIONS}");
+        ensure!(!acls.is_empty(), "no resource was given: name one with {OPTIONS}");
         acls.iter().try_for_each(Acl::validate)?;
         create_acls(&mut self.connection.connect().await?, &acls).await?;
         write_acls(&self.output, &acls)

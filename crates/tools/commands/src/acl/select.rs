@@ -44,10 +44,13 @@ impl Selection {
     pub(super) async fn remove(self) -> Result<()> {
         ensure!(
             self.user.is_some() || !self.resources.patterns().is_empty(),
-            "name a user, or a resource with {OPTIONS}"
+            "no ACLs were selected for removal: name a user, or a resource with {OPTIONS}"
         );
         let acls = delete_acls(&mut self.connection.connect().await?, &self.filters()).await?;
-        ensure!(!acls.is_empty(), "no ACL has these values: see `klamm acl list`");
+        ensure!(
+            !acls.is_empty(),
+            "nothing was removed, because no ACL matches: see `klamm acl list`"
+        );
         note(&format!("removed {} ACL(s)", acls.len()));
         write_acls(&self.output, &acls)
     }

@@ -253,7 +253,8 @@ fn refuse_stuck_partitions(broker: i32, plan: &DrainPlan, moved: usize) -> Resul
         lines.push(format!("  and {more} more partitions"));
     }
     bail!(
-        "broker {broker} can't be drained; {moved} partitions were moved, these can't be:\n{}\nadd a broker, or lower the replication factor with `klamm cluster reassign`",
+        "broker {broker} can't be drained completely. {moved} partitions were moved, but these can't be moved:\n{}\n\
+         Add a broker, or lower the replication factor with `klamm cluster reassign`",
         lines.join("\n")
     )
 }

@@ -80,7 +80,7 @@ impl ReassignArgs {
         };
         let targets = as_targets(&plan)?;
         if targets.is_empty() {
-            bail!("nothing to move: name partitions, or give --file; --list shows running moves");
+            bail!("nothing to move: name partitions, or give --file. To see running reassignments, use --list");
         }
         let at_once = self.at_once.map_or(targets.len(), |count| count as usize);
         let deadline = match (self.no_wait, self.within) {

@@ -84,7 +84,7 @@ impl SafeToStopArgs {
         if unsafe_nodes.is_empty() {
             return Ok(());
         }
-        bail!("not safe to stop: node {}", unsafe_nodes.join(", "))
+        bail!("it is not safe to stop node(s) {}", unsafe_nodes.join(", "))
     }
 }
 

@@ -92,7 +92,7 @@ impl Versions {
             }
         }
         Err(failure.unwrap_or_else(|| {
-            anyhow!("no broker reports releases: all of them run Klamm 0.1, at level 1, or another server")
+            anyhow!("no broker reports releases: each broker runs either Klamm 0.1 or a server other than Klamm")
         }))
     }
 

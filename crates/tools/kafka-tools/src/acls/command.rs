@@ -186,7 +186,7 @@ fn is_confirmed(what: &str) -> Result<bool> {
     let mut answer = String::new();
     ensure!(
         io::stdin().read_line(&mut answer)? > 0,
-        "standard input has no answer: add --force"
+        "standard input ended before the removal was confirmed: add --force to skip the question"
     );
     Ok(answer.trim().eq_ignore_ascii_case("y"))
 }

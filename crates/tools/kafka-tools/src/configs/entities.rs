@@ -77,7 +77,7 @@ impl Entities {
     pub(super) fn of(options: &Options) -> Result<Self> {
         let wants_loggers = options.values("entity-type").any(|kind| kind == "broker-loggers");
         if options.has("broker-logger") || wants_loggers {
-            bail!("broker-loggers is not supported by klamm: its log levels aren't log4j's");
+            bail!("broker-loggers is not supported by klamm, because klamm doesn't use log4j");
         }
         let flagged = || BY_NAME.iter().chain(&BY_DEFAULT).filter(|(name, _)| options.has(name));
         let mut types = Vec::new();

@@ -21,7 +21,10 @@ fn resource(kind: EntityType) -> Result<(ResourceType, &'static str)> {
         EntityType::Groups => Ok((ResourceType::Group, "group")),
         // Kafka's tool prints "client-metric", because it forms the singular by removing the last letter.
         EntityType::ClientMetrics => Ok((ResourceType::ClientMetrics, "client-metric")),
-        EntityType::Clients | EntityType::Users | EntityType::Ips => Err(anyhow!("{} have quotas only", kind.name())),
+        EntityType::Clients | EntityType::Users | EntityType::Ips => Err(anyhow!(
+            "entity type {} has only quotas, not resource configs",
+            kind.name()
+        )),
     }
 }
 

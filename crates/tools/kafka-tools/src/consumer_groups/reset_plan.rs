@@ -65,7 +65,7 @@ fn number<T: FromStr>(text: &str, what: &str) -> Result<T> {
     match text.parse() {
         Ok(number) => Ok(number),
         Err(_) if text.parse::<f64>().is_ok_and(f64::is_finite) => {
-            bail!("the {what} is {text}: write it as a whole number, with all digits and without a point")
+            bail!("the {what} is {text}: write it as a whole number, with all digits and without a decimal point")
         }
         Err(_) => bail!("the {what} is {text}, expected a whole number"),
     }

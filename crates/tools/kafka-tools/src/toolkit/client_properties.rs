@@ -58,7 +58,10 @@ pub(crate) fn apply(config: &mut ClientConfig, properties: &[(String, String)]) 
                 note(&format!("warning: {key} has no effect in this tool and is ignored"));
             }
             Err(_) if config::shown_key(key) != key => {
-                anyhow::bail!("a line of the properties has no key; end the line before it with a backslash")
+                anyhow::bail!(
+                    "a client property has an unknown key that looks like part of a value. If a value continues over \
+                     several lines, end each line but the last with a backslash"
+                )
             }
             Err(error) => return Err(error).with_context(|| format!("{key}={value} can't be set")),
         }

@@ -111,7 +111,7 @@ fn measure(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
         let latency = began.elapsed();
         ensure!(
             (read.partition(), read.offset()) == written,
-            "another producer writes to {topic}"
+            "the record that was read isn't the one just sent: check that no other producer writes to {topic}"
         );
         let is_same = read.key().unwrap_or_default() == key.as_bytes()
             && read.payload().unwrap_or_default() == value.as_bytes()

@@ -74,7 +74,8 @@ impl Nodes for CommandNodes {
     fn check(&self, kind: FaultKind) -> Result<()> {
         let Some(actions) = kind.on_processes() else {
             bail!(
-                "commands can't inject {}; --nodes N starts a test cluster that can",
+                "the fault {} can't be injected with options such as --kill-command: use --nodes N to start a test \
+                 cluster instead",
                 kind.name()
             );
         };
@@ -82,7 +83,7 @@ impl Nodes for CommandNodes {
         let [begins, ends] = actions.map(|action| format!("--{action:?}-command").to_lowercase());
         ensure!(
             actions.iter().all(|action| self.commands.of(*action).is_some()),
-            "this fault needs {begins} and {ends}"
+            "a fault named in --chaos needs both {begins} and {ends}"
         );
         Ok(())
     }

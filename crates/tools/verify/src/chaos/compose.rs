@@ -103,7 +103,7 @@ impl Nodes for ComposeNodes {
     fn check(&self, kind: FaultKind) -> Result<()> {
         ensure!(
             kind.on_processes().is_some(),
-            "Compose can't inject {}; --nodes N starts a test cluster that can",
+            "the fault {} can't be injected through Docker Compose: use --nodes N to start a test cluster instead",
             kind.name()
         );
         Ok(())
@@ -121,7 +121,7 @@ impl Nodes for ComposeNodes {
             Action::Start => "start",
             Action::Pause => "pause",
             Action::Resume => "unpause",
-            _ => bail!("Compose doesn't support this action"),
+            _ => bail!("Docker Compose can't perform the action {action:?} on node {node}"),
         };
         run_command(&mut self.command(&[command, service]))
     }

@@ -53,7 +53,9 @@ impl Injecting {
     /// Stops the injector. A running fault is undone first.
     pub(crate) fn finish(self) -> Result<()> {
         self.stop.store(true, Ordering::Relaxed);
-        self.thread.join().map_err(|_| anyhow!("the injector panicked"))
+        self.thread
+            .join()
+            .map_err(|_| anyhow!("the thread that injects faults panicked"))
     }
 }
 

@@ -61,12 +61,14 @@ impl OwnNodes {
         let ended = self.end_of(node, NOTICED_WITHIN)?;
         drop(broken);
         match ended {
-            Some(status) if status.success() => bail!("node {node} exited without an error, although its syncs failed"),
+            Some(status) if status.success() => {
+                bail!("node {node} exited without an error, although its disk syncs were made to fail")
+            }
             Some(_) => Ok(()),
             None => {
                 self.cluster().node(node)?.kill()?;
                 bail!(
-                    "node {node} was still running after {} s, although its syncs failed",
+                    "node {node} was still running after {} s, although its disk syncs were made to fail",
                     NOTICED_WITHIN.as_secs()
                 );
             }

@@ -46,7 +46,7 @@ fn upgrade(builder: ClusterBuilder, returning: &[i32]) {
     cluster.create_topic(&TopicSpec::new("by-new", 1, 3)).unwrap();
 
     roll(&mut cluster, &load, &ids, &old);
-    wait_for_versions(&cluster, "all of them run Klamm 0.1");
+    wait_for_versions(&cluster, "no broker reports releases");
     cluster.wait_for_isr("by-new", 3, SECONDS).unwrap();
 
     // Now the controllers go first.
