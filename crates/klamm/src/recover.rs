@@ -59,8 +59,8 @@ impl RecoverArgs {
         }
         if !self.accept_metadata_loss {
             bail!(
-                "nothing was changed. If these voters are lost forever, and no other survivor has a higher epoch and offset, \
-                 repeat the command with --accept-metadata-loss"
+                "nothing was changed. If the other voters are lost forever, repeat the command with \
+                 --accept-metadata-loss. Do that only on the surviving controller with the highest epoch and offset"
             );
         }
         survivor.recover().await.context("can't change the voters")?;

@@ -20,7 +20,10 @@ pub(crate) enum Failure {
     Decode(#[from] DecodeError),
     #[error(transparent)]
     Encode(#[from] EncodeError),
-    #[error("the client sent API {0} before its login; compare its security.protocol with the listener's")]
+    #[error(
+        "the client sent a request with API key {0} before it authenticated. Check that its security.protocol matches \
+         the listener's"
+    )]
     UnexpectedApi(i16),
     #[error("the client's mechanism {0:?} is not in sasl.enabled.mechanisms")]
     Mechanism(String),

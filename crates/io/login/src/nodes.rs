@@ -43,7 +43,7 @@ enum NodeRefusal {
     NoCertificate,
     #[error(transparent)]
     Certificate(tls::HandshakeError),
-    #[error("the caller has no klamm.cluster.secret, and the called node requires it")]
+    #[error("the connecting node has no klamm.cluster.secret, but the node that it connects to requires it")]
     NoSecret,
     #[error("the nodes have different values of klamm.cluster.secret")]
     WrongSecret,

@@ -338,7 +338,7 @@ async fn the_cluster_secret_comes_in_two_rolls() {
         (known, none, "admitted"),
         (known, required, "admitted"),
         (required, known, "admitted"),
-        (required, none, "refused: the caller has no"),
+        (required, none, "refused: the connecting node has no"),
         (none, required, "gave up: the other node has no"),
         (
             known,

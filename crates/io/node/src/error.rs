@@ -27,7 +27,9 @@ pub enum NodeError {
     #[error("listeners: {0}")]
     Port(#[source] PortError),
     /// The controller has no listener.
-    #[error("a controller needs a controller listener")]
+    #[error(
+        "this node has the controller role, but no controller listener: check controller.listener.names and listeners"
+    )]
     NoControllerListener,
     /// The metadata quorum doesn't start.
     #[error(transparent)]
@@ -70,8 +72,8 @@ pub enum NodeFault {
     },
     /// Another process is registered with this node's id.
     #[error(
-        "the controller rejects this broker: {code}: {reason}. Another process runs with node.id={node}: give each \
-         its own, or stop one of them"
+        "the controller rejects this broker: {code}: {reason}. Another process runs with node.id={node}. Give each \
+         process its own node.id, or stop one of them"
     )]
     Rejected {
         /// The controller's error code.

@@ -29,7 +29,7 @@ pub struct PeerIdentity {
 pub enum PeerRefusal {
     /// The peer belongs to another cluster.
     #[error(
-        "node {node} belongs to cluster {theirs}, but this node to cluster {ours}: correct the addresses of the \
+        "node {node} belongs to cluster {theirs}, but this node to cluster {ours}. Correct the addresses of the \
          misconfigured node, or start it with an empty data directory"
     )]
     OtherCluster {
@@ -45,7 +45,7 @@ pub enum PeerRefusal {
     #[error("node {0} can't join: {1}")]
     Level(BrokerId, LevelMismatch),
     /// The call lacks the header with the caller's node id, cluster id and release.
-    #[error("the call has no header")]
+    #[error("the request from another node lacks the header with its node id, cluster id and release")]
     NoHeader,
 }
 

@@ -35,7 +35,10 @@ pub enum LogError {
         path: PathBuf,
     },
     /// The requested offset is below the log start or above the log end.
-    #[error("offset {requested} is outside {log_start_offset}..={log_end_offset}")]
+    #[error(
+        "offset {requested} is out of range: the log start offset is {log_start_offset}, and the log end offset is \
+         {log_end_offset}"
+    )]
     OffsetOutOfRange {
         /// The requested offset.
         requested: Offset,
@@ -56,7 +59,7 @@ pub enum LogError {
     #[error("invalid batch: {0}")]
     InvalidBatch(#[from] BatchError),
     /// The appended bytes are more, or fewer, than one batch.
-    #[error("batch has {actual} bytes, its header says {expected}")]
+    #[error("the batch has {actual} bytes, but its header declares {expected}")]
     BatchSize {
         /// The size that the batch's header declares.
         expected: usize,

@@ -11,7 +11,7 @@ use crate::{ConnectError, FrameError, NotKafka};
 #[derive(Debug, Error)]
 pub enum ClientError {
     /// The connection couldn't be opened.
-    #[error("cannot connect to {address}: {source}; check the address and that a broker is running there")]
+    #[error("cannot connect to {address}: {source}. Check the address and that a broker is running there")]
     Connect {
         /// The broker address, as the caller gave it.
         address: String,
@@ -23,7 +23,8 @@ pub enum ClientError {
     Security(#[from] ConnectError),
     /// There was no response in time. The connection can't be used any more.
     #[error(
-        "{address} did not answer within {timeout:?} ({step}); the broker may be overloaded or paused, try again or raise the timeout"
+        "{address} did not answer within {timeout:?} ({step}). The broker may be overloaded or paused. Try again, or \
+         raise the timeout"
     )]
     Timeout {
         /// The broker address that the client used.
@@ -35,7 +36,8 @@ pub enum ClientError {
     },
     /// The broker closed the connection without a response.
     #[error(
-        "{address} closed the connection; it may have stopped, or this listener requires TLS or SASL: check the port and security.protocol"
+        "{address} closed the connection. The broker may have stopped, or the listener may require TLS or SASL. Check \
+         the port and security.protocol"
     )]
     Closed {
         /// The broker address that the client used.
@@ -64,7 +66,7 @@ pub enum ClientError {
         source: FrameError,
     },
     /// The request couldn't be sent.
-    #[error("cannot send to {address}: {source}; the connection is gone, try again")]
+    #[error("cannot send to {address}: {source}. The connection is lost, so try again")]
     Write {
         /// The broker address that the client used.
         address: String,
@@ -73,7 +75,8 @@ pub enum ClientError {
     },
     /// The broker doesn't support the API, or no version that this client has.
     #[error(
-        "{address} does not support {api} in versions {min} to {max}; the broker may be older or newer than this command, or run another role"
+        "{address} does not support {api} in versions {min} to {max}. The node may be older or newer than this \
+         command, or have other process.roles than the request needs"
     )]
     Unsupported {
         /// The broker address that the client used.
@@ -88,7 +91,8 @@ pub enum ClientError {
     /// The request can't be encoded in the newest version that both sides support, usually because the broker is too
     /// old for one of its fields.
     #[error(
-        "the broker is too old for this request: it cannot be encoded in {api} version {version}, the newest that both support ({reason})"
+        "the request cannot be encoded in {api} version {version}, the newest that both sides support ({reason}). The \
+         broker is probably too old for this request"
     )]
     Encode {
         /// Kafka's name of the API.

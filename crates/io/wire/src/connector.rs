@@ -44,7 +44,7 @@ pub enum ConnectError {
     #[error(transparent)]
     Tls(#[from] HandshakeError),
     /// The server's response couldn't be read during the login.
-    #[error("the login was interrupted ({0}); compare security.protocol with the listener's")]
+    #[error("the login was interrupted ({0}). Check that the client's security.protocol matches the listener's")]
     Interrupted(FrameError),
     /// The server's SASL message is invalid.
     #[error("the login failed: {0}")]

@@ -66,7 +66,10 @@ pub enum NotKafka {
     #[error("the peer speaks HTTP to a Kafka listener; check the port, or the health check that points here")]
     Http1,
     /// A TLS handshake or alert.
-    #[error("the peer starts TLS on a PLAINTEXT listener; set security.protocol=PLAINTEXT there or use a TLS port")]
+    #[error(
+        "the peer starts TLS on a PLAINTEXT listener. Set security.protocol=PLAINTEXT on the peer, or connect it to a \
+         TLS port"
+    )]
     Tls,
 }
 

@@ -212,7 +212,7 @@ impl NodeVariables {
         // different data on each.
         ensure!(
             ["0", "1"].contains(&id.as_str()) && self.get(OFFSETS_REPLICAS).as_deref() == Some("1"),
-            "node {id} seems to be one of several brokers, but has no controllers (ZooKeeper isn't supported): set \
+            "node {id} seems to be one of several brokers, but has no controllers (ZooKeeper isn't supported). Set \
              KAFKA_PROCESS_ROLES, KAFKA_CONTROLLER_QUORUM_VOTERS and KAFKA_CONTROLLER_LISTENER_NAMES"
         );
         let name = self.controller_name().unwrap_or_else(|| "CONTROLLER".to_owned());

@@ -171,7 +171,7 @@ impl Format {
         // Many start scripts generate a new cluster id at every start. An id that differs from the stored one is
         // harmless, unless an unformatted directory would get it.
         if let Some(text) = other_cluster {
-            ensure!(blank.is_empty(), "{text}: format the other directories with this id");
+            ensure!(blank.is_empty(), "{text}: use that id to format the other directories");
             note(&text);
         }
         Ok(blank)

@@ -16,14 +16,15 @@ pub enum LogManagerError {
     #[error(transparent)]
     Log(#[from] LogError),
     /// The directory for a new log exists already.
-    #[error("{path} exists already")]
+    #[error("can't create the log directory {path}: it already exists")]
     Occupied {
         /// The log's directory.
         path: PathBuf,
     },
     /// The directory belongs to another node.
     #[error(
-        "{path} belongs to node {found}, this is node {ours}: give each node a log.dirs of its own, or set node.id={found}"
+        "{path} belongs to node {found}, but this is node {ours}. Give each node its own log.dirs, or set \
+         node.id={found}"
     )]
     OtherNode {
         /// The directory.
@@ -35,7 +36,8 @@ pub enum LogManagerError {
     },
     /// The directory belongs to another cluster.
     #[error(
-        "{path} belongs to cluster {found}, this is cluster {ours}: connect this node to the directory's cluster, or give it an empty directory (see {path}/meta.properties)"
+        "{path} belongs to cluster {found} (see {path}/meta.properties), but this node is in cluster {ours}. Connect \
+         this node to cluster {found}, or give it an empty directory"
     )]
     OtherCluster {
         /// The directory.

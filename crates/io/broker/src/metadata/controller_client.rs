@@ -31,7 +31,7 @@ pub enum ControllerError {
         unreachable: BTreeSet<String>,
     },
     /// The request reached a controller, but the answer was lost. The change may have been made.
-    #[error("the active controller's answer was lost: {0}")]
+    #[error("the active controller's answer was lost ({0}), so the change may or may not have been made")]
     Unknown(String),
 }
 

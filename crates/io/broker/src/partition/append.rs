@@ -61,7 +61,7 @@ pub enum AppendError {
     #[error(transparent)]
     Invalid(#[from] BatchError),
     /// The log directory is full. The same batch may be accepted later.
-    #[error("the log directory {} is full: free some space, writes then resume by themselves", .0.display())]
+    #[error("the log directory {} is full. Writes resume automatically after you free some space", .0.display())]
     DiskFull(PathBuf),
     /// The disk failed.
     #[error(transparent)]

@@ -21,7 +21,10 @@ pub enum DeleteRecordsError {
     #[error("offset {0} is out of range")]
     OutOfRange(Offset),
     /// The leader has deleted the records, but a replica on an unfenced broker hasn't confirmed the deletion in time.
-    #[error("the log of at least one replica still starts at {0}")]
+    #[error(
+        "the leader deleted the records, but at least one replica hasn't confirmed the deletion. Its last known log \
+         start offset is {0}"
+    )]
     Pending(Offset),
     /// The disk failed.
     #[error(transparent)]

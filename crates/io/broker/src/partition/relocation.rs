@@ -50,7 +50,7 @@ pub(crate) trait Adoption {
 #[derive(Debug, Error)]
 pub(crate) enum RelocationError {
     /// The move was cancelled, or the replica was retired.
-    #[error("the move was cancelled")]
+    #[error("the replica's move to another log directory was cancelled")]
     NotWanted,
     /// More than [`REST_BYTES`] are left to copy.
     #[error("the future replica is too far behind the current log")]
@@ -62,7 +62,7 @@ pub(crate) enum RelocationError {
     #[error(transparent)]
     Place(LogManagerError),
     /// It is unknown which directory holds the current log, so the replica is retired.
-    #[error("it is unknown which directory holds the current log: {0}")]
+    #[error("the replica's move failed, and it is unknown which log directory holds the current log: {0}")]
     Unknown(String),
 }
 

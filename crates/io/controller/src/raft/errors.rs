@@ -6,7 +6,7 @@ use types::{BrokerId, ClusterId, DirectoryId, MetadataOffset};
 #[derive(Debug, thiserror::Error)]
 pub enum QuorumError {
     /// The directory could not be read or written.
-    #[error("metadata log directory: {0}")]
+    #[error("can't read or write the metadata log directory: {0}")]
     Io(#[from] std::io::Error),
     /// Another process has locked the directory.
     #[error("{0} is in use by another process: stop that process, or give this node its own log.dirs")]
@@ -40,10 +40,10 @@ pub enum QuorumError {
         configured: BrokerId,
     },
     /// The configuration is invalid.
-    #[error("configuration of the metadata quorum: {0}")]
+    #[error("the configuration of the metadata quorum is invalid: {0}")]
     Config(String),
     /// Raft refused to start; its storage is damaged.
-    #[error("metadata quorum: {0}")]
+    #[error("this node's member of the metadata quorum can't start: {0}")]
     Raft(String),
 }
 
@@ -51,14 +51,17 @@ pub enum QuorumError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WriteError {
     /// This node isn't the active controller in that term. Nothing was appended.
-    #[error("not the active controller of that term")]
+    #[error("this node isn't the active controller in the epoch of this write")]
     NotLeader,
     /// Leadership or the majority was lost before the entry was committed, but it may still be committed later. The
     /// caller must discard all decisions that depend on the entry, and continue from the applied image.
     #[error("leadership was lost before the entry was committed, so its outcome is unknown")]
     Unknown,
     /// The entry was committed, but its records were computed from an outdated metadata image. No node applied it.
-    #[error("the records are based on metadata offset {decided_on}, but the image was at {actual}")]
+    #[error(
+        "the records weren't applied: they are based on metadata offset {decided_on}, but the metadata image was at \
+         offset {actual}"
+    )]
     Refused {
         /// The offset of the metadata image from which the records were computed.
         decided_on: MetadataOffset,
@@ -70,7 +73,7 @@ pub enum WriteError {
     #[error("the records can't be applied to the metadata image: {0}")]
     Invalid(String),
     /// The records exceed the size limit of an entry. Nothing was appended.
-    #[error("{size} bytes of records do not fit into one entry of at most {limit}")]
+    #[error("the records have {size} bytes, but an entry of the metadata log holds at most {limit} bytes")]
     TooLarge {
         /// Encoded size in bytes.
         size: usize,
@@ -86,7 +89,7 @@ pub enum WriteError {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// This node does not lead, or no majority answered.
-    #[error("not the active controller, or no majority answered")]
+    #[error("this node isn't the active controller, or no majority of the voters answered")]
     NotLeader,
     /// Raft stopped; the process must exit.
     #[error("metadata quorum stopped: {0}")]
@@ -121,8 +124,8 @@ pub enum MembershipError {
     NotCaughtUp(BrokerId),
     /// The quorum has no member with this node id and directory id.
     #[error(
-        "node {0} with that directory id isn't a member of the metadata quorum. A controller joins within seconds of \
-         its start, a node without the controller role never does. `klamm quorum describe` lists the directory ids"
+        "node {0} with that directory id isn't a member of the metadata quorum. Only nodes with the controller role \
+         join, within seconds of their start. `klamm quorum describe` lists the directory ids"
     )]
     Unknown(BrokerId),
     /// The node is already a voter.
@@ -130,8 +133,8 @@ pub enum MembershipError {
     AlreadyVoter(BrokerId),
     /// The node is unreachable, so it can't become a voter.
     #[error(
-        "node {node} can't become a voter: {why}; start it with process.roles=controller and these controllers, \
-         then try again"
+        "node {node} can't become a voter: {why}. To add the node, start it with process.roles=controller and the \
+         addresses of this cluster's controllers, then try again"
     )]
     Unreachable {
         /// The node.
@@ -152,8 +155,8 @@ pub enum MembershipError {
     },
     /// The change would leave the quorum without a majority that answers.
     #[error(
-        "the quorum would then need {needed} of {voters} voters, but only {alive} answer (no answer from {silent}): \
-         start the missing ones, or remove them first"
+        "the change is refused: the quorum would then need {needed} of {voters} voters, but only {alive} answer (no \
+         answer from {silent}). Start the missing voters, or remove them first"
     )]
     WouldLoseMajority {
         /// Number of voters after the change.
@@ -169,7 +172,7 @@ pub enum MembershipError {
     #[error("node {0} is the last voter: add another voter first")]
     LastVoter(BrokerId),
     /// Raft refused the change, or didn't commit it in time.
-    #[error("the voters weren't changed: {0}")]
+    #[error("the change of the quorum's members didn't complete: {0}")]
     Rejected(String),
 }
 

@@ -10,7 +10,7 @@ use thiserror::Error;
 pub enum DirectoryError {
     /// Another process, or another entry of `log.dirs`, uses the directory.
     #[error(
-        "{path} is in use: another process holds its lock file; stop that process or give this node another directory"
+        "{path} is in use: another process holds its lock file. Stop that process, or give this node another directory"
     )]
     Locked {
         /// The directory.

@@ -116,11 +116,14 @@ pub enum Violation {
         mark: u8,
     },
     /// More than [`DECODED_ELEMENTS_MAX`] elements in all.
-    #[error("more than {DECODED_ELEMENTS_MAX} elements")]
+    #[error("the request has more than {DECODED_ELEMENTS_MAX} array elements")]
     TooManyElements,
     /// The request's strings exceed [`REPEATED_BYTES_MAX`] when each counts once per array element nested under it. For
     /// example, a topic's name counts once per partition.
-    #[error("names exceed {REPEATED_BYTES_MAX} bytes when counted once for each element below them")]
+    #[error(
+        "the request's names exceed {REPEATED_BYTES_MAX} bytes (a name counts once per nested element, such as a topic \
+         name once per partition)"
+    )]
     TooManyRepeatedBytes,
     /// More than 16384 unknown tagged fields in all.
     #[error("more than {UNKNOWN_TAGGED_FIELDS_MAX} unknown tagged fields")]

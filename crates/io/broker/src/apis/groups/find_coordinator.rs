@@ -123,7 +123,7 @@ async fn image_for(broker: &BrokerContext, kind: i8) -> Result<(Arc<MetadataImag
             return Err(ApiError::new(
                 // Every client knows this error code and stops retrying. librdkafka would retry after any other code.
                 ErrorCode::TransactionalIdAuthorizationFailed,
-                "transactions need a finished upgrade: run `klamm cluster upgrade finish`",
+                "transactions are disabled until the cluster's upgrade is finished: run `klamm cluster upgrade finish`",
             ));
         }
         _ => {
