@@ -61,7 +61,7 @@ mod tests {
     fn a_directory_without_access_names_the_user_once() {
         let denied = io::Error::from_raw_os_error(13);
         let error = Err::<(), _>(denied).context("can't read /a").unwrap_err();
-        let offline = anyhow!("/a is offline (lock /a/.lock: {DENIED}), and there is no other data directory");
+        let offline = anyhow!("/a is offline (lock /a/.lock: {DENIED}), and no other log directory is online");
         for error in [error, offline] {
             let text = directory_error("log.dirs", &error).to_string();
             assert_eq!(text.matches("this process runs as").count(), 1, "{text}");

@@ -230,7 +230,7 @@ pub(crate) fn serve(listener: TcpListener, health: Arc<NodeHealth>) {
         .with_state(health);
     tokio::spawn(async move {
         if let Err(error) = axum::serve(listener, app).await {
-            tracing::error!(%error, "the HTTP endpoints have stopped");
+            tracing::error!(%error, "the HTTP server for metrics and health checks has stopped");
         }
     });
 }

@@ -126,10 +126,10 @@ fn log_when_serving(broker: &BrokerContext) -> impl Future<Output = ()> + use<> 
             return;
         };
         if applied.wait_for(|applied| *applied >= offset).await.is_ok() {
-            tracing::info!(
-                "serving clients (in Kafka's words: Transitioning from RECOVERY to RUNNING, Kafka Server started, \
-                 [KafkaServer id={id}] started)"
-            );
+            // Testcontainers and start scripts wait for one of these phrases of Kafka's log.
+            let kafka_phrases =
+                format!("Transitioning from RECOVERY to RUNNING, Kafka Server started, [KafkaServer id={id}] started");
+            tracing::info!(node_id = %id, kafka_phrases, "serving clients");
         }
     }
 }

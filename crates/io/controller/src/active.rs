@@ -146,7 +146,7 @@ impl Controller {
                 match self.submit(request).await {
                     Ok(_) => return,
                     Err(failure) => {
-                        tracing::info!(?failure, "failed to write the cluster's bootstrap records, retrying")
+                        tracing::info!(error = %failure, "failed to write the cluster's bootstrap records, retrying")
                     }
                 }
             }

@@ -154,7 +154,8 @@ impl Controller {
             tracing::warn!(
                 %broker,
                 address = text,
-                "this controller can't connect to a broker's advertised address"
+                hint = "check advertised.listeners",
+                "a broker's advertised address refuses this controller"
             );
         }
     }
@@ -169,8 +170,8 @@ impl Controller {
             unreachable,
         };
         if let Err(failure) = self.submit(Request::BrokerReachability(request)).await {
-            tracing::info!(broker = %broker.id, error = ?failure, unreachable,
-                "failed to record whether the broker is reachable");
+            tracing::info!(broker = %broker.id, error = %failure, reachable = !unreachable,
+                "failed to store in the metadata whether the broker is reachable");
         }
     }
 }

@@ -128,7 +128,7 @@ impl Controller {
             };
             match self.submit(Request::FenceBroker(request)).await {
                 Ok(_) => return,
-                Err(failure) => tracing::info!(%broker, error = ?failure, "failed to fence the broker, retrying"),
+                Err(failure) => tracing::info!(%broker, error = %failure, "failed to fence the broker, retrying"),
             }
             sleep(FENCE_RETRY).await;
         }
@@ -339,7 +339,8 @@ impl Controller {
             .any(|directory| heartbeat.offline_directory_ids.contains(&uuid_bytes(directory.0)));
         if lost_directory || !heartbeat.offline_replicas.is_empty() {
             tracing::warn!(%broker, offline_replica_count = heartbeat.offline_replicas.len(),
-                "the broker has offline log directories");
+                offline_directory_count = heartbeat.offline_directory_ids.len(),
+                "a broker reported offline replicas or log directories");
             let request = DirectoriesOfflineRequest {
                 broker_id: broker.0,
                 broker_epoch: epoch.0,
@@ -352,11 +353,12 @@ impl Controller {
             |id: &PartitionId| TopicIdPartition::try_from(id).is_ok_and(|id| registration.full_replicas.contains(&id));
         let is_news = !heartbeat.full_replicas.iter().all(is_known) || heartbeat.not_full_replicas.iter().any(is_known);
         if is_news && image.level() >= Level::BROKER_MARKS {
-            let (full, not_full) = (heartbeat.full_replicas.len(), heartbeat.not_full_replicas.len());
-            tracing::info!(
-                %broker, replicas_on_full_disks = full, replicas_with_space_again = not_full,
-                "a broker's disk has become full or has space again"
-            );
+            if let replica_count @ 1.. = heartbeat.full_replicas.len() {
+                tracing::info!(%broker, replica_count, "a broker reported replicas on a full disk");
+            }
+            if let replica_count @ 1.. = heartbeat.not_full_replicas.len() {
+                tracing::info!(%broker, replica_count, "a broker's replicas have disk space again");
+            }
             let request = ReplicasFullRequest {
                 broker_id: broker.0,
                 broker_epoch: epoch.0,

@@ -129,7 +129,8 @@ impl Controller {
                 ..ChangeVotersReply::default()
             },
             Err(error) => {
-                tracing::warn!(node_id = %node, is_removal = call.remove, %error, "refused to add or remove a voter");
+                let change = if call.remove { "remove" } else { "add" };
+                tracing::warn!(node_id = %node, %error, "refused to {change} a voter");
                 answer(code(&error), &error.to_string())
             }
         }

@@ -33,11 +33,13 @@ use crate::write_totals::WriteTotals;
 const BATCH_REQUESTS: usize = 256;
 
 /// Why a request has no response.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum WriteFailure {
     /// The request wasn't carried out. The caller should ask the active controller.
+    #[error("the write wasn't carried out")]
     NotActive,
     /// Leadership was lost while the records were in flight, so they may be committed.
+    #[error("the write may or may not be committed")]
     Unknown,
 }
 
@@ -100,15 +102,16 @@ impl Waiting {
     /// the batch was discarded, the requests can be retried on the next active controller.
     async fn answer_by_outcome(self, quorum: MetadataQuorum, term: u64, decided_on: MetadataOffset) {
         let fate = quorum.write_outcome(term, decided_on, &self.decision.records).await;
+        let (write_outcome, answer) = match fate {
+            Some(WriteOutcome::Written(_)) => ("committed", Ok(())),
+            Some(WriteOutcome::Discarded) => ("discarded", Err(WriteFailure::NotActive)),
+            None => ("unknown", Err(WriteFailure::Unknown)),
+        };
         tracing::info!(
-            raft_term = term, metadata_offset = %decided_on, write_outcome = ?fate,
+            raft_term = term, metadata_offset = %decided_on, write_outcome,
             "lost the quorum's leadership during a metadata write"
         );
-        self.answer(match fate {
-            Some(WriteOutcome::Written(_)) => Ok(()),
-            Some(WriteOutcome::Discarded) => Err(WriteFailure::NotActive),
-            None => Err(WriteFailure::Unknown),
-        });
+        self.answer(answer);
     }
 }
 
@@ -232,8 +235,8 @@ fn log_changes(report: &ChangeReport) {
                 partition_count,
                 reason,
                 examples,
-                effect = "records may be lost",
-                "unclean election"
+                effect = "acknowledged records may be lost",
+                "performed an unclean leader election"
             );
         }
         ChangeKind::LeaderLost => tracing::info!(partition_count, reason, examples, "partitions have no leader"),

@@ -53,7 +53,7 @@ impl NodeLogin for Greeter {
             let mut warned_at = self.warned_at.lock();
             if error.is_refusal() && warned_at.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL) {
                 *warned_at = Some(Instant::now());
-                tracing::warn!(address = %to, reason = error.to_string(), "failed to log in to another node");
+                tracing::warn!(address = %to, reason = error.to_string(), "failed to authenticate to another node");
             }
             io::Error::other(error.to_string())
         })

@@ -114,7 +114,7 @@ impl NodeSecurity {
         let tls = settings.tls.as_ref().map(tls::Server::new).transpose()?;
         if let Some(server) = &tls {
             for warning in server.warnings() {
-                tracing::warn!(listener = %name, problem = %warning, "the listener's TLS setup needs attention");
+                tracing::warn!(listener = %name, problem = %warning, "found a problem in a listener's TLS settings");
             }
             self.metrics.set_certificate_expiry(name, server.expires_at());
             self.stores.entry(name.to_owned()).or_default().server = Some(Arc::clone(server));

@@ -69,7 +69,7 @@ impl NodeSecurity {
         if let Err(refusal) = verdict.ok()?? {
             self.metrics.count_login(listener, "node", "failure");
             tracing::info!(%address, %listener, reason = refusal.to_string(),
-                "refused a call to the internal services");
+                "refused an inter-node connection");
             return None;
         }
         let Authenticated {

@@ -59,7 +59,8 @@ impl NodeSecurity {
             }
             let (error, mut last) = (reloaded.err().map(|error| error.to_string()), stores.last_error.lock());
             if error.is_some() && error != *last {
-                tracing::warn!(listener = %name, error, "keeping the old keystore and truststore");
+                tracing::warn!(listener = %name, error, effect = "the old stores stay in use",
+                    "failed to reload the keystore or truststore");
             }
             *last = error;
         }

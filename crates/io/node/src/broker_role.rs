@@ -113,8 +113,8 @@ impl<P: Ports> BrokerRole<P> {
         self.broker.begin_shutdown();
         if timeout(CONTROLLED_SHUTDOWN, leaderships_moved(&mut self.session)).await != Ok(true) {
             tracing::warn!(
-                effect = "the broker stops anyway",
-                "the controlled shutdown could not move all partition leaderships"
+                effect = "the broker stops, although it may still lead partitions",
+                "the controller didn't confirm the controlled shutdown"
             );
         }
         ports.stop(self.serving).await;

@@ -105,7 +105,7 @@ impl<P: Ports> Node<P> {
             quorum.resign().await;
             quorum.shutdown().await;
         }
-        tracing::info!("stopped");
+        tracing::info!("the node has stopped");
         Ok(())
     }
 }

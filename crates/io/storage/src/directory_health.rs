@@ -224,8 +224,8 @@ impl DirectoryHealth {
             path = %self.path.display(),
             %error,
             effect = "after a restart, replicas that lost records may count as in sync",
-            hint = "delete klamm.incarnation in this directory before the restart",
-            "failed to mark the next startup as unclean"
+            hint = "delete the file before the restart, to force an unclean start",
+            "failed to delete the file klamm.incarnation after a disk error"
         );
     }
 

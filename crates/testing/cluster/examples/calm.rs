@@ -22,13 +22,12 @@ const SYNC_BYTES: usize = 4 << 20;
 /// The size at which the file that keeps the disk busy is started again.
 const FILE_BYTES: usize = 256 << 20;
 /// Log lines about a lost session or an election.
-const ALARMS: [&str; 6] = [
+const ALARMS: [&str; 5] = [
     "session timed out",
     "its port refuses connections",
     "active controller term",
     "doesn't answer",
-    "electing another one",
-    "standing for election",
+    "starting an election",
 ];
 
 #[expect(clippy::print_stdout, reason = "a report for people")]

@@ -51,7 +51,7 @@ impl Drop for LoadRound {
                 topic = self.topic,
                 partition_count = partitions,
                 replayed_records = records,
-                groups_or_transactional_ids = entries,
+                group_or_transactional_id_count = entries,
                 took_ms,
                 "loaded the coordinator's state"
             );

@@ -128,7 +128,7 @@ impl LogManager {
         }
         match self.directories.last() {
             Some(last) if self.directories.iter().all(|directory| directory.health.is_offline()) => {
-                Err(unusable(last, "there is no other data directory"))
+                Err(unusable(last, "no other log directory is online"))
             }
             _ => Ok(()),
         }

@@ -27,10 +27,12 @@ impl LogManager {
         self.forget(left.directory);
         tracing::warn!(
             ignored_path = %left.log.directory().display(),
+            ignored_leader_epoch = left.log.latest_epoch().map(|epoch| epoch.0),
             ignored_log_end_offset = %left.log.log_end_offset(),
             served_path = %kept.log.directory().display(),
+            served_leader_epoch = kept.log.latest_epoch().map(|epoch| epoch.0),
             served_log_end_offset = %kept.log.log_end_offset(),
-            effect = "the older log is ignored",
+            effect = "the broker serves the log with the later leader epoch or end offset",
             hint = "delete the ignored log if its records aren't needed",
             "two directories hold a log of the same partition"
         );

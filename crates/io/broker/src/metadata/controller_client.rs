@@ -266,7 +266,7 @@ impl ControllerClient {
         match error {
             NetworkError::Timeout { .. } => return Err(ControllerError::Unknown("no answer in time".to_owned())),
             NetworkError::Refused { reason, .. } => {
-                tracing::warn!(%address, reason, "a controller refused the request");
+                tracing::warn!(%address, reason, "a controller refused this broker's metadata change");
             }
             NetworkError::Unreachable { .. } => {
                 self.active.lock().take_if(|active| *active == *address);

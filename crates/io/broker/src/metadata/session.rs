@@ -400,8 +400,9 @@ impl BrokerSession {
             }
             if silent_beats > UNANSWERED_BEATS {
                 tracing::info!(
+                    unanswered_heartbeats = silent_beats,
                     effect = "the broker tries the other controllers",
-                    "the controller doesn't answer heartbeats"
+                    "the active controller doesn't answer heartbeats"
                 );
                 return Ended::Retry;
             }

@@ -41,7 +41,7 @@ pub(crate) fn warn_of_ignored(local: BrokerId, defaults: &BrokerDefaults, image:
             first_resource = first,
             other_resource_count = others,
             reason = instead,
-            "dynamic configuration keys have no effect in Klamm"
+            "ignoring dynamic configuration keys"
         );
     }
 }

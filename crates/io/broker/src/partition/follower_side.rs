@@ -212,7 +212,7 @@ impl Partition {
         };
         follower.check_follow(follow_id)?;
         tracing::info!(partition = %self.name(), old_log_end_offset = %state.log.log_end_offset(),
-            new_log_start_offset = %log_start, "deleting all records to start at the leader's log start offset");
+            new_log_start_offset = %log_start, "truncating the whole log, continuing at the leader's log start offset");
         let now = self.shared.clock.now();
         let truncated = state
             .log

@@ -245,7 +245,7 @@ impl Partition {
                 );
             }
         } else if matches!(error, LogError::Storage { .. } | LogError::Poisoned { .. }) {
-            tracing::warn!(partition = %self.name(), %error, "the disk failed during compaction");
+            tracing::warn!(partition = %self.name(), %error, "compaction failed with a storage error");
         } else {
             tracing::error!(
                 partition = %self.name(),

@@ -222,7 +222,12 @@ impl ReplicaManager {
             }
             (None, Some((directory, Ok(log)))) => (log, directory, Offset::ZERO),
             (None, Some((_, Err(error)))) => {
-                tracing::warn!(%topic, partition = %id.partition, %error, "failed to create the replica's log");
+                let effect = if error.is_full() {
+                    "the broker retries"
+                } else {
+                    "the replica is offline"
+                };
+                tracing::warn!(%topic, partition = %id.partition, %error, effect, "failed to create the replica's log");
                 if error.is_full() {
                     self.missing.lock().insert(id);
                 } else {

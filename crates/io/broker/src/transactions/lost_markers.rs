@@ -97,8 +97,9 @@ impl TransactionCalls {
                 .append_lost_marker(open, committed)
                 .map_err(|error| error.code())?;
             tracing::warn!(topic = %name.topic, partition = %name.partition, producer_id = producer.id.0,
-                first_offset = open.current_txn_first_offset.map(|offset| offset.0), committed,
-                "ended a transaction whose marker was lost in an unclean election");
+                first_offset = open.current_txn_first_offset.map(|offset| offset.0),
+                marker = if committed { "COMMIT" } else { "ABORT" },
+                "rewrote a transaction marker lost in an unclean leader election");
         }
         Ok(())
     }

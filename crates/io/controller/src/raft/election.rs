@@ -110,7 +110,7 @@ impl Node {
         let Some(why) = self.why_dead(leader, member, vote).await else {
             return;
         };
-        tracing::info!(controller = %member, reason = why, "the active controller is dead, starting an election");
+        tracing::info!(controller = %member, reason = why, "lost the active controller, starting an election");
         self.elect_survivor(leader, vote).await;
     }
 
@@ -126,7 +126,9 @@ impl Node {
         loop {
             let gone = match self.wire.transport.dial(&address).await {
                 DialOutcome::Refused => Some("its port refuses connections"),
-                DialOutcome::Accepted if self.was_restarted(leader, member).await => Some("its process was restarted"),
+                DialOutcome::Accepted if self.was_restarted(leader, member).await => {
+                    Some("the process at its address no longer leads")
+                }
                 DialOutcome::Accepted | DialOutcome::Silent => None,
             };
             if self.metrics().vote != vote {
@@ -214,7 +216,7 @@ impl Node {
         if own < last_log_id {
             return false;
         }
-        tracing::info!(requested_by = %from, "standing for election: the active controller is dead");
+        tracing::info!(requested_by = %from, "starting an election at another voter's request");
         self.stand(vote, own).await;
         true
     }

@@ -28,8 +28,8 @@ pub struct Leadership {
 }
 
 /// What an operator can do when the majority is lost.
-pub(super) const MAJORITY_REMEDY: &str = "start the voters that don't answer; if their disks are lost for good, \
-    `klamm quorum recover` makes a survivor the only voter";
+pub(super) const MAJORITY_REMEDY: &str = "Start the unresponsive voters. If their disks are permanently lost, \
+    `klamm quorum recover` makes one remaining controller the only voter.";
 
 /// How often a follower rereads openraft's metrics while they don't change.
 const FOLLOWER_LOOK: Duration = Duration::from_secs(1);

@@ -39,7 +39,8 @@ pub(super) async fn start(
         let _ = node.raft.shutdown().await;
         let identity = node.wire.identity.begin_anew(file_system.as_ref())?;
         tracing::warn!(old_identity = %node.wire.member, new_directory_id = %identity.directory_id,
-            "joining the metadata quorum again with an emptied metadata log");
+            reason = "the log lacked votes or records that this node had acknowledged",
+            "deleted the metadata log, rejoining the metadata quorum");
         node = open(&config, &file_system, &transport, identity).await?;
     }
     node.raft.runtime_config().elect(true);

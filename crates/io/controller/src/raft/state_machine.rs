@@ -233,8 +233,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
                     if !std::mem::replace(&mut told, true) {
                         tracing::warn!(
                             %error,
-                            effect = "the metadata snapshot is postponed until there is free space",
-                            "the disk is full"
+                            "the disk is too full for a metadata snapshot, retrying"
                         );
                     }
                     tokio::time::sleep(ROOM_PAUSE).await;

@@ -83,7 +83,7 @@ impl GrpcServer {
                 .serve_with_incoming(ReceiverStream::new(incoming))
                 .await;
             if let Err(error) = served {
-                tracing::error!(%error, "the internal gRPC server has stopped");
+                tracing::error!(%error, "the server for traffic between nodes has stopped");
             }
         });
         Self {

@@ -135,8 +135,8 @@ impl Log {
                 directory = %self.directory().display(),
                 log_start_offset = %self.log_start_offset,
                 log_end_offset = %self.log_end_offset,
-                effect = "the log continues empty at its start offset",
-                "the log end offset is below the log start offset"
+                reason = "the log end offset is below the log start offset",
+                "truncating the whole log"
             );
             let outcome = self.truncate_fully_and_start_at(self.log_start_offset, input.now)?;
             return outcome.deletion.map_or(Ok(()), crate::DeletionTask::run);

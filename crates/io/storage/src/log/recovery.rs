@@ -49,8 +49,8 @@ impl Log {
             }
             tracing::warn!(
                 directory = %self.directory().display(),
-                effect = "every batch of the last segment is verified",
-                "log end is damaged after a clean shutdown"
+                effect = "the segment is recovered batch by batch",
+                "the last segment is damaged despite a clean shutdown"
             );
         }
         let trusted = if input.clean_shutdown {
@@ -170,9 +170,10 @@ impl Log {
                 }
                 Ok(Some(_)) => {}
                 Err(LogError::Corrupt { position, reason, .. }) => {
+                    let effect = (check == Check::Everything).then_some("the log is truncated at this batch");
                     tracing::warn!(
-                        path = %path.display(), byte_position = position, file_size_bytes = length, reason,
-                        "log ends in a damaged batch"
+                        path = %path.display(), byte_position = position, file_size_bytes = length, reason, effect,
+                        "found a damaged batch during log recovery"
                     );
                 }
                 Err(error) => return Err(error),
@@ -210,7 +211,8 @@ impl Log {
             tracing::warn!(
                 directory = %self.directory().display(), segment_base_offset = %base_offset,
                 log_end_offset = %self.log_end_offset,
-                "removing a segment after the damaged end of the log"
+                effect = "this replica loses the segment's records",
+                "deleting a segment that follows a damaged part of the log"
             );
             self.files.remove_segment(*base_offset)?;
         }
@@ -260,6 +262,7 @@ pub(super) fn skip_corrupt<T>(result: Result<Option<T>, LogError>) -> Result<Opt
         Err(LogError::Corrupt { path, position, reason }) => {
             tracing::warn!(
                 path = %path.display(), byte_position = position, reason,
+                effect = "the batch stays in the log, and fetches of it fail",
                 "found a damaged batch below the recovery point"
             );
             Ok(None)

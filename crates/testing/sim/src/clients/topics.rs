@@ -54,7 +54,7 @@ impl Clients {
                 if code == ErrorCode::None.code() || code == ErrorCode::TopicAlreadyExists.code() {
                     return true;
                 }
-                tracing::info!(topics = ?answer.topics, "a topic was not created");
+                tracing::info!(error_code = code, "failed to create a topic");
             }
             client.back_off().await;
         }

@@ -170,9 +170,9 @@ impl ReplicaFetchers {
         if self.fetcher.lane(leader, lane, directory).try_send(command).is_err() {
             tracing::info!(
                 %leader,
-                effect = "a partition doesn't start or stop replicating",
+                reason = "the replica fetcher's queue is full",
                 hint = "check for a hanging disk",
-                "replication from the leader is stuck"
+                "failed to start or stop replicating a partition"
             );
         }
     }

@@ -327,7 +327,8 @@ impl ReplicationService for ReplicationServer {
             while let Some(message) = rx.recv().await {
                 if stream.replies.lock().len() > REPLIES_MAX {
                     tracing::warn!(follower_id = %peer.replica,
-                        "closing a replication stream whose follower doesn't read the replies");
+                        reason = "the follower doesn't read the replies",
+                        "closing a follower's replication stream");
                     break;
                 }
                 match message.message {

@@ -238,7 +238,7 @@ impl Identity {
             stored.recoveries = stored.recoveries.max(recoveries);
         })?;
         self.cluster_id.send_replace(Some(cluster_id.clone()));
-        tracing::info!(cluster_id = %cluster_id, node_id = %self.node_id, "this node belongs to the cluster");
+        tracing::info!(cluster_id = %cluster_id, node_id = %self.node_id, "stored the cluster id");
         Ok(())
     }
 

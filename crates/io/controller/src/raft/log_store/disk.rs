@@ -156,8 +156,8 @@ impl Disk {
             if self.room.reserve.release() {
                 tracing::warn!(
                     directory = %self.directory.display(),
-                    effect = "the metadata log uses its reserved space",
-                    "the disk is full"
+                    effect = "writes continue in the reserved space",
+                "the metadata log's disk is full"
                 );
                 continue;
             }
@@ -165,7 +165,7 @@ impl Disk {
                 tracing::error!(
                     directory = %self.directory.display(),
                     effect = "this controller neither votes nor acknowledges metadata until there is room",
-                    "the disk is full"
+                "a full disk blocks writes to the metadata log"
                 );
             }
             break;
@@ -295,7 +295,7 @@ impl Disk {
             tracing::error!(
                 directory = %self.directory.display(),
                 %error,
-                effect = "this node must stop",
+                effect = "the node shuts down",
                 "an I/O operation on the metadata log failed"
             );
             self.broken = Some(reason.clone());

@@ -240,7 +240,7 @@ impl Node {
             Ok(Reply::Identify(response)) => self.understand(address, response).unwrap_or_else(Answer::Silent),
             Ok(_) => Answer::Silent("sent an unexpected response".to_owned()),
             Err(TransportError::Refused(message)) => {
-                tracing::warn!(%address, reason = message, "a controller refused this node's request for its identity");
+                tracing::warn!(%address, reason = message, "a controller refused to identify itself to this node");
                 Answer::Silent(message)
             }
             Err(error) => Answer::Silent(error.to_string()),

@@ -86,12 +86,12 @@ impl Node {
                 highest = highest.max(Some((term, learner)));
             } else if out_of_reach.insert(learner) {
                 tracing::warn!(
-                    learner = %member,
-                    learner_term = term,
+                    observer = %member,
+                    observer_term = term,
                     leader_term = own,
-                    effect = "the learner gets no metadata",
-                    hint = "empty the learner's metadata log directory",
-                    "a learner's Raft term is implausibly high"
+                    effect = "the observer can't replicate the metadata log",
+                    hint = "empty the observer's metadata log directory",
+                    "an observer's Raft term is too far above the leader's"
                 );
             }
         }
@@ -113,9 +113,9 @@ impl Node {
             return false;
         }
         tracing::info!(
-            learner_term = term,
-            reason = "a learner with a higher term refuses this leader's entries",
-            "standing for election in a new Raft term"
+            observer_term = term,
+            reason = "an observer with a higher term rejects this leader's records",
+            "starting an election to raise the Raft term"
         );
         // Take the learner's term by voting for the learner, which never receives this vote. The node casts no other
         // vote in that term. The request's log id is made up, and only has to be higher than the leader's.

@@ -106,7 +106,7 @@ impl Node {
                 self.check_answers(member).await?;
                 let added = ChangeMembers::AddNodes(BTreeMap::from([(id, member.clone())]));
                 self.change_on(&metrics, added).await?;
-                tracing::info!(node = %member, "added to the metadata quorum as a learner");
+                tracing::info!(node = %member, "added an observer to the metadata quorum");
                 return Ok(!wants_vote);
             }
             Some(known) if known.directory_id != member.directory_id => {
@@ -185,7 +185,7 @@ impl Node {
                 return;
             }
             match node.change(ChangeMembers::AddVoterIds(BTreeSet::new())).await {
-                Ok(()) => tracing::info!("completed the previous leader's change of the voters"),
+                Ok(()) => tracing::info!("completed a voter set change that the previous leader left unfinished"),
                 Err(error) => tracing::debug!(%error, "failed to complete an earlier leader's change of the voters"),
             }
         });

@@ -82,8 +82,8 @@ impl Node {
             Ok(Reply::Replace(answer)) => {
                 tracing::warn!(
                     reason = answer.message,
-                    effect = "this voter keeps its directory id and catches up",
-                    "the leader refused to replace this voter's outdated metadata log"
+                    effect = "this voter keeps its log and catches up",
+                    "the leader refused to let this voter rejoin with an empty metadata log"
                 );
                 false
             }
@@ -97,7 +97,7 @@ impl Node {
             Ok(()) => {
                 tracing::warn!(
                     voter = %voter,
-                    effect = "the voter joins again with a new directory id",
+                    effect = "the voter deletes its metadata log and rejoins with a new directory id",
                     hint = LOST_ENTRIES_HINT,
                     "a voter has lost metadata records that it acknowledged"
                 );
@@ -109,8 +109,8 @@ impl Node {
             Err(error) => {
                 tracing::warn!(
                     voter = %voter,
-                    %error,
-                    effect = "the voter keeps its directory id and catches up",
+                    effect = "the voter keeps its log and catches up",
+                    cannot_rejoin_because = %error,
                     hint = LOST_ENTRIES_HINT,
                     "a voter has lost metadata records that it acknowledged"
                 );

@@ -215,7 +215,9 @@ fn rebuild_indexes(files: &LogFiles, base_offset: Offset) -> Result<Offset, LogE
             }
             Ok(None) => break,
             Err(LogError::Corrupt { position, reason, .. }) => {
-                tracing::warn!(path = %path.display(), byte_position = position, reason, "compacted segment is damaged");
+                tracing::warn!(path = %path.display(), byte_position = position, reason,
+                    effect = "the segment is indexed only up to this batch",
+                    "found a damaged batch in a compacted segment");
                 break;
             }
             Err(error) => return Err(error),

@@ -72,14 +72,14 @@ fn a_wiped_node_comes_back_as_another_voter_and_gets_its_data_back() {
     load.wait_for_acks(PROGRESS, RECOVERY_SECONDS).unwrap();
     let log = cluster.node(follower).unwrap().log();
     assert!(
-        log.contains("joining the metadata quorum") || log.contains("this node belongs to the cluster"),
+        log.contains("joining the metadata quorum") || log.contains("stored the cluster id"),
         "{log}"
     );
     let history = verify(&cluster, load);
     assert!(history.not_acked().is_empty(), "{:?}", history.not_acked().first());
     // The wiped node is first added as a learner, which the leader logs.
     let logs: String = cluster.nodes().iter().map(cluster::Node::log).collect();
-    assert!(logs.contains("added to the metadata quorum as a learner"), "{logs}");
+    assert!(logs.contains("added an observer to the metadata quorum"), "{logs}");
     assert!(logs.contains("admitted to the metadata quorum as a voter"), "{logs}");
 }
 

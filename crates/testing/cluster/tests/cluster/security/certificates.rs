@@ -58,7 +58,7 @@ fn authority_key_password_and_user_change_without_a_failed_send() {
     };
     let next = keystore(&new);
     secured.write("keystore", &next[..next.len() / 2]);
-    send_until(&secured, "keeping the old keystore", 1);
+    send_until(&secured, "failed to reload the keystore", 1);
     secured.write("keystore", &next);
     send_until(&secured, "would refuse each other", 1);
     secured.write("truststore", &(old.certificate_pem() + &new.certificate_pem()));
@@ -112,9 +112,11 @@ fn a_certificate_of_another_cluster_is_refused_as_a_setting_and_from_a_node() {
     stranger.set_property("ssl.keystore.location", &foreign).unwrap();
     stranger.set_property("ssl.truststore.location", &both).unwrap();
     stranger.start().unwrap();
-    stranger.wait_for_log("failed to log in to another node", 60).unwrap();
+    stranger
+        .wait_for_log("failed to authenticate to another node", 60)
+        .unwrap();
     assert_eq!(stranger.http_get("readyz").unwrap().0, 503);
     secured.cluster.nodes()[0]
-        .wait_for_log("refused a call to the internal services", 60)
+        .wait_for_log("refused an inter-node connection", 60)
         .unwrap();
 }

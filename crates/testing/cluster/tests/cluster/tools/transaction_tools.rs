@@ -153,7 +153,7 @@ fn a_transaction_whose_marker_an_unclean_election_has_lost_does_not_hang() {
     cluster
         .node(behind)
         .unwrap()
-        .wait_for_log("whose marker was lost", 60)
+        .wait_for_log("rewrote a transaction marker", 60)
         .unwrap();
     ongoing.commit_transaction(PATIENCE).unwrap();
     wait_for_commit(&cluster, "ongoing");
