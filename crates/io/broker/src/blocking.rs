@@ -36,7 +36,8 @@ impl BlockingPool {
         }
     }
 
-    /// The threads for opening and closing logs: `per_directory` for each data directory, if this pool uses threads.
+    /// How many threads open and close logs: `per_directory` for each data directory. A pool without threads uses only
+    /// the calling thread.
     pub(crate) fn recovery_threads(&self, per_directory: usize) -> RecoveryThreads {
         match self {
             Self::Threads(_) => RecoveryThreads::PerDirectory(per_directory),

@@ -41,8 +41,8 @@ const PROPOSALS_DEPTH: usize = 16_384;
 const FLUSHES_DEPTH: usize = 16_384;
 /// Capacity of the queue of file deletions that wait for `file.delete.delay.ms`.
 const DELETIONS_DEPTH: usize = 16_384;
-/// Maximum bytes of recent batches that all logs together keep in memory. This is enough for 64 busy partitions. With
-/// thousands of busy partitions, followers are served from the page cache.
+/// Maximum bytes of recently appended batches that all logs together cache in memory. This is enough for 64 busy
+/// partitions. With thousands of busy partitions, followers are served from the page cache.
 const TAILS_BYTES: usize = 64 << 20;
 
 /// A registration that is refused as a duplicate is retried for this many session timeouts. The session of a dead

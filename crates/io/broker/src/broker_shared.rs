@@ -42,7 +42,7 @@ pub struct BrokerShared {
     /// Notified when a data directory is full. Queued files are then deleted without waiting for
     /// `file.delete.delay.ms`.
     pub hurry: Notify,
-    /// Until when this broker can be sure that it isn't fenced, and so still leads its partitions.
+    /// The time until which this broker can be sure that it isn't fenced, and so still leads its partitions.
     pub lease: SessionLease,
     /// Budget for the recently appended batches that all logs keep in memory.
     pub tails: TailBudget,
@@ -97,7 +97,7 @@ impl BrokerShared {
         BrokerEpoch(self.broker_epoch.load(Ordering::Acquire))
     }
 
-    /// The broker epoch of `broker`, if it may be in the partition's ISR.
+    /// The broker epoch of `broker`, or `None` if that broker isn't eligible for the partition's ISR.
     #[must_use]
     pub fn eligible(&self, partition: TopicIdPartition, broker: BrokerId) -> Option<BrokerEpoch> {
         self.image.load().eligible_for_isr(partition, broker)

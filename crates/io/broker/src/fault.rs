@@ -21,8 +21,8 @@ impl FaultSink {
         (Self(tx), rx)
     }
 
-    /// Reports a fault that must end the process, such as the loss of the last disk (promise DISK). Later reports are
-    /// ignored.
+    /// Signals a fault that must end the process, such as the loss of the last disk. Later faults are ignored. See
+    /// "promise DISK" in `docs/glossary.md`.
     pub fn report(&self, reason: String) {
         self.0.send_if_modified(|fault| {
             let first = fault.is_none();

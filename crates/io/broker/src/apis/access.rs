@@ -105,7 +105,8 @@ impl<'a> RequestAccess<'a> {
             .sum()
     }
 
-    /// The client's authorized operations on the cluster. Empty if it may not describe the cluster, as in Kafka.
+    /// The client's authorized operations on the cluster. Returns 0 if the client may not describe the cluster, as in
+    /// Kafka.
     pub(crate) fn authorized_cluster_operations(&self) -> i32 {
         let operations = self.authorized_operations(Resource::CLUSTER);
         let may_describe = operations & Operation::Describe.bit() != 0;

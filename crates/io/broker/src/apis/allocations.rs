@@ -13,7 +13,7 @@ use super::exchange::text;
 use super::fixture::LoneBroker;
 
 const VERSION: i16 = 12;
-/// Requests that are sent before allocations are counted, so that logs and tables reach their normal size first.
+/// The number of warm-up requests before allocations are counted. They let logs and tables reach their normal size.
 const WARM_UP: usize = 20;
 const COUNTED: u64 = 20;
 

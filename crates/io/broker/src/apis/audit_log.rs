@@ -1,4 +1,4 @@
-//! Logs the authorizer's verdicts, with the logger name and the line format of Kafka's audit log.
+//! Writes the authorizer's verdicts to the audit log, with Kafka's logger name and line format.
 //!
 //! Refusals are logged at INFO, granted requests at DEBUG, and the checks that filter a list at TRACE. Clients control
 //! the names in a line and the number of refusals. So names are shortened and escaped, and the number of lines per
@@ -62,8 +62,8 @@ impl AuditLog {
         }
     }
 
-    /// Counts a refusal, and returns its number within this second. Returns `None` if it must not be logged, because it
-    /// is a repeat or exceeds the limit per second.
+    /// Counts a refusal, and returns the count for this second. Returns `None` if the refusal must not be logged,
+    /// because it is a repeat or exceeds the limit per second.
     fn admit(&self, entry: &AuditEntry<'_>, second: i64) -> Option<usize> {
         let (current, seen) = &mut *self.0.lock();
         if std::mem::replace(current, second) != second {

@@ -95,8 +95,8 @@ impl LoneBroker {
             client: connection("PLAINTEXT"),
             _directory: None,
         };
-        // As if the controller had accepted the broker's session. Before that, the broker doesn't act on metadata
-        // (PUB-1).
+        // Sets a broker epoch, as if the broker had registered. An unregistered broker doesn't apply metadata to its
+        // replicas (PUB-1).
         let shared = &lone.context().shared;
         shared
             .broker_epoch
@@ -159,7 +159,8 @@ where
     answer::<T>(version, respond(&header, response))
 }
 
-/// Decodes a response. A version above the codec's newest one is decoded as that version, which has the same bytes.
+/// Decodes a response. If `version` is newer than the codec knows, the codec's newest version is used. Both have the
+/// same encoding.
 pub(super) fn answer<T: Request>(version: i16, handled: Handled) -> T::Response
 where
     T::Response: Decodable + Message,
@@ -245,8 +246,8 @@ impl NewUuid for Counter {
     }
 }
 
-/// A network that reaches no node. If it is given a publisher, it acts as the controller and decides requests from this
-/// broker's own metadata.
+/// A fake network that reaches no node. Given a `MetadataPublisher`, it answers controller requests itself, using this
+/// broker's metadata.
 #[derive(Debug)]
 pub(super) struct NoNetwork(pub(super) Option<Arc<MetadataPublisher>>);
 

@@ -156,7 +156,7 @@ static TABLE: &[ApiRow] = rows! {
 };
 
 impl ApiRow {
-    /// Checks an API that needs a permission on the cluster. Returns the error response if the client lacks it.
+    /// Returns the error response if this API needs a permission on the cluster and the client lacks that permission.
     fn refusal(&self, broker: &BrokerContext, request: &ApiRequest) -> Option<Handled> {
         let Access::Cluster { rule, refuse } = self.access else {
             return None;

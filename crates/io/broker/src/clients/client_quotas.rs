@@ -84,8 +84,8 @@ pub(crate) struct Charge {
 }
 
 impl Charge {
-    /// Whether this is the client's only recent use of the quota. If so, waiting wouldn't help, because the request
-    /// exceeds the quota by itself.
+    /// Whether this is the client's only recent use of the quota. If such a request exceeds the quota, retrying it
+    /// later wouldn't help.
     pub(crate) fn is_alone(&self) -> bool {
         self.is_alone
     }
@@ -135,7 +135,7 @@ impl ClientQuotas {
         Some(bytes)
     }
 
-    /// Records `bytes` for the client; `None` without a quota.
+    /// Charges `bytes` to the client's quota. Returns `None` if the client has no quota.
     pub(crate) fn charge(
         &self,
         image: &MetadataImage,
@@ -162,7 +162,8 @@ impl ClientQuotas {
         client.quota(image, QuotaKind::Request).is_some()
     }
 
-    /// Records a request's thread time, and returns the throttle time. As in Kafka, that is at most one quota window.
+    /// Charges a request's thread time to the client's quota, and returns the throttle time. As in Kafka, that is at
+    /// most one quota window.
     pub(crate) fn charge_time(
         &self,
         image: &MetadataImage,
@@ -178,7 +179,7 @@ impl ClientQuotas {
         self.at_most_a_window(wait_ms)
     }
 
-    /// Records a new connection from an address.
+    /// Counts a new connection toward the connection rate of its IP address.
     ///
     /// # Errors
     /// The address exceeds its connection rate. The caller closes the connection after the returned delay, which is at
@@ -212,7 +213,7 @@ impl ClientQuotas {
         Err(self.at_most_a_window(wait_ms))
     }
 
-    /// Records a new connection for one listener, or for the whole broker if `listener` is `None`. Returns the delay
+    /// Counts a new connection for one listener, or for the whole broker if `listener` is `None`. Returns the delay
     /// that `max.connection.creation.rate` requires. As in Kafka, that is at most one quota window.
     pub(crate) fn accept(&self, listener: Option<&str>, limit: f64, now: TimestampMs) -> Duration {
         let key = RateKey::Accepted(listener.map(|name| self.hasher.hash_one(name)));
@@ -220,7 +221,8 @@ impl ClientQuotas {
         self.at_most_a_window(wait_ms)
     }
 
-    /// Records a use. Returns the throttle time in milliseconds, and whether it is the only recent use.
+    /// Adds `used` to the measured rate of `key`. Returns the throttle time in milliseconds, and whether `key` had no
+    /// other recent usage.
     fn record(&self, key: RateKey, used: f64, limit: f64, now: TimestampMs) -> (i64, bool) {
         let mut rates = self.rates.lock();
         let kept_ms = self.windows.total_ms();

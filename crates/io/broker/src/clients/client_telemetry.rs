@@ -155,8 +155,8 @@ impl Collector for ClientTelemetry {
     }
 }
 
-/// The Prometheus type of a pushed metric. Clients send each value of a histogram or counter as a separate metric.
-/// Prometheus reserves the suffixes of such names for its own types, so these metrics are exported as untyped.
+/// The Prometheus type of a pushed metric. Names that end in `_count`, `_sum` or `_total` are exported as untyped,
+/// because Prometheus reserves these suffixes for histograms and counters. All others are gauges.
 fn type_of(name: &str) -> MetricType {
     let is_part = ["_count", "_sum", "_total"].iter().any(|suffix| name.ends_with(suffix));
     if is_part {
@@ -205,7 +205,8 @@ impl State {
         self.configs = image.client_metrics().cloned().collect();
         let texts = |config: &Arc<ConfigMap>| {
             let texts = config.iter().map(|(key, text)| (key.as_str(), text.as_str()));
-            // Skips a metrics subscription that only a later release can parse. The controller has validated it.
+            // Skips a subscription that can't be parsed. The controller has validated it, so it must come from a later
+            // release.
             ClientMetricsSubscription::parse(texts).ok()
         };
         let subscriptions = self.configs.iter().filter_map(texts).collect();

@@ -23,8 +23,8 @@ pub(super) trait CoordinatorKind: Debug + Send + Sync + 'static {
     /// The view of the cluster metadata that this coordinator uses to decide requests.
     fn cluster(image: &ImageView) -> &<Self::Shard as CoordinatorShard>::Cluster;
 
-    /// Maximum wait for a response's records to be committed. It also limits a request's wait for room in the shard's
-    /// queue.
+    /// How long a response may wait for the records that it depends on to be committed. It also limits a request's wait
+    /// for room in the shard's queue.
     fn commit_timeout(&self) -> Duration;
 
     /// The metrics that this coordinator's shards update.

@@ -9,11 +9,11 @@ use prometheus_client::metrics::histogram::Histogram;
 /// The metrics of one kind of coordinator, summed over its shards.
 #[derive(Debug, Clone)]
 pub(super) struct LoadMetrics {
-    /// Shards that are being loaded.
+    /// The number of shards that are being loaded.
     pub(super) loading: Gauge,
     /// Seconds to load a shard.
     pub(super) load_seconds: Histogram,
-    /// Records that were replayed for loading.
+    /// The number of records that were replayed while loading shards.
     pub(super) loaded_records: Counter,
     /// The number of groups or transactional ids in the loaded coordinator partitions.
     pub(super) entries: Gauge,

@@ -94,7 +94,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         (task, ShardHandle { operations, state })
     }
 
-    /// Makes this shard report its loading in the log line that it shares with the other shards of `round`.
+    /// Adds this shard to `round`, a set of shards that load together and share one summary log line.
     pub(super) fn in_round(mut self, round: Arc<LoadRound>) -> Self {
         self.round = Some(round);
         self
@@ -179,8 +179,8 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
                     let is_scrape = Kind::is_scrape(&operation.request);
                     self.decide(operation);
                     if is_scrape {
-                        // A request for metrics changes nothing. So it skips the rest of the step, which takes the
-                        // partition's lock. Metrics must never wait for that lock (SCRAPE-1).
+                        // A request for metrics changes nothing, so the rest of this step is skipped. That part takes
+                        // the partition's lock. Metrics must never wait for that lock (SCRAPE-1).
                         continue;
                     }
                     for _ in 1..OPERATIONS_PER_STEP {
@@ -214,7 +214,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
     }
 
     /// Removes the shard's records about deleted topics. If the append is refused, the removal is retried before any
-    /// other record is written. A later retry could remove the records of a new topic with the same name.
+    /// other record is written. A retry after other writes could remove the records of a new topic with the same name.
     fn remove_deleted_topics(&mut self) {
         self.removal_at = None;
         let topics = std::mem::take(&mut *self.state.deleted_topics.lock());

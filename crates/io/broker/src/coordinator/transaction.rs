@@ -24,7 +24,8 @@ use crate::transactions::TransactionCalls;
 /// The topic that holds the transactional ids.
 pub(crate) const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 
-/// Maximum wait for a response's record to be committed. A dead follower leaves the ISR within this time.
+/// How long a response may wait for its `__transaction_state` record to be committed. A dead follower leaves the ISR
+/// within this time.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
@@ -145,8 +146,8 @@ impl TransactionCoordinator {
             return Err(ErrorCode::InvalidRequest);
         }
         if self.shared.image.load().level() < Level::TRANSACTIONS {
-            // Transactions are off until the cluster's upgrade is finished. After NOT_COORDINATOR the client calls
-            // FindCoordinator, whose error message explains that.
+            // Transactions are off until the cluster's upgrade is finished. NOT_COORDINATOR makes the client send
+            // FindCoordinator, whose error message gives this reason.
             return Err(ErrorCode::NotCoordinator);
         }
         self.runtime

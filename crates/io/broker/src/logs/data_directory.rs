@@ -145,8 +145,8 @@ pub(crate) fn load(
         clean: directory.clean_shutdown()?.is_some(),
         unmarked: incarnation.is_none(),
     };
-    // A copied directory lacks all records written since the copy, even without a reboot. A copy made after a clean
-    // shutdown is complete.
+    // A directory that was copied from a running broker may lack records, even if the boot id is unchanged. A copy made
+    // after a clean shutdown is complete.
     let is_copy = !last_end.clean && directory.is_copy()?;
     if is_copy {
         tracing::warn!(
@@ -156,8 +156,8 @@ pub(crate) fn load(
         );
     }
     let mut loaded = LoadedDirectory {
-        // Without an incarnation file, the clean-shutdown marker doesn't prove that the data is complete. A wiped
-        // directory has the marker, too, if the broker was stopped before it found a controller.
+        // The incarnation file is written when the broker registers. Without that file, the clean-shutdown marker
+        // proves nothing: a wiped directory may have the marker if the broker stopped before registering.
         synced_only: incarnation
             .as_ref()
             .is_none_or(|last| is_copy || (!last_end.clean && last.boot_id != *boot)),
@@ -224,10 +224,10 @@ pub(crate) fn load(
     Ok(loaded)
 }
 
-/// Removes the incarnation file if any log is `lost`. Returns whether it did.
+/// If `lost` names any log, removes the incarnation file (boot id and broker epoch). Returns whether it did.
 ///
-/// Call it before the checkpoints are replaced, because they are the only evidence of the loss. The missing file then
-/// keeps every start unclean until the broker has registered.
+/// Call this before the checkpoints are replaced, because they are the only evidence of the loss. Without the file,
+/// every startup assumes an unclean shutdown until the broker has registered.
 fn unmark_after_loss(directory: &LogDirectory, lost: &[&TopicPartition]) -> Result<bool, DirectoryError> {
     let Some(first) = lost.iter().min() else {
         return Ok(false);
@@ -315,14 +315,16 @@ impl Checkpoints {
             .recovery
             .iter()
             .filter(|(partition, closed_at)| match ends.get(partition) {
-                // A log that ends below its high watermark makes only its own partition unclean (UNCLEAN-1).
+                // A log that ends below its high watermark isn't listed here. Only its own partition counts as unclean,
+                // not the whole broker (UNCLEAN-1).
                 Some(end) => end < closed_at && *end >= offset_in(&self.high_watermarks, partition),
                 None => **closed_at > Offset::ZERO,
             });
         lost.map(|(partition, _)| partition).collect()
     }
 
-    /// The logs with committed records whose directory is neither present nor renamed for deletion (UNCLEAN-3).
+    /// The logs that had committed records, but whose partition directory is missing and wasn't renamed for deletion
+    /// (UNCLEAN-3).
     fn lost_since_kill(
         &self,
         present: &HashSet<TopicPartition>,

@@ -10,8 +10,8 @@
 //! leader's. The whole broker then counts as unclean, unless UNCLEAN-1 already covers the log.
 //!
 //! UNCLEAN-3: after a kill, a shorter log proves nothing, because the broker may have truncated it since the
-//! checkpoint. A missing log does: the broker takes a replica out of the high watermark checkpoint before it deletes
-//! the replica's directory. So a listed log without a directory makes the whole broker unclean.
+//! checkpoint. A missing log does prove a loss: the broker takes a replica out of the high watermark checkpoint before
+//! it deletes the replica's directory. So a listed log without a directory makes the whole broker unclean.
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
@@ -112,7 +112,7 @@ impl LogManager {
         Ok(logs)
     }
 
-    /// Checks whether this process can continue (promise DISK).
+    /// Checks whether enough data directories are online for this process to continue (promise DISK).
     ///
     /// # Errors
     /// All directories are offline, or the one with the metadata log is.
@@ -375,7 +375,7 @@ impl LogManager {
         Ok(self.open_directory(at)?.retire_partitions(&names)?)
     }
 
-    /// Directories of deleted partitions that the previous process didn't remove.
+    /// Takes the list of deleted partitions' directories that the previous broker process didn't remove.
     #[must_use]
     pub fn take_leftovers(&self, at: usize) -> Vec<DirectoryRemoval> {
         let open = self.directories.get(at).and_then(|data| data.open.as_ref());

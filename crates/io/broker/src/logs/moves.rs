@@ -91,7 +91,8 @@ impl LogManager {
             let Some(open) = data.open.as_ref().filter(|_| other != at && !data.health.is_offline()) else {
                 continue;
             };
-            // A directory that fails here goes offline, which `any_offline` below takes into account.
+            // If listing the partitions fails, that directory goes offline. The `any_offline` check below handles this
+            // case.
             let Ok(places) = open.directory.partitions() else {
                 continue;
             };

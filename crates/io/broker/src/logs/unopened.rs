@@ -75,8 +75,7 @@ impl LogManager {
         (new, None)
     }
 
-    /// Notes that the replica's log is open. Also forgets an unopened log of an earlier topic with the same name, now
-    /// deleted.
+    /// Marks the replica's log as open. Also forgets any unopened log of a deleted topic with the same name.
     pub(super) fn on_opened(&self, at: usize, id: TopicIdPartition, partition: &TopicPartition) {
         let awaited = self.awaits_rewriting(at);
         self.unopened.lock().retain(|(other, place), log| {
@@ -97,8 +96,9 @@ impl LogManager {
         }
     }
 
-    /// Whether the directory has unopened logs whose unsynced records must be written again. Until they are open, it
-    /// gets no incarnation file, so that the next startup also assumes an unclean shutdown (UNOPENED-2).
+    /// Whether the directory has unopened logs whose unsynced records must be written again. Until these logs are open,
+    /// the directory gets no incarnation file. Without that file, the next startup also assumes an unclean shutdown
+    /// (UNOPENED-2).
     pub(super) fn awaits_rewriting(&self, at: usize) -> bool {
         let unopened = self.unopened.lock();
         let mut here = unopened.iter().filter(|((_, place), _)| *place == at);
@@ -119,8 +119,8 @@ impl LogManager {
         }
         let named: HashSet<&TopicPartition> = entries.iter().map(|entry| &entry.partition).collect();
         if checkpoint == Checkpoint::RecoveryPoint {
-            // Stops tracking a log that is open by now and appears in `entries`. The recovery point checkpoint alone
-            // decides this, because it is written first and the other checkpoints list the same replicas.
+            // Stops tracking a log that is open by now and appears in `entries`. This is done only for the recovery
+            // point checkpoint, which is written first. The other checkpoints list the same replicas.
             unopened.retain(|(_, place), log| *place != at || !log.is_open || !named.contains(&log.partition));
         }
         let here = unopened.iter().filter(|((_, place), _)| *place == at);

@@ -56,7 +56,7 @@ enum Answer<R> {
     Active(R),
     /// The controller isn't active. It may name the active one.
     NotActive(NotActive),
-    /// The reply has no outcome that this release knows.
+    /// The reply is empty, or of a kind that this release doesn't know.
     Empty,
 }
 

@@ -24,7 +24,7 @@ pub(super) struct ControllerSearch {
 }
 
 impl ControllerSearch {
-    /// Records why no session could be opened with this controller.
+    /// Remembers why no session could be opened with this controller.
     pub(super) fn failed(&mut self, controller: &PeerAddress, why: impl ToString) {
         self.since.get_or_insert_with(Instant::now);
         self.failures.insert(controller.to_string(), why.to_string());

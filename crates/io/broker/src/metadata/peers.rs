@@ -28,25 +28,27 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 use types::BrokerId;
 
-/// How long Metadata responses omit a leader whose replication stream broke (PEER-1). Fencing a dead broker usually
-/// takes less. Afterwards the leader is named again, because it may be unreachable only from this broker.
+/// How long Metadata responses omit a leader whose replication stream broke (PEER-1). A dead broker is usually fenced
+/// sooner. After this time the leader is named again, because it may be unreachable only from this broker.
 const LOST_FOR: Duration = Duration::from_secs(2);
 /// How long a fenced broker stays listed (PEER-2): long enough for each of its clients to request Metadata once.
 const LISTED_FOR: Duration = Duration::from_secs(5);
 /// A fenced broker that was silent this long counts as hanging. This is shorter than the session timeout, after which
 /// hanging brokers are fenced.
 const HANGS_AFTER: Duration = Duration::from_secs(1);
-/// How long a Metadata request waits for an unreachable leader to be replaced (PEER-4). Fencing usually takes less,
-/// even if the active controller died with the broker. The wait also delays later responses on the connection.
+/// How long a Metadata request waits for an unreachable leader to be replaced (PEER-4). Fencing usually takes less
+/// time, even if the active controller died together with that leader. The wait also delays later responses on the
+/// connection.
 const REPLACED_WITHIN: Duration = Duration::from_millis(400);
 
 /// For a new client's Metadata request, a message from a leader proves that it is alive if it is at most this old.
 const FRESH: Duration = Duration::from_millis(50);
-/// How long a new client's Metadata request waits for the leaders' signs of life (PEER-3). Fencing a hanging broker
-/// takes less, even if the active controller hangs with it.
+/// How long a new client's Metadata request waits for proof that the leaders are alive (PEER-3). A hanging broker is
+/// fenced within this time, even if the active controller hangs too.
 const SPEAKS_WITHIN: Duration = Duration::from_millis(3_500);
-/// How long an established client's Metadata request waits for the leaders' signs of life (PEER-3). Even a busy machine
-/// notices a closed connection sooner. The wait also delays later responses on the connection.
+/// How long an established client's Metadata request waits for proof that the leaders are alive (PEER-3). Even a busy
+/// machine notices a dead leader's closed connection within this time. The wait also delays later responses on the
+/// connection.
 const SPEAKS_SOON: Duration = Duration::from_millis(100);
 
 /// The client that asks for Metadata (PEER-3).
@@ -124,7 +126,7 @@ impl Peers {
         sign.in_vain = false;
         let is_first = noticed.asked_at.is_some_and(|asked| heard < asked);
         drop(noticed);
-        // Only the first message after a probe wakes the waiting requests.
+        // Only a broker's first message after a liveness probe wakes the waiting Metadata requests.
         if is_first {
             self.note_progress();
         }
@@ -149,7 +151,7 @@ impl Peers {
         }
     }
 
-    /// Waits until each leader for which `concerns` is true has shown a sign of life or is unreachable. The wait is at
+    /// Waits until each leader for which `concerns` is true has proved to be alive or is unreachable. The wait is at
     /// most 3.5 s for a new client and 0.1 s for others (PEER-3). `since` is the time of the request.
     pub(crate) async fn all_heard(&self, asker: Asker, since: Instant, concerns: impl Fn(BrokerId) -> bool) {
         let mut progress = self.progress.subscribe();
@@ -186,8 +188,7 @@ impl Peers {
         let deadline = Instant::now() + within;
         while silent(question) {
             if !matches!(timeout_at(deadline, progress.changed()).await, Ok(Ok(()))) {
-                // The wait has timed out, so the Metadata request is answered without a sign of life from these
-                // leaders.
+                // The wait has timed out, so the Metadata request is answered although some leaders haven't replied.
                 if asker == Asker::New {
                     for (_, sign) in self.noticed.lock().signs.iter_mut() {
                         sign.in_vain |= sign.heard < since;

@@ -16,7 +16,8 @@ use types::MetadataOffset;
 use crate::broker_shared::BrokerShared;
 use crate::replicas::ReplicaManager;
 
-/// Maximum log end offsets of leaderless partitions in one heartbeat. The rest are reported once these have leaders.
+/// Maximum number of leaderless partitions whose log end offset one heartbeat reports. Further partitions are reported
+/// once the first ones have leaders.
 const REPORTS_MAX: usize = 1_000;
 
 /// A component that is notified of every new metadata image, after the replicas have applied it.
@@ -106,7 +107,7 @@ impl MetadataPublisher {
     /// Applies a batch of records. A batch that was applied before has no effect.
     ///
     /// # Errors
-    /// Records are missing before the batch, or a record can't be replayed. Nothing was applied.
+    /// There is a gap before the batch, or a record can't be replayed. Nothing was applied.
     pub async fn publish(&self, base: MetadataOffset, records: &[MetadataRecord]) -> Result<(), PublishError> {
         let older = self.shared.image.load_full();
         if base != older.offset() {
@@ -145,7 +146,8 @@ impl MetadataPublisher {
         }
     }
 
-    /// Log end offsets of this broker's replicas for partitions without an eligible leader. Nearly always empty.
+    /// Log end offsets of this broker's replicas for partitions without an eligible leader. The list is nearly always
+    /// empty.
     ///
     /// When every member of the last known ISR has reported, the controller elects the replica with the longest log.
     #[must_use]

@@ -32,7 +32,7 @@ const REGISTER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for resuming a session at another controller. It is short, because that controller can answer at once.
 const RESUME_TIMEOUT: Duration = Duration::from_millis(500);
 /// After this many unanswered heartbeats the broker tries the other controllers. One of them may be active already, and
-/// would fence this broker after the session timeout. That timeout lasts at least this many heartbeats.
+/// would fence this broker after the session timeout. The session timeout is at least this many heartbeat intervals.
 const UNANSWERED_BEATS: u32 = 4;
 /// Initial pause between attempts to open a session. A controller election takes tens of milliseconds.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
@@ -348,10 +348,10 @@ impl BrokerSession {
                     }
                     true
                 }
-                // Reports a newly applied metadata offset at once, because a client's request may wait for it (promise
-                // META).
+                // Sends a newly applied metadata offset at once. The controller delays its answer to a metadata change
+                // until the brokers have applied it (promise META).
                 changed = applied.changed() => changed.is_ok(),
-                // Reports offline replicas at once, because the controller must move their leaderships.
+                // Tells the controller about offline replicas at once, because it must move their leaderships.
                 changed = offline.changed() => changed.is_ok(),
                 _ = self.applier.misfits.changed() => return Ended::Retry,
                 message = rx.recv(), if room => {
@@ -379,7 +379,8 @@ impl BrokerSession {
                                 state.answered = Some(Instant::now());
                                 before != (state.unfenced, state.may_stop, state.remaining_leaderships)
                             });
-                            // A reply triggers no extra heartbeat. A fenced broker waits for its next regular one.
+                            // A heartbeat reply doesn't trigger an extra heartbeat, even if this broker is still
+                            // fenced.
                             false
                         }
                         Some(FromController::NotActive(answer)) => {
@@ -395,7 +396,8 @@ impl BrokerSession {
                 self.publisher.shared().lease.renew(until);
             }
             if !room {
-                // While the applier's queue is full, this task doesn't read the stream. So missing replies don't count.
+                // While the queue of metadata to apply is full, this task doesn't read the controller's replies. So
+                // heartbeats don't count as unanswered.
                 silent_beats = 0;
             }
             if silent_beats > UNANSWERED_BEATS {

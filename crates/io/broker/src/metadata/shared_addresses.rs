@@ -12,7 +12,7 @@ use types::BrokerId;
 
 use super::ImageListener;
 
-/// Logs each shared address once, until it isn't shared any more.
+/// Warns if another broker advertises one of this broker's addresses. Each such conflict is logged once while it lasts.
 #[derive(Debug)]
 pub(crate) struct SharedAddressWatch {
     local: BrokerId,

@@ -24,18 +24,18 @@ pub struct ApiLabels {
 /// A broker's metrics.
 #[derive(Debug)]
 pub struct BrokerMetrics {
-    /// Requests by API.
+    /// The number of requests, by API.
     pub requests: Family<ApiLabels, Counter>,
     /// Seconds from a request's arrival to its answer.
     pub request_seconds: Family<ApiLabels, RequestTimes>,
     /// The counters of each topic.
     pub(crate) topics: TrafficByTopic,
     listener_connections: Family<String, Gauge>,
-    /// Open client connections.
+    /// The number of open client connections.
     pub connections: Gauge,
     /// Bytes of record batches appended by producers.
     pub produced_bytes: Counter,
-    /// Records appended by producers.
+    /// The number of records that producers have appended.
     pub produced_records: Counter,
     /// Bytes of record batches read by consumers.
     pub fetched_bytes: Counter,
@@ -47,19 +47,19 @@ pub struct BrokerMetrics {
     pub isr_expands: Counter,
     /// Operations that the authorizer denied. Checks that only filter a list aren't counted.
     pub authorization_refusals: Counter,
-    /// Partitions led here.
+    /// The number of partitions that this broker leads.
     pub leader_count: Gauge,
-    /// Replicas hosted here.
+    /// The number of replicas on this broker.
     pub partition_count: Gauge,
     /// Partitions that this broker leads and whose ISR lacks at least one replica.
     pub under_replicated_partitions: Gauge,
-    /// Partitions led here whose ISR is below min ISR.
+    /// Partitions that this broker leads and whose ISR is smaller than `min.insync.replicas`.
     pub under_min_isr_partitions: Gauge,
     /// Partitions of the cluster without a leader.
     pub offline_partitions: Gauge,
-    /// Requests that wait for a high watermark.
+    /// The number of requests that wait for the high watermark to reach their records.
     pub purgatory_produce: Gauge,
-    /// Metadata offset applied here.
+    /// The metadata offset that this broker has applied.
     pub metadata_offset: Gauge,
     /// 1 while the controller has this broker fenced.
     pub fenced: Gauge,
@@ -73,13 +73,13 @@ pub struct BrokerMetrics {
     pub cleaner_read_bytes: Counter,
     /// Bytes of the segments that compaction has written.
     pub cleaner_written_bytes: Counter,
-    /// Groups coordinated here.
+    /// The number of groups that this broker coordinates.
     pub group_count: Gauge,
     /// Partitions of the offsets topic that are being loaded.
     pub group_shards_loading: Gauge,
     /// Seconds to load a partition of the offsets topic.
     pub group_load_seconds: Histogram,
-    /// Records that were replayed to load partitions of the offsets topic.
+    /// The number of records that were replayed to load partitions of the offsets topic.
     pub group_loaded_records: Counter,
     pub(crate) transactions: TransactionMetrics,
 }

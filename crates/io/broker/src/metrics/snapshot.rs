@@ -55,19 +55,19 @@ pub struct VolumeSnapshot {
 pub struct BrokerSnapshot {
     /// This broker's id.
     pub local: BrokerId,
-    /// The metadata as applied here.
+    /// The cluster metadata that this broker has applied.
     pub image: Arc<MetadataImage>,
-    /// The metrics without labels.
+    /// The broker-wide counters and gauges.
     pub metrics: Arc<BrokerMetrics>,
     /// The replicas, ordered by topic id and partition.
     pub replicas: Vec<ReplicaSnapshot>,
     /// The topics with a replica here.
     pub topics: Vec<(TopicName, Arc<TopicTraffic>)>,
-    /// The groups coordinated here.
+    /// The groups that this broker coordinates, with their lag.
     pub groups: Vec<GroupLag>,
     /// The volumes of the online data directories.
     pub volumes: Vec<VolumeSnapshot>,
-    /// Open client connections by listener.
+    /// The number of open client connections, by listener.
     pub connections: Vec<(String, i64)>,
     /// For each API, the histogram of how long its answered requests took.
     pub requests: BTreeMap<&'static str, TimeCounts>,

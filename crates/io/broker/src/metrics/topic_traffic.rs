@@ -14,15 +14,15 @@ use wire::FetchPartition;
 pub struct TopicTraffic {
     /// Bytes appended by producers.
     pub bytes_in: AtomicU64,
-    /// Records appended by producers.
+    /// The number of records that producers have appended.
     pub records_in: AtomicU64,
     /// Bytes read by consumers.
     pub bytes_out: AtomicU64,
-    /// Produce requests.
+    /// The number of Produce requests.
     pub produces: AtomicU64,
     /// Produce requests whose batch was refused.
     pub failed_produces: AtomicU64,
-    /// Fetch requests.
+    /// The number of Fetch requests.
     pub fetches: AtomicU64,
     /// Fetch requests whose read failed.
     pub failed_fetches: AtomicU64,

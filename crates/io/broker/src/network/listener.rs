@@ -178,8 +178,8 @@ impl KafkaServer {
         Arc::clone(&rates.1)
     }
 
-    /// Delays a new connection by `max.connection.creation.rate`. The connections of a listener wait one after the
-    /// other.
+    /// Delays a new connection as long as `max.connection.creation.rate` requires. New connections of the same listener
+    /// wait one at a time.
     async fn pace(&self, accepted: &Accepted) {
         let of_listener = accepted.rates.of(&accepted.name);
         let of_all = accepted.rates.all.filter(|_| !accepted.protected);
@@ -243,7 +243,8 @@ impl KafkaServer {
             || self.broker.shared.image.load().is_inter_broker_listener(listener)
     }
 
-    /// Runs TLS and SASL. The limits on new connections apply first, because they protect against too many handshakes.
+    /// Performs the TLS handshake and the SASL login. The limits on new connections apply first, because they protect
+    /// against too many handshakes.
     async fn log_in(
         &self,
         listener: &Arc<SecuredListener>,
@@ -333,7 +334,8 @@ impl KafkaServer {
         connection.run(source, sink, shutdown).await;
     }
 
-    /// Waits until clients are served (LISTEN-1). False after `connections.max.idle.ms`, or when the node stops.
+    /// Waits until the broker serves clients (LISTEN-1). Returns false if `connections.max.idle.ms` passes or the node
+    /// stops first.
     async fn may_serve(&self, mut shutdown: watch::Receiver<bool>) -> bool {
         let mut serving = self.serving.clone();
         tokio::select! {

@@ -6,8 +6,8 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use types::FollowId;
 
-/// Writes and syncs mark a partition here, and the stream's task collects the marks. So one acknowledgement to the
-/// leader covers many writes.
+/// The partitions for which this follower has a new offset to acknowledge, after a write or an fsync. The replication
+/// stream's task drains the set, so one acknowledgement to the leader covers many writes.
 #[derive(Debug, Default)]
 pub(crate) struct AckQueue {
     marked: Mutex<BTreeSet<FollowId>>,
@@ -15,7 +15,7 @@ pub(crate) struct AckQueue {
 }
 
 impl AckQueue {
-    /// Marks a partition, identified by its follow id, as having a new offset to acknowledge.
+    /// Marks a partition, identified by its replication session `follow`, as having a new offset to acknowledge.
     pub(crate) fn mark(&self, follow: FollowId) {
         self.marked.lock().insert(follow);
         self.notify.notify_one();
@@ -26,7 +26,7 @@ impl AckQueue {
         self.notify.notified().await;
     }
 
-    /// Removes and returns the follow ids of all partitions with a new offset to acknowledge.
+    /// Removes and returns the replication session ids of all partitions with a new offset to acknowledge.
     pub(crate) fn drain(&self) -> BTreeSet<FollowId> {
         std::mem::take(&mut *self.marked.lock())
     }

@@ -117,8 +117,8 @@ impl Partition {
             state.refused_at = Some(now);
         }
         let decision = decision.map_err(|error| match error {
-            // This broker may have been deposed (LEASE-1). The batches missing from the sequence may be on the new
-            // leader.
+            // This broker may have been fenced and replaced as leader (LEASE-1). The batches with the missing sequence
+            // numbers may be on the new leader.
             AppendError::Refused(AdmissionRefusal::Sequence(_)) if self.shared.lease.is_over() => {
                 AppendError::NotLeader
             }

@@ -117,7 +117,7 @@ impl Partition {
         Ok(installed)
     }
 
-    /// Records that a compaction pass has finished, and that the log is compacted below `end`.
+    /// Marks the log as compacted below `end`, after a compaction pass has finished.
     pub(crate) fn on_cleaned(&self, cleaning: &Cleaning, end: Offset) {
         self.lock().log.on_cleaned(cleaning, end);
     }

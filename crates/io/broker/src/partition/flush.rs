@@ -11,7 +11,7 @@ use super::wakes::Wakes;
 use crate::broker_shared::FlushRequest;
 
 impl Partition {
-    /// Requests an fsync of the log within the given time (`flush.messages`, `flush.ms`). If the queue is full, the
+    /// Schedules an fsync of the log within the given time (`flush.messages`, `flush.ms`). If the queue is full, the
     /// periodic sync handles the log instead.
     pub(super) fn request_flush(&self, within: Option<Duration>) {
         let Some(within) = within else { return };
@@ -29,7 +29,7 @@ impl Partition {
         }
     }
 
-    /// Records that the `flush.ms` timer has ended, so that the next append starts a new one.
+    /// Marks the `flush.ms` timer as ended, so that the next append starts a new one.
     pub(crate) fn end_flush_timer(&self) {
         self.flush_timed.store(false, Ordering::Release);
     }
@@ -82,7 +82,7 @@ impl Partition {
         state.log.recovery_point() < state.log.log_end_offset()
     }
 
-    /// Recovery after a crash starts at this offset.
+    /// The recovery point: the offset at which log recovery starts after a crash.
     #[must_use]
     pub fn recovery_point(&self) -> Offset {
         self.lock().log.recovery_point()

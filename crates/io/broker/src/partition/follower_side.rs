@@ -37,13 +37,13 @@ pub(crate) struct FollowTurn {
     pub(crate) partition: Arc<Partition>,
     pub(crate) leader_epoch: LeaderEpoch,
     /// The command's sequence number. The partition obeys only the highest one, so only one stream replicates the
-    /// partition at a time (REPL-4). Another stream may still hold an older command, because its unfollow command is
-    /// still queued.
+    /// partition at a time (REPL-4). Another replication stream may still hold an older command, because it hasn't yet
+    /// processed the command to stop.
     pub(crate) number: u64,
 }
 
-/// The follower's new offsets after writing the leader's batches, and the wake-ups, sync and file deletion still to
-/// run.
+/// The result of writing the leader's batches: the follower's new offsets, and the remaining work (waking requests, an
+/// fsync, deleting files).
 struct Taken {
     outcome: PushOutcome,
     wakes: Wakes,
@@ -165,8 +165,8 @@ impl Partition {
         Ok(taken.outcome)
     }
 
-    /// Truncates to the end of the last epoch that this log shares with the leader's. `end` is where the leader's epoch
-    /// ends.
+    /// Truncates this log to where it diverges from the leader's log. `end` is the leader's answer: a leader epoch and
+    /// its end offset.
     ///
     /// Returns whether the recovery point moved back. If so, the caller must checkpoint it before the next append.
     ///
@@ -275,7 +275,8 @@ impl State {
         let log_start = Offset(push.log_start_offset);
         if log_start > self.log.log_start_offset() && log_start <= log_end {
             deletion = self.log.advance_log_start(log_start, now)?.deletion;
-            // A DeleteRecords request may wait on the leader for this replica's log start offset.
+            // Acknowledges the new log start offset, because a DeleteRecords request on the leader may be waiting for
+            // it.
             if let Some(acks) = &self.acks {
                 acks.mark(FollowId(push.follow_id));
             }

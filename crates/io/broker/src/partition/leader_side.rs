@@ -16,8 +16,8 @@ use super::partition::{LogEpochs, Partition, Role, State};
 use super::push_stream::PushStream;
 use super::read::continuation;
 
-/// A follower at most this many bytes behind uses the stream for caught-up replicas (the tail lane). Any other follower
-/// uses the catch-up lane.
+/// Two replication streams (lanes) connect a follower's broker to the leader's. A replica at most this many bytes
+/// behind uses the tail lane. Any other replica uses the catch-up lane.
 const TAIL_BYTES: u64 = 1 << 20;
 
 /// The leader's state for one follower whose replication request (follow) it has accepted.
@@ -64,7 +64,8 @@ pub(crate) enum FollowReply {
         /// The leader's log end offset.
         log_end: Offset,
     },
-    /// The follower is too far behind for this stream (the tail lane), and must use the catch-up lane.
+    /// The follower is too far behind for the stream of caught-up replicas. It must use the stream for lagging replicas
+    /// (the catch-up lane).
     Behind,
     /// The follower must truncate, or start anew at the leader's log start offset.
     Answer(FollowAnswer),
@@ -153,7 +154,7 @@ impl Partition {
         reply
     }
 
-    /// Whether the high watermark waits for this replica (ISR-1).
+    /// Whether `replica` is in the maximal ISR, so that the high watermark waits for it (rule ISR-1).
     pub(crate) fn counts(&self, replica: BrokerId) -> bool {
         match &self.lock().role {
             Role::Leader(leader) => leader.isr().counts(replica),
@@ -287,7 +288,7 @@ impl State {
         Some(slot.log_start)
     }
 
-    /// The stream and follow id of each follower that replicates this partition.
+    /// The stream and the replication session id of each follower that replicates this partition.
     pub(super) fn followers(&self) -> Vec<(Arc<dyn PushStream>, FollowId)> {
         self.slots
             .iter()

@@ -37,7 +37,7 @@ enum Step {
 }
 
 impl Partition {
-    /// Answers ListOffsets.
+    /// Looks up this partition's offset for a ListOffsets request.
     ///
     /// # Errors
     /// See [`ReadError`].

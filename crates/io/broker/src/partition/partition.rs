@@ -102,7 +102,8 @@ pub(super) struct State {
     pub(super) acks: Option<Arc<AckQueue>>,
     /// The ISR change that this leader has proposed, until the controller commits or refuses it.
     pub(super) proposal: Option<IsrProposal>,
-    /// When a batch was last refused with a retriable error (ADM-5).
+    /// When a produced batch was last refused with a retriable error. For 5 s after that, a gap in a producer's
+    /// sequence numbers also gets a retriable error (ADM-5).
     pub(super) refused_at: Option<TimestampMs>,
     /// The log end offset when the periodic background sync last ran.
     pub(super) end_at_round: Offset,
@@ -314,7 +315,7 @@ impl Partition {
     }
 
     /// Drops the ISR proposal made at `partition_epoch`, because the controller refused it. The next metadata update
-    /// determines the ISR (ISR-1).
+    /// determines the ISR (rule ISR-1).
     pub fn on_proposal_refused(&self, partition_epoch: PartitionEpoch) {
         let mut state = self.lock();
         let refused = |proposal: &IsrProposal| proposal.partition_epoch == partition_epoch;
@@ -327,8 +328,8 @@ impl Partition {
     pub(super) fn run(&self, wakes: Wakes) {
         if wakes.run() && self.shared.proposals.try_send(self.id).is_err() {
             self.shared.proposals_overflowed.store(true, Ordering::Release);
-            // Sends again to wake the task that sends ISR proposals, so that it sees `proposals_overflowed`. That task
-            // may have emptied the queue before the flag was set.
+            // The task that sends ISR proposals may have emptied the queue before the flag was set. A second try wakes
+            // that task, so that it sees `proposals_overflowed`.
             let _ = self.shared.proposals.try_send(self.id);
         }
     }

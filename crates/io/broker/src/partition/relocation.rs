@@ -83,7 +83,7 @@ impl Partition {
     /// Copies the rest of the log, and switches the partition to the copy. Blocks on both disks, and writes to the
     /// partition wait meanwhile.
     ///
-    /// The caller must run the returned value to end the syncs in the old directory. That call may block.
+    /// The caller must run the returned task, which stops the log's fsyncs in the old directory. That task may block.
     ///
     /// # Errors
     /// The move failed, and the log stays in its old directory. After `Unknown`, the replica is retired instead.

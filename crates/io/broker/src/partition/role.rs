@@ -62,9 +62,9 @@ impl Partition {
                 RoleChange::Follows { unchanged, .. } => !unchanged,
                 RoleChange::Leaderless => false,
             };
-            // A new role requests a sync if the topic's flush settings require one. After a restart, the log counts as
-            // synced only up to its last checkpoint. Without this sync, the high watermark would wait for the periodic
-            // one.
+            // A new leader or follower schedules an fsync if the topic's flush settings require one. After a restart,
+            // the log counts as synced only up to its last checkpoint. Without this fsync, the high watermark would
+            // wait for the next periodic fsync.
             (wakes, change, if anew { state.sync_due() } else { None })
         };
         self.log_starts.notify_waiters();
@@ -139,7 +139,8 @@ impl Partition {
         (wakes, RoleChange::Leads { newly: true })
     }
 
-    /// Proposes to remove a follower from the ISR if its log directory is full and it has fallen behind (ISR-5).
+    /// Proposes to remove a follower from the ISR if that follower has fallen behind and its log directory is full
+    /// (rule ISR-5).
     pub(super) fn leave_full_behind(&self) {
         if !self.shared.any_full.load(Ordering::Relaxed) {
             return;

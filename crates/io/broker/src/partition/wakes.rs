@@ -1,4 +1,4 @@
-//! Requests and streams to wake after a partition's lock is released.
+//! The waiting requests and replication streams to wake after a partition's lock is released.
 
 use std::sync::{Arc, Weak};
 
@@ -25,9 +25,9 @@ pub(crate) struct Wakes {
     pub(crate) ended: Vec<Waiter>,
     /// Fetch requests that wait for records.
     pub(crate) readers: Vec<Weak<Notify>>,
-    /// Followers' streams with new records to send.
+    /// Replication streams that have new records to send to a follower.
     pub(crate) streams: Vec<(Arc<dyn PushStream>, FollowId)>,
-    /// Followers' streams with only a new high watermark or log start offset to send.
+    /// Replication streams that have only a new high watermark or log start offset to send to a follower.
     pub(crate) marks: Vec<(Arc<dyn PushStream>, FollowId)>,
     /// Whether an ISR proposal must be sent to the controller.
     pub(crate) proposal: bool,

@@ -25,7 +25,8 @@ use super::partition::{Partition, State};
 
 /// How often a wait for the writer lock checks whether the directory is offline.
 const PATIENCE: Duration = Duration::from_millis(100);
-/// Threads of the async runtime that may block in writes at a time. A runtime needs more threads than that.
+/// Maximum number of async runtime threads that may be blocked in log writes at once. The runtime must have more
+/// threads than that.
 pub const REACTOR_WRITES: usize = 2;
 
 /// A write that takes longer than this marks the disk as slow. Even a large batch reaches the page cache in a tenth of

@@ -226,8 +226,8 @@ impl Partition {
             CleaningStep::Done(end) => {
                 self.wants_room_to_clean(false);
                 self.on_cleaned(cleaning, end);
-                // Sync the log before its cleaner checkpoint is written, so that a power cut can't restore old segments
-                // behind the checkpoint (CLEAN-6 of `storage`).
+                // Sync the log before its cleaner checkpoint is written. Otherwise a power cut could bring back old
+                // segments that the checkpoint counts as compacted (CLEAN-6 of `storage`).
                 self.flush()?;
                 tracing::debug!(partition = %self.name(), %end, "compaction pass finished");
                 Ok(Passed::Over)

@@ -122,7 +122,8 @@ impl ReplicaManager {
             let (logs, now) = (Arc::clone(&self.logs), self.shared.clock.now());
             let replicas = Arc::clone(self);
             let make = move || {
-                // A failure is only logged. On a full disk, creating the logs also fails, and is retried later.
+                // First drops removed replicas from the checkpoint files. A failure there is only logged. On a full
+                // disk, creating the logs also fails, and is retried later.
                 let forgotten = replicas.forget_left(directory);
                 let make = |wanted: WantedLog| {
                     let log = logs.create(directory, &wanted.name, wanted.id, wanted.config, now);

@@ -94,7 +94,8 @@ fn check(components: &[ComponentData]) -> Result<(), ApiError> {
     Ok(())
 }
 
-/// Whether the entity matches every component. With `strict`, it must have no other parts.
+/// Whether the quota entity matches every component of the filter. With `strict`, the entity must have no other entity
+/// types.
 fn is_wanted(entity: &QuotaEntity, components: &[ComponentData], strict: bool) -> bool {
     let all = components.iter().all(|component| {
         let mut parts = entity.parts();

@@ -32,7 +32,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             Ok(_) => (ErrorCode::UnknownServerError, Vec::new()),
             Err(error) => (error, Vec::new()),
         };
-        // NOT_COORDINATOR isn't reported: the partition has a new leader, which lists its groups.
+        // NOT_COORDINATOR isn't reported. It means that a `__consumer_offsets` partition has moved, and the new leader
+        // lists those groups.
         if !matches!(error, ErrorCode::None | ErrorCode::NotCoordinator) {
             return respond(&header, &ListGroupsResponse::default().with_error_code(error.code()));
         }

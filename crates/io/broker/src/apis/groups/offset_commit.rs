@@ -25,8 +25,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let mut body: messages::OffsetCommitRequest = decode(&header, request.body)?;
     let mut topics = {
         let image = broker.shared.image.load();
-        // Topic ids are resolved only in versions that use them. An older response has topic names, so it would reveal
-        // the name that belongs to an id.
+        // Topic ids are resolved only in versions that use them. Older responses contain topic names, so resolving an
+        // id there would reveal its topic's name.
         if header.api_version >= FIRST_VERSION_WITH_TOPIC_IDS {
             name_topics(&image, &mut body);
         }
@@ -46,7 +46,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         };
         let request = GroupRequest::OffsetCommit(asked);
         let answer = ask(&broker, &group_id, request, pick!(OffsetCommit)).await;
-        // The coordinator's results have the same order as the partitions without an error.
+        // Only partitions without an error were sent to the coordinator. Its results are in the same order.
         let open = topics
             .iter_mut()
             .flat_map(|topic| &mut topic.partitions)
@@ -85,7 +85,7 @@ fn skeleton(
 ) -> Vec<OffsetCommitResponseTopic> {
     let group = access.check(Operation::Read, Resource::group(&body.group_id.0));
     let topics = body.topics.iter().map(|topic| {
-        // An unknown topic id needs no permission, because it has no name to protect.
+        // An empty name stands for an unknown topic id. There is no topic to check a permission on.
         let permitted = group.and_then(|()| match topic.name.0.as_str() {
             "" => Ok(()),
             name => access.check(Operation::Read, Resource::topic(name)),

@@ -40,8 +40,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         let known = |group: &OffsetFetchRequestGroup| -> Option<Vec<TopicPartitions>> {
             let known = group.topics.as_ref()?.iter().filter_map(|topic| {
                 let name = match topic_reference(&topic.name) {
-                    // Topic ids are resolved only in versions that use them. An older response has topic names, so it
-                    // would reveal the name that belongs to an id.
+                    // Topic ids are resolved only in versions that use them. Older responses contain topic names, so
+                    // resolving an id there would reveal its topic's name.
                     TopicReference::Id(id) if version >= FIRST_VERSION_WITH_TOPIC_IDS => {
                         wire_topic(&image.topic_by_id(id)?.name)
                     }
@@ -87,10 +87,11 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &to_response(answer, topics.as_deref(), version))
 }
 
-/// Decides how to honor the request's `require_stable`. If this broker may have been fenced (its lease has ended), it
-/// must first prove that it is still the coordinator. Otherwise a transaction may have committed newer offsets at
-/// another coordinator. An application that resumed at the old offsets would write its output twice. Refusing the
-/// request instead would stop all consumers while the controllers are down.
+/// Decides how to honor the request's `require_stable`. A broker that may have been fenced must first commit a record,
+/// which proves that it is still the coordinator.
+///
+/// A new coordinator may have newer transactional offsets, and an application that resumed at the old ones would write
+/// its output twice. Simply refusing the request would stop all consumers while the controllers are down.
 fn stability(broker: &BrokerContext, require_stable: bool) -> Stability {
     if !require_stable {
         Stability::NotRequired

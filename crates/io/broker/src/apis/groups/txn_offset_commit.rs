@@ -22,7 +22,8 @@ use crate::coordinator::OFFSETS_TOPIC;
 /// Producers that use an earlier version treat COORDINATOR_LOAD_IN_PROGRESS as fatal (KAFKA-7296).
 const FIRST_VERSION_WITH_LOAD_IN_PROGRESS: i16 = 2;
 const FIRST_VERSION_WITH_ABORTABLE: i16 = 4;
-/// From this version on, the group's coordinator adds its partition to the transaction (transaction version 2).
+/// From this version on, the group coordinator adds the group's `__consumer_offsets` partition to the transaction
+/// (transaction version 2).
 const FIRST_VERSION_OF_SECOND_PROTOCOL: i16 = 5;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
@@ -33,7 +34,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let (mut topics, offsets) = check(&broker.shared.image.load(), &access, &body);
     if !offsets.is_empty() {
         let result = commit(&broker, body, version, offsets).await;
-        // The coordinator's results have the same order as the partitions without an error.
+        // Only partitions without an error were sent to the coordinator. Its results are in the same order.
         let partitions = topics.iter_mut().flat_map(|topic| &mut topic.partitions);
         let open = partitions.filter(|partition| partition.error_code == ErrorCode::None.code());
         for (position, partition) in open.enumerate() {
@@ -136,8 +137,8 @@ async fn commit(
 fn from_transaction_coordinator(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
-        // These errors concern the transaction coordinator, and the group coordinator hasn't moved.
-        // COORDINATOR_LOAD_IN_PROGRESS makes the producer retry at this broker.
+        // These errors concern the transaction coordinator, so the producer needn't look for a new group coordinator.
+        // COORDINATOR_LOAD_IN_PROGRESS makes it retry at this broker.
         ErrorCode::NetworkException
         | ErrorCode::RequestTimedOut
         | ErrorCode::NotCoordinator

@@ -24,8 +24,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             host: listener.host.to_string(),
             port: u32::from(listener.port),
         });
-    // The active controller looks for a listener with the name of its own controller listener. If the new voter has
-    // none, the active controller connects to the first listener.
+    // The new voter's first listener is the fallback. The active controller uses it if no listener has the same name as
+    // its own controller listener.
     let listener = body.listeners.first();
     let change = ChangeVotersCall {
         node_id: body.voter_id,

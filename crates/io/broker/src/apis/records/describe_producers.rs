@@ -13,7 +13,7 @@ use crate::apis::access::{RequestAccess, denied};
 use crate::apis::exchange::{Handled, decode, respond, text, topic_name};
 use crate::context::{ApiRequest, BrokerContext};
 
-/// The start offset of a producer without an open transaction.
+/// The transaction start offset that is reported for a producer without an open transaction.
 const NO_OFFSET: i64 = -1;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {

@@ -236,7 +236,8 @@ impl Reader<'_> {
         drop(answers);
         let lease = &self.broker.shared.lease;
         loop {
-            // Each pass registers a new waiter, which a change in any partition wakes. Old waiters are removed later.
+            // Each iteration registers a new waiter with all partitions, and a change in any of them wakes it. The
+            // partitions remove old waiters later.
             let waiter = ReadWaiter::default();
             let mut follows = false;
             for (target, _) in partitions {
@@ -252,8 +253,8 @@ impl Reader<'_> {
             let woken = async {
                 tokio::select! {
                     () = waiter.woken() => {}
-                    // When this broker may have been fenced (its lease ends), it stops serving reads as a follower. The
-                    // client then returns to the leader.
+                    // The lease ends when the controller may have fenced this broker. The broker then stops serving
+                    // follower reads, and the client returns to the leader.
                     () = lease.over(), if follows => {}
                 }
             };
@@ -263,8 +264,8 @@ impl Reader<'_> {
         }
     }
 
-    /// Whether to respond without waiting further. As in Kafka, that needs enough bytes, an error or a redirect in any
-    /// partition, or a request without partitions.
+    /// Whether to respond without waiting further. As in Kafka, returns true if `min_bytes` is reached or no partition
+    /// was requested. An error, a diverging epoch or a preferred read replica also ends the wait.
     fn is_enough(&self, answers: &Answers) -> bool {
         let urgent = |answer: &FetchPartition| {
             answer.error != ErrorCode::None
@@ -344,7 +345,7 @@ impl Reader<'_> {
         let image = self.broker.shared.image.load();
         let topic = fetch_response::find_topic(&image, target);
         let name = topic.map_or(&target.name, |topic| &topic.name);
-        // An unknown topic id needs no permission, because it has no name to protect.
+        // An empty name stands for an unknown topic id. There is no topic to check a permission on.
         if !name.as_str().is_empty() {
             self.access.check(Operation::Read, Resource::topic(name.as_str()))?;
         }

@@ -26,9 +26,9 @@ const CACHED_PARTITIONS_MAX: usize = 1 << 20;
 
 /// The session id of a client without a session.
 pub(crate) const NO_SESSION: i32 = 0;
-/// The epoch of a full fetch that requests a session.
+/// The session epoch of a full fetch that asks for a new session.
 const INITIAL_EPOCH: i32 = 0;
-/// The epoch of a full fetch without a session. Requests before version 7 have the same meaning.
+/// The session epoch of a full fetch without a session. Every Fetch before version 7 is such a fetch.
 const FINAL_EPOCH: i32 = -1;
 
 /// A requested partition. Its topic has a name, or an id from version 13 on. The other field is empty.

@@ -33,7 +33,7 @@ const LOOKUPS_AT_ONCE: usize = 16;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum RequestedOffset {
     Target(ListOffsetsTarget),
-    /// The last offset in tiered storage, which Klamm doesn't have.
+    /// The last offset in tiered storage. Klamm has no tiered storage.
     Tiered,
 }
 
@@ -116,8 +116,8 @@ async fn find(
 ) -> Result<ListedOffset, ErrorCode> {
     let replicas = &broker.replicas;
     let partition = replicas.partition_by_name(topic, PartitionIndex(asked.partition_index))?;
-    // These versions have no leader epochs, so the answer doesn't need the partition's lock. Other brokers rely on that
-    // when they compute consumer lag for their metrics (SCRAPE-1).
+    // Before version 4 there is no leader epoch to check, so the latest offset is read without the partition's lock.
+    // Other brokers use this for their consumer lag metrics, which must not wait for that lock (SCRAPE-1).
     if version < 4
         && asked.timestamp == LATEST
         && isolation == IsolationLevel::ReadUncommitted

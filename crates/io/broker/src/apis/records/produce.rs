@@ -88,7 +88,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         // Boxed, so that requests without a transaction keep a small future.
         Box::pin(appender.append_first_batches(id, &mut topics, deadline)).await;
     }
-    // The quota is charged just before the response, so that the whole throttle time follows the response.
+    // The quota is charged just before responding, so that the throttle time starts with the response.
     let throttle = || {
         let client = request.client.quota_client(header.client_id.as_deref());
         let (image, now) = (broker.shared.image.load(), broker.shared.clock.now());
@@ -192,7 +192,7 @@ struct BatchAppender<'a> {
     version: i16,
     acks: Option<Acks>,
     access: RequestAccess<'a>,
-    /// Whether the client may use the request's transactional id. `None` if it has none.
+    /// Whether the client may use the request's transactional id. `None` if the request has no such id.
     transactional: Option<Result<(), ErrorCode>>,
     has_several_producers: bool,
     frame_bytes: usize,

@@ -11,10 +11,10 @@ use crate::partition::PartitionSettings;
 
 /// Maximum number of invalid records that a response names. A small compressed batch may have many.
 pub(super) const RECORDS_NAMED_MAX: usize = 1000;
-/// Maximum decompressed size of a batch whose invalid records are named.
+/// Maximum bytes to decompress when a refused batch's invalid records are listed for the response.
 const NAMED_RECORDS_BYTES_MAX: usize = 8 << 20;
 
-/// Decodes and checks the single batch of a partition by the topic's rules.
+/// Decodes the one batch that a Produce request has for a partition, and checks it against the topic's configuration.
 pub(super) fn check_batch(
     settings: &PartitionSettings,
     records: Option<&Bytes>,

@@ -17,7 +17,8 @@ use crate::partition::Partition;
 
 /// From this version on, producers know TRANSACTION_ABORTABLE.
 const ABORTABLE_SINCE: i16 = 11;
-/// From this version on, the leader adds its partition to the transaction (transaction version 2).
+/// From this Produce version on, the partition's leader adds the partition to the transaction, instead of the producer
+/// (transaction version 2).
 const SECOND_PROTOCOL_SINCE: i16 = 12;
 /// Minimum wait for the coordinator's answer. A request's timeout is meant for replication, and may be 0.
 const COORDINATOR_WAIT_MIN: Duration = Duration::from_secs(5);

@@ -63,7 +63,8 @@ async fn create(
     }
     let settings = settings(broker, client)?;
     let asked = proto::CreateTokenRequest {
-        // The broker chooses the id, because the controller's random numbers have a seed of only 64 bits.
+        // The broker generates the token id. The controller's random generator is too weak for that: its seed has only
+        // 64 bits.
         token_id: BASE64_URL_SAFE_NO_PAD.encode(broker.new_uuid.new_uuid()),
         owner: owner.to_owned(),
         requester: client.principal.name.clone(),

@@ -1,4 +1,4 @@
-//! Answers SaslAuthenticate (36) when no login is in progress. During a login, the crate `login` answers it.
+//! Handles SaslAuthenticate (36) when no login is in progress. During a login, the crate `login` answers it.
 
 use std::sync::Arc;
 

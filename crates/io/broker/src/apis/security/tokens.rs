@@ -67,8 +67,7 @@ pub(super) async fn change_token(broker: &BrokerContext, request: Request) -> Re
         Ok(Response::CreateToken(token) | Response::RenewToken(token) | Response::ExpireToken(token)) => Ok(token),
         Ok(_) => Err(ErrorCode::UnknownServerError),
         Err(refused) => {
-            // The cause of these errors is logged, because the code doesn't explain it and the response has no message
-            // field.
+            // The reason is logged, because these error codes don't explain it and the response has no message field.
             if matches!(refused.code, ErrorCode::PolicyViolation | ErrorCode::UnsupportedVersion)
                 && broker.apis.creation_warnings.is_due(&refused.message, Instant::now())
             {

@@ -1,8 +1,8 @@
 //! Creates missing topics that a request refers to: for Metadata with `auto.create.topics.enable`, and the topics of
 //! coordinators.
 //!
-//! The controller answers when every unfenced broker has applied the topic, so clients can use it at once
-//! (promise META).
+//! The controller answers when every unfenced broker has applied the topic, so clients can use it at once (see "promise
+//! META" in `docs/glossary.md`).
 
 use std::time::Duration;
 
@@ -54,8 +54,8 @@ pub(crate) async fn create_topics(
         };
         match error_code(topic.error_code) {
             ErrorCode::None | ErrorCode::TopicAlreadyExists => Ok(()),
-            // As in Kafka, the client only learns that the topic doesn't exist. INVALID_REQUEST means that the name is
-            // reserved for the metadata log.
+            // As in Kafka, the client is only told that the topic doesn't exist. The controller returns INVALID_REQUEST
+            // if the topic name is reserved for the metadata log.
             ErrorCode::ThrottlingQuotaExceeded | ErrorCode::InvalidRequest => {
                 Err(ApiError::new(ErrorCode::UnknownTopicOrPartition, &topic.error_message))
             }

@@ -1,4 +1,4 @@
-//! Limits how often the log repeats why topics can't be created.
+//! Limits how often the broker logs the same reason for a failed topic creation.
 //!
 //! Clients retry several times a second, for any number of topics. Each reason is logged once per [`REPEATED_AFTER`],
 //! regardless of the number of requests and topics.
@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 /// A reason that still applies is logged again after this time, so that it is also in the log after a rotation.
 const REPEATED_AFTER: Duration = Duration::from_secs(600);
-/// Maximum number of remembered reasons. While all of them are recent, other reasons aren't logged.
+/// Maximum number of remembered failure reasons. While the list is full of recent ones, new reasons aren't logged.
 const REASONS_MAX: usize = 32;
 
 /// The recently logged reasons for failed creations, each with the time when it was logged, oldest first.

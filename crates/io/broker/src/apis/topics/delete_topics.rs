@@ -71,8 +71,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 
 /// Returns the entries to send to the controller, and the error results of the other entries.
 ///
-/// The broker refuses malformed and duplicate entries itself. Kafka reports them before it checks permissions, and the
-/// controller never sees an entry that the client may not delete. Also, a controller of release 0.1 has other messages.
+/// The broker refuses malformed and duplicate entries itself. As in Kafka, these errors come before the permission
+/// check, which the broker does. Also, a controller of release 0.1 words these errors differently.
 fn check<'a>(
     image: &MetadataImage,
     access: &RequestAccess<'_>,

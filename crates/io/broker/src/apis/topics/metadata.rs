@@ -30,8 +30,8 @@ const CLUSTER_OPERATIONS_UNTIL: i16 = 10;
 /// Maximum number of topics that a request creates. More would block the controller for too long, and are probably a
 /// mistake.
 const CREATED_TOPICS_MAX: usize = 1_000;
-/// A connection counts as new for this time. A new client requests Metadata to discover the cluster. An established
-/// client usually requests it because a broker has died (PEER-3).
+/// For this long after connecting, a client counts as new. A new client requests Metadata to discover the cluster. An
+/// established client usually requests it because a broker has died (PEER-3).
 const SETTLED: Duration = Duration::from_secs(1);
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
@@ -135,8 +135,8 @@ async fn create_missing(
     refused
 }
 
-/// Whether the response will name broker `id` as a leader. False for a fenced broker, which is already known to be
-/// gone.
+/// Whether the response will name broker `id` as a leader. Returns false for a fenced broker, which is already known to
+/// be gone.
 fn leads_what_is_asked(image: &MetadataImage, wanted: Option<&[MetadataRequestTopic]>, id: BrokerId) -> bool {
     if image.broker(id).is_none_or(|broker| broker.fenced) {
         return false;
@@ -255,7 +255,8 @@ impl View<'_> {
         }
         failed(match refused.get(&name) {
             None => ErrorCode::UnknownTopicOrPartition,
-            // These errors become a retriable one, because brokers or the controller may still be starting.
+            // Auto-creation failed, perhaps because brokers or the controller are still starting. So the client gets a
+            // retriable error.
             Some(ErrorCode::InvalidReplicationFactor | ErrorCode::RequestTimedOut | ErrorCode::NotController) => {
                 ErrorCode::LeaderNotAvailable
             }

@@ -75,8 +75,8 @@ async fn add(
         partitions: transaction.topics.iter().flat_map(partitions).collect(),
         version: TransactionVersion::v2_if(!from_client),
     };
-    // A request without partitions must not reach the coordinator. Permissions are checked per partition, so it would
-    // get there without any check.
+    // A request without partitions must not reach the coordinator. Permissions are checked per partition, so an empty
+    // request would pass unchecked.
     let missing = if !request.partitions.is_empty()
         && request.partitions.iter().all(|partition| check(partition).is_ok())
     {

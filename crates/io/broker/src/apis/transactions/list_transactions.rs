@@ -69,8 +69,8 @@ async fn list(broker: &BrokerContext, body: &ListTransactionsRequest) -> Result<
     for answer in broker.transaction_calls.coordinator.list(filters).await {
         match answer {
             Ok(TransactionResponse::Listed(of_shard)) => listings.extend(of_shard),
-            // NOT_COORDINATOR isn't reported: the coordinator's partition has just moved, and its new leader lists its
-            // ids.
+            // NOT_COORDINATOR isn't reported. It means that a `__transaction_state` partition has moved, and the new
+            // leader lists those transactional ids.
             Ok(_) | Err(ErrorCode::NotCoordinator) => {}
             Err(error) => return Err(error),
         }

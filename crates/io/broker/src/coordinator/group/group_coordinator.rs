@@ -209,7 +209,8 @@ impl ImageListener for GroupCoordinator {
     fn on_image(&self, image: &Arc<MetadataImage>, delta: &ImageDelta) {
         self.runtime.on_image(image, delta);
         if !delta.topics_deleted.is_empty() {
-            // Offsets are stored by topic name. They are removed even if a topic of the same name was created since.
+            // Committed offsets are stored by topic name. Those of a deleted topic are removed even if the topic has
+            // been created again.
             let deleted: Vec<TopicName> = delta.topics_deleted.values().cloned().collect();
             self.runtime.on_topics_deleted(&deleted);
         }
