@@ -21,8 +21,8 @@ pub struct ControllerConfig {
     pub session_timeout: Duration,
     /// `broker.heartbeat.interval.ms`, at most 250 ms and at most an eighth of the session timeout.
     pub heartbeat_interval: Duration,
-    /// This node's `inter.broker.listener.name`. It is assumed for brokers of release 0.1, which don't register their
-    /// own.
+    /// This node's `inter.broker.listener.name`. Brokers of Klamm 0.1 don't register this setting, so the controller
+    /// assumes that they use the same name.
     pub inter_broker_listener: String,
     /// Cluster defaults from the static configuration, such as `num.partitions`.
     pub defaults: ControlDefaults,
@@ -30,7 +30,8 @@ pub struct ControllerConfig {
     pub config_rules: Arc<dyn ConfigRules + Send + Sync>,
     /// Interval of preferred leader elections. `None` with `auto.leader.rebalance.enable=false`.
     pub rebalance_interval: Option<Duration>,
-    /// Windows of the `controller_mutation_rate` quota (`controller.quota.window.num` and `.size.seconds`).
+    /// The sampling windows of the `controller_mutation_rate` quota (`controller.quota.window.num` and
+    /// `.size.seconds`).
     pub mutation_windows: QuotaConfig,
     /// The SCRAM users of a new cluster.
     pub first_users: FirstUsers,
@@ -75,8 +76,8 @@ impl Controller {
                 }
                 if let Some(term) = term {
                     tracing::info!(term, "this node is the active controller");
-                    // Give the new task the node id of the previous active controller. If that controller has gone
-                    // silent, the broker on the same node is probably dead, too.
+                    // Pass the previous active controller's node id to `act`. If that controller has gone silent, the
+                    // broker on the same node is probably dead, too.
                     let deposed = before.take();
                     acting = Some((term, tokio::spawn(Arc::clone(&self).act(term, deposed))));
                 }
@@ -95,7 +96,8 @@ impl Controller {
         self.bootstrap().await;
         let image = self.image();
         for broker in image.brokers().filter(|broker| !broker.fenced) {
-            // No broker has a session yet, so connect to each broker's port. A refused connection fences the broker.
+            // No broker has connected to this new controller yet. Probe each broker's port, and fence the broker if the
+            // connection is refused.
             self.spawn_watch(broker.id, broker.epoch, term);
         }
         self.config.first_users.report_missing(&image);

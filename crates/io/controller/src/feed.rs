@@ -1,4 +1,5 @@
-//! The metadata stream of a broker's session: batches, or a snapshot when the broker is too far behind.
+//! The metadata that the active controller streams to a broker: record batches, or a snapshot if the broker is too far
+//! behind.
 
 use std::sync::Arc;
 
@@ -10,7 +11,8 @@ use crate::raft::{AppliedImage, MetadataQuorum};
 /// Number of records in one snapshot chunk. It keeps a chunk far below the message size limit.
 const SNAPSHOT_CHUNK_RECORDS: usize = 2_000;
 
-/// The metadata to send to a broker that has everything up to `sent`. Also returns this controller's applied offset.
+/// The metadata to send to a broker that has all records up to the offset `sent`. Also returns this controller's
+/// applied offset.
 pub(crate) fn chunks_after(quorum: &MetadataQuorum, sent: MetadataOffset) -> (Vec<MetadataChunk>, MetadataOffset) {
     // A broker without metadata always gets a snapshot. Replaying the history would make it act on outdated leaderships
     // and deletions.

@@ -1,8 +1,8 @@
 //! The Raft metadata quorum and the active controller.
 //!
-//! `raft` replicates the metadata log. `writer` decides the brokers' requests, `sessions` tracks which brokers are
-//! alive, `feed` streams the metadata to them, and `service` handles network calls. Only the active controller decides.
-//! Every controller replays the records.
+//! `raft` replicates the metadata log. `writer` turns the brokers' requests into metadata records. `sessions` tracks
+//! which brokers are alive, and `feed` streams the metadata to them. `service` handles network calls. Only the active
+//! controller writes records, but every controller replays them.
 
 mod active;
 mod expired_tokens;

@@ -1,8 +1,8 @@
 //! Log end offsets reported for partitions without an eligible leader.
 //!
 //! LAST-1: the controller elects a leader for such a partition only when every member of its last known ISR has
-//! reported. Each report must come from the broker's current incarnation. A missing member could hold acknowledged
-//! records that no other replica has.
+//! reported. Each report must come from the broker's currently registered process. A missing member could hold
+//! acknowledged records that no other replica has.
 
 use std::collections::BTreeMap;
 

@@ -9,7 +9,7 @@ use types::TimestampMs;
 
 const KEY: &str = "controller_mutation_rate";
 
-/// Token buckets of the recently used quotas.
+/// One token bucket for each recently used `controller_mutation_rate` quota.
 #[derive(Debug)]
 pub(crate) struct MutationQuotas {
     windows: Windows,

@@ -1,10 +1,10 @@
-//! Connects to the addresses that brokers advertise, and reports those that refuse.
+//! Connects to the addresses that brokers advertise, and reports those that refuse connections.
 //!
 //! REACH-1: the controller tries the inter-broker address before it unfences the broker. Only a refused connection
 //! marks the broker as unreachable (META-10). A timeout or an unknown host name proves nothing.
 //!
-//! REACH-2: the mark is removed when the address accepts a connection. It is metadata, so it survives a controller
-//! fail-over.
+//! REACH-2: the "unreachable" flag is cleared when the address accepts a connection. The flag is stored in the
+//! metadata, so it survives a controller fail-over.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -21,8 +21,8 @@ use types::{BrokerEpoch, BrokerId};
 
 use crate::service::Controller;
 
-/// Timeout for connecting to a broker's address. If the network drops the packets, the broker is unfenced this much
-/// later.
+/// Timeout for connecting to a broker's address. If the network drops the packets, unfencing the broker is delayed by
+/// this time.
 const TRY_TIMEOUT: Duration = Duration::from_millis(200);
 /// Pause between two attempts to connect to a broker's address that refuses connections. It doubles up to `RETRY_MAX`.
 const RETRY: Duration = Duration::from_secs(1);
@@ -39,7 +39,7 @@ impl RefusedAddresses {
         refused.map_or_else(Vec::new, |(_, refused)| refused.iter().cloned().collect())
     }
 
-    /// Records that the address refuses connections. Returns true if that wasn't recorded before.
+    /// Marks the address as refusing connections. Returns true if it wasn't marked before.
     fn add(&self, broker: BrokerId, epoch: BrokerEpoch, address: &str) -> bool {
         let mut brokers = self.0.lock();
         let refused = brokers.entry(broker).or_default();
@@ -49,7 +49,7 @@ impl RefusedAddresses {
         refused.1.insert(address.to_owned())
     }
 
-    /// Records that the address accepts connections. Returns true if it refused them before.
+    /// Marks the address as accepting connections. Returns true if it refused them before.
     fn remove(&self, broker: BrokerId, epoch: BrokerEpoch, address: &str) -> bool {
         let mut brokers = self.0.lock();
         let refused = brokers.get_mut(&broker).filter(|(of, _)| *of == epoch);
@@ -75,8 +75,8 @@ impl Controller {
         }
     }
 
-    /// Connects to all addresses of an unfenced broker until each accepts. Never returns: the broker's session drops
-    /// this future when the session ends.
+    /// Connects to all addresses of an unfenced broker until each has accepted a connection. Never returns: the
+    /// broker's session drops this future when the session ends.
     pub(crate) async fn watch_addresses(&self, id: BrokerId, epoch: BrokerEpoch) {
         let mut images = self.quorum.images();
         let unfenced = |registration: &BrokerRegistration| registration.epoch != epoch || !registration.fenced;

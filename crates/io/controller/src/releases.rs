@@ -1,5 +1,5 @@
 //! The controller's part in upgrades. It refuses nodes whose release doesn't support the cluster's level (the set of
-//! formats that all nodes write), and compares the metadata images of controllers.
+//! formats that all nodes write). It also compares the metadata images of controllers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,8 @@ const LEVEL_DEADLINE: Duration = Duration::from_secs(1);
 /// Pause before the controllers are asked again for the cluster's format level.
 const LEVEL_RETRY: Duration = Duration::from_millis(250);
 
-/// The cluster's format level according to a controller. Release 0.1 reports neither a level nor its release.
+/// The cluster's format level according to a controller. A controller that runs Klamm 0.1 reports neither a level nor
+/// its release.
 fn level_of(status: &QuorumStatusReply) -> Option<Level> {
     let first = status.release.is_none().then_some(Level::FIRST);
     status.level.map(Level).or(first)

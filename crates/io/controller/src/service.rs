@@ -27,8 +27,8 @@ use crate::voters::listener_message;
 use crate::write_totals::WriteTotals;
 use crate::writer::{WriteFailure, Writer, WriterHandle};
 
-/// The longest time that the response to a metadata change waits for all unfenced brokers to apply the change (promise
-/// META).
+/// The longest time that the response to a metadata change waits for all unfenced brokers to apply the change (see
+/// "promise META" in the glossary).
 const APPLIED_EVERYWHERE: Duration = Duration::from_secs(1);
 
 /// A controller, active or standby.
@@ -116,8 +116,8 @@ impl Controller {
     }
 
     /// Waits up to [`APPLIED_EVERYWHERE`] until every unfenced broker has applied `offset`. This delays only the
-    /// response, not other writes. Returns the unused part of the timeout. A fenced broker isn't waited for here. If it
-    /// sent the request, it uses the returned time to wait until it has applied `offset` itself.
+    /// response, not other writes. Returns the remaining time. If the request came from a fenced broker, that broker
+    /// waits up to the remaining time until it has applied `offset` itself.
     async fn applied_everywhere(&self, offset: MetadataOffset) -> Duration {
         let deadline = Instant::now() + APPLIED_EVERYWHERE;
         let mut progress = self.sessions.progress();
@@ -136,8 +136,8 @@ impl Controller {
             tokio::select! {
                 changed = progress.changed() => if changed.is_err() { return Duration::ZERO },
                 () = sleep_until(deadline) => {
-                    // After a failover, the brokers report their offsets to the new controller. This controller can't
-                    // know whether they lag, so it doesn't log the timeout.
+                    // Don't warn if this controller is no longer active. The brokers now report their offsets to its
+                    // successor, so it can't know whether they lag.
                     if self.active_term().is_none() {
                         return Duration::ZERO;
                     }

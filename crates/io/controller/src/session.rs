@@ -31,9 +31,9 @@ use crate::service::Controller;
 const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 /// Pause before the controller submits a failed fencing request again.
 const FENCE_RETRY: Duration = Duration::from_millis(50);
-/// Pause between two checks whether a broker is dead, by connecting to its port after its heartbeat stream has closed.
-/// It is short, because a killed process closes its port within milliseconds. The pause doubles up to `REDIAL_MAX`, so
-/// that a live process isn't flooded with connections.
+/// After a broker's heartbeat stream has closed, the controller probes its port to see whether it is dead. This is the
+/// first pause between two probes. It is short, because a killed process closes its port within milliseconds. The pause
+/// doubles up to `REDIAL_MAX`, so that a live process isn't flooded with connections.
 const REDIAL: Duration = Duration::from_millis(2);
 const REDIAL_MAX: Duration = Duration::from_millis(50);
 /// Timeout for connecting to a broker's port. A timeout, unlike a refusal, doesn't prove that the broker is dead.
@@ -99,8 +99,8 @@ impl Controller {
         unfenced && self.sessions.of(broker, epoch).is_none_or(|session| !session.open)
     }
 
-    /// Whether the broker was silent for a whole session timeout. A watch task left from an earlier disconnect must not
-    /// fence the broker sooner.
+    /// Whether the broker was silent for a whole session timeout. This is checked again before fencing, because the
+    /// broker may have reconnected and disconnected since the `watch` task started.
     fn is_overdue(&self, broker: BrokerId, epoch: BrokerEpoch) -> bool {
         let session = self.sessions.of(broker, epoch);
         session.is_none_or(|session| session.last_seen.elapsed() >= self.config.session_timeout)
@@ -143,9 +143,9 @@ impl Controller {
         else {
             return;
         };
-        // Standby controllers check the cluster id too, because a broker with a wrong cluster id counts how many
-        // controllers refuse it. The broker's release is compared with the cluster's format level. It isn't compared
-        // with this controller's release, which may itself be the wrong one.
+        // Standby controllers check the cluster id too, because a broker counts the controllers that reject its cluster
+        // id. The broker's release must support the cluster's format level. It isn't compared with this controller's
+        // release, because this controller may be the one that runs the wrong release.
         let checked = self.identity.check_cluster(hello.header.as_ref());
         let header = match checked.and_then(|header| self.check_level(header)) {
             Ok(header) => header.clone(),
@@ -411,8 +411,8 @@ impl Controller {
         Some(reply)
     }
 
-    /// How long the broker may treat this response as proof that it isn't fenced (LEASE-1). The limit is needed because
-    /// a deposed controller keeps answering for a while, although its successor may have fenced the broker.
+    /// How long the broker may treat a heartbeat response as proof that it isn't fenced (LEASE-1). The limit is needed
+    /// because a deposed controller keeps answering for a while, although its successor may have fenced the broker.
     fn lease_ms(&self) -> u32 {
         millis(self.quorum.undisputed_for().min(self.config.session_timeout))
     }
@@ -429,7 +429,8 @@ fn refused(code: ErrorCode, message: &str) -> ToBroker {
     })
 }
 
-/// How long a send waits for a broker that has stopped reading its stream. The session timeout keeps running meanwhile.
+/// Timeout for sending a message to a broker that has stopped reading its stream. The session timeout keeps running
+/// meanwhile.
 const SEND_TIMEOUT: Duration = Duration::from_secs(2);
 
 async fn send(tx: &mpsc::Sender<ControllerToBroker>, message: ToBroker) -> bool {

@@ -5,9 +5,9 @@
 //! SESS-1: a broker is fenced when its session times out. It is fenced at once when its stream is closed *and* its port
 //! refuses connections, because a closed stream alone proves nothing.
 //!
-//! SESS-2: a broker that was fenced for a refused connection may return with the same broker epoch. Then it never died,
-//! and something else on the network refused the connection. For the next minute, only the session timeout fences that
-//! broker.
+//! SESS-2: a broker that was fenced for a refused connection may reconnect with the same broker epoch. That shows that
+//! it was alive, and that something else, such as a firewall, refused the connection. For the next minute, only the
+//! session timeout fences that broker.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -67,7 +67,7 @@ impl Sessions {
         stream
     }
 
-    /// Records a heartbeat. False when a newer stream has replaced this one.
+    /// Updates the session after a heartbeat. Returns false if the broker has since opened a newer stream.
     pub(crate) fn heard(&self, broker: BrokerId, stream: u64, applied: MetadataOffset) -> bool {
         let mut state = self.state.lock();
         let Some(session) = state
@@ -89,8 +89,8 @@ impl Sessions {
         true
     }
 
-    /// Records that the stream is closed. The session timeout keeps running. False when a newer stream has replaced
-    /// this one.
+    /// Marks the broker's heartbeat stream as closed. The session timeout keeps running. Returns false if the broker
+    /// has since opened a newer stream.
     pub(crate) fn closed(&self, broker: BrokerId, stream: u64) -> bool {
         let mut state = self.state.lock();
         let Some(session) = state
@@ -160,8 +160,8 @@ impl Sessions {
         deposed.map_or_else(Instant::now, |(_, heard)| heard)
     }
 
-    /// Whether the broker may be alive and still looking for the newly elected controller. True if the broker has no
-    /// session with this epoch, and the term began less than `timeout` ago.
+    /// Whether the broker may be alive and still looking for the newly elected controller. That is the case if the
+    /// broker has no session with this epoch, and the term began less than `timeout` ago.
     pub(crate) fn may_be_unheard(&self, broker: BrokerId, epoch: BrokerEpoch, timeout: Duration) -> bool {
         let state = self.state.lock();
         let heard = state
@@ -187,7 +187,7 @@ impl Sessions {
         }
     }
 
-    /// Records that the broker was fenced because its port refused a connection.
+    /// Remembers that the broker was fenced because its port refused a connection.
     pub(crate) fn note_fenced_early(&self, broker: BrokerId, epoch: BrokerEpoch) {
         self.state.lock().fenced_early.insert(broker, (epoch, Instant::now()));
     }

@@ -45,7 +45,7 @@ impl Controller {
         }
     }
 
-    /// The quorum as the active controller sees it. A standby controller asks it over the network.
+    /// The quorum as the active controller sees it. A standby controller asks the active one over the network.
     ///
     /// # Errors
     /// There is no active controller, or it doesn't answer.

@@ -1,7 +1,8 @@
 //! The active controller's writer. It turns queued requests into metadata records, in order, and commits the records.
 //!
-//! All requests of a batch are decided on the current image plus the records of the requests before them. Their records
-//! become one Raft entry. Only a single large request is split into several (BATCH-1 of `metadata::control`).
+//! Each request of a batch is evaluated against the current metadata image, plus the records of the requests before it.
+//! Their records become one Raft entry. Only a single large request is split into several (BATCH-1 of
+//! `metadata::control`).
 //!
 //! - WRITE-1: one batch is in flight. A request is answered when its records are committed and applied on this
 //!   controller.
@@ -201,7 +202,7 @@ impl Writer {
             let began = Instant::now();
             offset = self.quorum.write(term, offset, entry).await.map_err(|error| {
                 let failure = failure(&error);
-                // If earlier entries of the batch are committed, the request was partly applied: its outcome is
+                // If earlier entries of the batch are committed, the request was partly applied. Report its outcome as
                 // unknown.
                 if offset > decided_on {
                     WriteFailure::Unknown

@@ -61,7 +61,7 @@ impl ScramCredentials {
         Err(other.map_or(Failure::UnknownUser, |other| Failure::OtherScram(other.name())))
     }
 
-    /// Whether this user's login is valid only until the node has metadata. That is so if the login relies on the
+    /// Whether this user's login is valid only until the node has metadata. That is the case if the login relies on the
     /// configured users of a new cluster (`first_users`).
     pub(crate) fn is_provisional(&self, image: &MetadataImage, user: &str) -> bool {
         image.cluster_id().is_none() && self.own_user.as_deref() != Some(user)

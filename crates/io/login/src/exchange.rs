@@ -19,7 +19,7 @@ use wire::{
 
 use crate::failure::Failure;
 
-/// Answers an ApiVersions request. `None` closes the connection.
+/// A callback that builds the response to an ApiVersions request. If it returns `None`, the connection is closed.
 pub type ApiVersions<'a> = &'a (dyn Fn(RequestHeader, Bytes) -> BoxFuture<'static, Option<ResponseFrame>> + Sync);
 
 pub(crate) trait Duplex: AsyncRead + AsyncWrite + Unpin + Send {}
@@ -113,7 +113,8 @@ impl<'a> Exchange<'a> {
         self.respond(&response).await
     }
 
-    /// Answers the waiting request with an error. It is a SaslAuthenticate request, or an illegal second SaslHandshake.
+    /// Sends an error response to the client's last request. That request is a SaslAuthenticate, or an illegal second
+    /// SaslHandshake.
     pub(crate) async fn refuse(&mut self, message: String) -> Result<(), Failure> {
         match self.request.as_ref().map(|request| ApiKey::try_from(request.api_key)) {
             Some(Ok(ApiKey::SaslHandshake)) => self.answer_handshake(ErrorCode::IllegalSaslState, Vec::new()).await,

@@ -7,8 +7,8 @@
 //! server: "+" and SCRAM's signature, or "-" and the reason
 //! ```
 //!
-//! Each message is a frame without a Kafka header. On PLAINTEXT without a secret there is no greeting, as in release
-//! 0.1.
+//! Each message is a frame without a Kafka header. On a PLAINTEXT listener without a secret there is no greeting, as in
+//! Klamm 0.1.
 
 use std::io;
 use std::sync::Arc;
@@ -113,7 +113,8 @@ pub(crate) async fn receive(stream: &mut Stream, secret: Option<&ScramCredential
     Ok(Some(challenge.verify(&reader.next_exact(stream).await?)?))
 }
 
-/// Ends a greeting with the server's signature, or with the reason for the refusal.
+/// Sends the last message of the greeting between two nodes: the server's SCRAM signature, or the reason why the caller
+/// is refused.
 pub(crate) async fn answer(
     stream: &mut Stream,
     verdict: &Result<Option<String>, impl std::fmt::Display>,

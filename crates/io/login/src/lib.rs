@@ -1,4 +1,4 @@
-//! Authenticates the connections of clients and nodes (promise ACCESS).
+//! Authenticates the connections of clients and nodes (see ACCESS in docs/reliability.md).
 //!
 //! ```text
 //! TCP → TLS, if the listener has it → SASL, if it has that → Kafka's requests
@@ -10,7 +10,7 @@
 //!
 //! - LOGIN-1: before a login has succeeded, only ApiVersions and the two SASL APIs are answered.
 //! - LOGIN-2: logins in progress are limited in number, time and memory.
-//! - LOGIN-3: a client learns that its credentials are wrong. Only the log says why.
+//! - LOGIN-3: a client learns only that its credentials are wrong. The details go to the node's log.
 //! - LOGIN-4: no request is served after the session has ended, or after its SCRAM user or token was deleted.
 
 mod credentials;

@@ -70,8 +70,8 @@ impl Authenticated {
         }
     }
 
-    /// Whether the peer may send Kafka requests as a client. False if its certificate was accepted as that of a cluster
-    /// node, because such a certificate may be valid only for TLS server authentication.
+    /// Whether the peer may send Kafka requests as a client. Returns false if its certificate was accepted as that of a
+    /// cluster node, because such a certificate may be valid only for TLS server authentication.
     #[must_use]
     pub fn may_be_client(&self) -> bool {
         self.node_certificate != Some(Ok(()))
@@ -143,8 +143,8 @@ impl SecuredListener {
         Ok(peer)
     }
 
-    /// Runs SASL, beginning with the SaslHandshake request. A failure is answered after `failure_delay`. `earlier` is
-    /// the current session if the client re-authenticates.
+    /// Runs the SASL login, beginning with the SaslHandshake request. The response to a failed login is delayed by
+    /// `failure_delay`. `earlier` is the current session if the client re-authenticates.
     pub(crate) async fn authenticate(
         self: &Arc<Self>,
         exchange: &mut Exchange<'_>,
@@ -235,7 +235,8 @@ impl SecuredListener {
         };
         self.metrics.count_login(&self.name, mechanism, result);
         let (listener, user) = (&self.name, attempt.user.as_deref());
-        // The reason may quote the client. It is logged as a string, so that control characters are escaped.
+        // The reason may contain text that the client sent. It is logged as a string, so that control characters are
+        // escaped.
         let log = |failure: Failure| {
             tracing::info!(%address, %listener, %mechanism, user, reason = failure.to_string(),
                 "failed authentication");

@@ -29,7 +29,7 @@ pub struct NodeSecurity {
     pub metrics: LoginMetrics,
     /// Calls the internal services of other nodes.
     pub network: GrpcNetwork,
-    /// Opens connections for Kafka's requests to the inter-broker listener of other brokers.
+    /// Opens Kafka protocol connections to the inter-broker listeners of other brokers.
     pub broker_client: Connector,
     pub(crate) rules: NodeRules,
     /// The TLS servers and clients that use each listener's keystore and truststore, by the listener's name.
@@ -89,8 +89,8 @@ impl NodeSecurity {
                     .push(Arc::clone(client));
             }
         }
-        // Like Kafka, check that the broker trusts its own certificate. In a rolling restart, this finds most mistakes
-        // at the first broker.
+        // Like Kafka, check that the broker trusts its own certificate. In a rolling restart, most TLS mistakes then
+        // show up at the first restarted broker.
         if let Some(settings) = &security.to_brokers.tls {
             tls::check_trusts_itself(settings)?;
         }

@@ -84,7 +84,8 @@ impl NodeSecurity {
             .clone()
             .filter(|authorizer| !authorizer.is_super_user(&principal));
         // Without an authorizer, a node stays connected after its SASL user is deleted, so that an accidental deletion
-        // doesn't stop the cluster. Only a login that was accepted before this node had metadata is still rechecked.
+        // doesn't stop the cluster. The exception is a login that was accepted before this node had metadata: it is
+        // checked again.
         let session = session.filter(|session| authorizer.is_some() || session.is_provisional);
         if authorizer.is_none() && session.is_none() {
             return Some((stream, None));

@@ -1,4 +1,4 @@
-//! Reloads keystores and truststores while the node runs. Open connections keep the old ones.
+//! Reloads keystores and truststores while the node runs. Open connections keep using the old certificates.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -87,8 +87,8 @@ impl NodeSecurity {
 
 impl Stores {
     fn reload(&self, settings: &TlsConfig) -> Result<bool, SecurityError> {
-        // Reload this node's TLS clients first. They reject a keystore that other nodes wouldn't trust, and the TLS
-        // server then keeps its old one too.
+        // Reload this node's TLS clients first. Their reload fails if other nodes wouldn't trust the new keystore. In
+        // that case the TLS server isn't reloaded either.
         let mut changed = false;
         for client in &self.clients {
             changed |= client.refresh(settings)?;

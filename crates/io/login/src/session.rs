@@ -28,7 +28,7 @@ pub struct Session {
     pub(crate) user: String,
     pub(crate) token_id: Option<String>,
     /// Whether the login happened before the node had metadata. Such a session ends when the metadata arrives, because
-    /// the metadata may have another password.
+    /// the metadata may hold a different password for the user.
     pub(crate) is_provisional: bool,
     pub(crate) ends_at: Option<Instant>,
     pub(crate) renewed_at: Option<Instant>,

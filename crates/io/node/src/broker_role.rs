@@ -78,7 +78,7 @@ impl<P: Ports> BrokerRole<P> {
         })
     }
 
-    /// Waits until the controller has committed the registration, then records the registration in each log directory.
+    /// Waits until the controller has committed the registration, then stores the registration in each log directory.
     pub(crate) async fn registered(&self, identity: &PeerIdentity) -> Result<(), NodeError> {
         let mut session = self.session.clone();
         let epoch = session.wait_for(|state| state.broker_epoch.is_some()).await;

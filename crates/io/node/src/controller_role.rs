@@ -102,7 +102,7 @@ fn controller_config(config: &ServerConfig, environment: &NodeEnvironment) -> Co
     }
 }
 
-/// Passes the cluster id to `identity` as soon as the quorum knows it. From then on, peers of other clusters are
+/// Stores the cluster id in `identity` as soon as the quorum knows it. From then on, peers of other clusters are
 /// refused.
 async fn learn_cluster(quorum: MetadataQuorum, identity: PeerIdentity) {
     let mut cluster_id = quorum.cluster_id();

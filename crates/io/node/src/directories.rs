@@ -44,7 +44,7 @@ pub(crate) fn named_cluster(config: &ServerConfig, files: &dyn FileSystem) -> Re
             .and_then(|()| cluster_of(config, files, directory))
             .map_err(|refusal| refused(config, directory, refusal))?;
         let Some(cluster) = cluster else { continue };
-        // The incarnation file records the broker's last registration. If it can't be read, the directory counts as not
+        // The incarnation file holds the broker's last registration. If it can't be read, the directory counts as not
         // registered.
         let is_registered = matches!(Incarnation::read(files, directory), Ok(Some(_)));
         if !is_registered && !MetaProperties::is_foreign(files, directory) {
@@ -99,7 +99,7 @@ fn cluster_of(
 ) -> Result<Option<ClusterId>, DirectoryRefusal> {
     let found = match MetaProperties::read(files, directory) {
         // The error is ignored here. The broker later logs it, takes this directory offline, and keeps serving from the
-        // others (promise DISK).
+        // others (see "promise DISK" in the glossary).
         Err(_) if !(config.roles.controller && *directory == config.metadata_log_dir) => return Ok(None),
         Err(error @ DirectoryError::Invalid { .. }) => return Err(DirectoryRefusal::Damaged(error.to_string())),
         found => found?,
@@ -203,8 +203,8 @@ pub(crate) fn write_quorum_identity(
     let found = MetaProperties::read(files, directory)
         .map_err(unusable)?
         .unwrap_or_default();
-    // The quorum's directory id replaces the one in the file. If only the metadata log was deleted, the node must not
-    // come back under its old directory id.
+    // The quorum's directory id replaces the one in the file. They differ if the metadata log was deleted but
+    // `meta.properties` wasn't. The node has then lost its votes, and must not reuse its old directory id.
     let wanted = MetaProperties {
         cluster_id: found.cluster_id.clone().or_else(|| cluster_id.cloned()),
         node_id: Some(config.node_id),

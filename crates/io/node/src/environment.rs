@@ -1,5 +1,5 @@
-//! The network, disk, clock and randomness that a node is given. Nothing in this crate reads the machine's clock,
-//! randomness or identity by itself.
+//! The network, disk, clock and randomness that a node is given. This crate never gets the time, random numbers or the
+//! host name directly from the operating system.
 
 use std::sync::Arc;
 
@@ -51,7 +51,7 @@ pub enum Entropy {
 /// The threads on which the node's work runs.
 #[derive(Debug, Clone)]
 pub enum NodeThreads {
-    /// Raft, the writer of its log, and work that blocks on the disk run on dedicated threads.
+    /// Dedicated threads run Raft, the metadata log's writer, and all blocking disk work.
     Own,
     /// All work runs on the runtime that starts the node. This is for a simulated disk.
     Simulated {

@@ -1,4 +1,4 @@
-//! Requests to the identity provider. Each has its own connection, and follows no redirect.
+//! Sends HTTP requests to the identity provider. Each request opens its own connection. Redirects aren't followed.
 
 use std::fmt;
 use std::sync::Arc;
@@ -90,7 +90,7 @@ impl Endpoint {
             .header(USER_AGENT, "klamm")
             .body(body)
             .map_err(OAuthError::refusal)?;
-        // The exchange's large future is boxed. Otherwise it would enlarge the future of every login.
+        // Box the large future of the HTTP request, so that it doesn't enlarge the future of every login.
         let response = tokio::time::timeout(self.timeout, Box::pin(self.exchange(request))).await;
         let (status, body) =
             response.map_err(|_| OAuthError::unavailable(format!("no response within {:?}", self.timeout)))??;

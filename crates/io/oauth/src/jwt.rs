@@ -10,7 +10,7 @@ use crate::OAuthError;
 /// about 16 KiB.
 const MAX_TOKEN_BYTES: usize = 128 << 10;
 
-/// A token in compact form. Indexing the header or the claims gives null for a missing name.
+/// A JWT, split into its parts. Indexing `header` or `claims` with a missing name gives JSON null.
 pub(crate) struct Jwt<'a> {
     pub(crate) header: Value,
     pub(crate) claims: Value,

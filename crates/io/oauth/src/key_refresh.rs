@@ -96,8 +96,8 @@ async fn run(
                     %error, effect = "tokens are still verified with the old keys",
                     "can't refresh the identity provider's keys (JWKS)"
                 );
-                // This read also answers all queued requests. Otherwise each waiting login would cause another read,
-                // which may take a whole timeout.
+                // The read has failed, so release all logins that wait for new keys. Otherwise each of them would cause
+                // another read, which may take a whole timeout.
                 (0..requests.len()).for_each(|_| drop(requests.try_recv()));
                 interval.min(RETRY_INTERVAL)
             }

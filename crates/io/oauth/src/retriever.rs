@@ -15,7 +15,7 @@ use crate::jwt::Jwt;
 use crate::location::read_file;
 use crate::{OAuthError, unsecured};
 
-/// Kafka's `sasl.login.refresh.window.factor`: a token is renewed after this part of its lifetime.
+/// Kafka's `sasl.login.refresh.window.factor`: a token is renewed after this percentage of its lifetime.
 const RENEW_AT_PERCENT: i64 = 80;
 /// The assumed lifetime of a token that doesn't state one.
 const DEFAULT_LIFETIME_MS: i64 = 60_000;

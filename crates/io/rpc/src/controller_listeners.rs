@@ -1,5 +1,5 @@
-//! Selects one of the addresses that a message lists for a controller. A node connects on the first listener in its own
-//! `controller.listener.names`.
+//! Selects the address at which this node reaches a controller that has several listeners. A node connects on the first
+//! listener in its own `controller.listener.names`.
 
 use crate::PeerAddress;
 use crate::proto::{ChangeVotersCall, ControllerListener, NotActive, QuorumReplica};

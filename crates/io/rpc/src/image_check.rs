@@ -49,8 +49,8 @@ impl ImageCheck {
         digest
     }
 
-    /// Repeats the comparison for as long as the node runs. `ask` requests the active controller's digest at a metadata
-    /// offset, and returns none if the controller's image is at another offset.
+    /// Repeats the comparison for as long as the node runs. `ask` fetches the active controller's digest at a metadata
+    /// offset. It returns no digest if the controller's image is at another offset.
     pub async fn run<F>(&self, image: impl Fn() -> Arc<MetadataImage>, ask: impl Fn(MetadataOffset) -> F)
     where
         F: Future<Output = Option<u32>>,

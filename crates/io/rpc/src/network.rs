@@ -68,7 +68,7 @@ pub trait Network: Debug + Send + Sync + 'static {
         deadline: Duration,
     ) -> Result<ControlReply, NetworkError>;
 
-    /// Requests the state of the quorum, as the called node sees it.
+    /// Asks a node for its view of the metadata quorum.
     async fn quorum_status(
         &self,
         to: &PeerAddress,
@@ -76,7 +76,7 @@ pub trait Network: Debug + Send + Sync + 'static {
         deadline: Duration,
     ) -> Result<QuorumStatusReply, NetworkError>;
 
-    /// Requests a change of the quorum's voters from the active controller.
+    /// Asks the active controller to add or remove a voter.
     async fn change_voters(
         &self,
         to: &PeerAddress,

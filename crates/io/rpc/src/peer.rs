@@ -12,8 +12,8 @@ use types::{BrokerEpoch, BrokerId, ClusterId};
 
 use crate::proto::PeerHeader;
 
-/// The protocol version in the header of each call. Release 0.1 refuses any other value. Later releases compare the
-/// ranges of format levels that they support instead.
+/// The protocol version in the header of each call. Klamm 0.1 refuses any other value. Later releases instead compare
+/// which data format versions (levels) they support.
 const PROTOCOL_VERSION: u32 = 2;
 
 /// The identity of this node for its peers. The cluster id is set once and never changes.

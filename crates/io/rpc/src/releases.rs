@@ -1,4 +1,4 @@
-//! Asks the controllers for their releases. The brokers' releases are in the metadata.
+//! Asks each controller which Klamm release it runs. Brokers aren't asked, because the metadata has their releases.
 
 use std::time::Duration;
 

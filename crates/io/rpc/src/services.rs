@@ -38,7 +38,7 @@ pub trait RaftService: Debug + Send + Sync + 'static {
 /// Handles requests to the controller, and broker sessions.
 #[async_trait]
 pub trait ControllerService: Debug + Send + Sync + 'static {
-    /// Handles a request. A controller that isn't active names the active controller instead.
+    /// Handles a request. A standby controller only replies with the identity of the active controller.
     ///
     /// # Errors
     /// The peer isn't allowed to call.
@@ -50,7 +50,7 @@ pub trait ControllerService: Debug + Send + Sync + 'static {
     /// The peer isn't allowed to call.
     async fn quorum_status(&self, call: QuorumStatusCall) -> Result<QuorumStatusReply, CallRefused>;
 
-    /// Changes the quorum's voters. A controller that isn't active names the active controller instead.
+    /// Changes the quorum's voters. A standby controller only replies with the identity of the active controller.
     ///
     /// # Errors
     /// The peer isn't allowed to call.
@@ -67,7 +67,7 @@ pub trait ReplicationService: Debug + Send + Sync + 'static {
     async fn stream(&self, link: Link<LeaderToFollower, FollowerToLeader>);
 }
 
-/// The calls between transaction coordinators and the leaders of partitions.
+/// Handles the calls between transaction coordinators and the leaders of partitions.
 #[async_trait]
 pub trait TransactionService: Debug + Send + Sync + 'static {
     /// Handles another broker's stream. Returns when it ends.

@@ -21,7 +21,8 @@ use crate::partition::Partition;
 
 /// How often a task that waits for disk work checks whether the log directory has gone offline.
 const OFFLINE_CHECK: Duration = Duration::from_millis(250);
-/// Maximum number of offline or full replicas in each list of a heartbeat to the controller. A disk may hold thousands.
+/// A heartbeat to the controller lists replicas whose directory is offline or full. This is the maximum length of each
+/// list, because a disk may hold thousands of replicas.
 const REPORTS_MAX: usize = 1_000;
 
 impl ReplicaManager {
@@ -33,7 +34,8 @@ impl ReplicaManager {
         self.write_checkpoints_with(directory, None, &Checkpoint::ALL)
     }
 
-    /// Removes the offsets of removed replicas from the checkpoints. Blocks on the disk.
+    /// Rewrites a directory's checkpoint files if they may still list replicas that this broker has removed. Blocks on
+    /// the disk.
     ///
     /// # Errors
     /// A checkpoint file can't be written. The next call tries again.
@@ -49,8 +51,8 @@ impl ReplicaManager {
             .inspect_err(|_| left.store(true, Ordering::Release))
     }
 
-    /// Writes the checkpoint files in `which`. They also get entries for `coming`, a fully synced future replica that
-    /// is about to replace the current log.
+    /// Writes the checkpoint files in `which`. They also get entries for `coming`, a future replica (KIP-113) that is
+    /// synced to disk and about to replace the current log.
     ///
     /// # Errors
     /// A checkpoint file can't be written.
@@ -89,7 +91,7 @@ impl ReplicaManager {
             start.push(entry(status.log_start_offset));
             cleaned.extend(partition.cleaned_up_to().map(entry));
         }
-        // Logs that were found at startup but have no replica yet keep their checkpoint entries.
+        // Keep the checkpoint entries of logs that were found on disk at startup, but aren't used by a replica yet.
         for (id, found) in self
             .found
             .lock()
@@ -194,8 +196,8 @@ impl ReplicaManager {
     }
 
     /// Returns two lists for the controller, with up to 1,000 replicas each. The first has the replicas whose directory
-    /// is full, although the metadata doesn't say so yet. The second has the replicas that the metadata marks as being
-    /// in a full directory, although it has free space.
+    /// is full, although the metadata doesn't say so yet. The second has the replicas whose directory has free space,
+    /// although the metadata says it is full.
     #[must_use]
     pub fn full_to_report(&self) -> (Vec<PartitionId>, Vec<PartitionId>) {
         let image = self.shared.image.load();
@@ -215,7 +217,8 @@ impl ReplicaManager {
             |ids: &mut dyn Iterator<Item = &TopicIdPartition>| ids.take(REPORTS_MAX).map(|id| (*id).into()).collect();
         // A replica in an offline directory is reported as offline, not as full.
         let is_offline = |id: &TopicIdPartition| {
-            // `hosted` is never locked while `offline` is held, because `wanted_logs` locks them in the other order.
+            // `self.partition` locks `hosted`. Call it before locking `offline`, because `wanted_logs` takes the two
+            // locks in that order.
             let partition = self.partition(*id);
             partition.is_some_and(|partition| partition.health().is_offline()) || self.offline.lock().contains(id)
         };
@@ -239,8 +242,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Frees space in a full directory: applies retention, and deletes pending files at once. Returns whether the
-    /// directory accepts records again. Blocks on the disk.
+    /// Frees space in a full directory: applies retention, and deletes files without waiting for
+    /// `file.delete.delay.ms`. Returns whether the directory accepts records again. Blocks on the disk.
     #[must_use]
     pub fn make_room(&self, directory: usize) -> bool {
         let health = self.logs.health(directory);

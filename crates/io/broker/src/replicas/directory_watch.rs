@@ -1,5 +1,6 @@
-//! Watches the log directories (promise DISK). It frees space in a full directory, and drops the replicas of a failed
-//! one. It stops the process when all log directories have failed, or the one with the metadata log.
+//! Handles full and failed log directories (see "promise DISK" in the glossary). It frees space in a full directory,
+//! and drops the replicas of a failed one. It stops the process when all log directories have failed, or the one with
+//! the metadata log.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +20,8 @@ pub(crate) fn start(replicas: &Arc<ReplicaManager>, faults: FaultSink) {
     let changed = Arc::new(Notify::new());
     let runtime = Handle::current();
     for health in replicas.logs().healths() {
-        // This callback runs on the thread that noticed the change, because the same disk may block the `watch` task.
+        // The callback below runs on the thread that noticed the full or failed disk. The `watch` task can't do this
+        // work, because it may be blocked on that disk.
         let (changed, faults, replicas) = (Arc::clone(&changed), faults.clone(), Arc::downgrade(replicas));
         let runtime = runtime.clone();
         health.on_change(move || {
@@ -37,8 +39,8 @@ pub(crate) fn start(replicas: &Arc<ReplicaManager>, faults: FaultSink) {
     tokio::spawn(watch(Arc::clone(replicas), changed));
 }
 
-/// Deletes each directory's incarnation file, so that the next startup assumes an unclean shutdown (MARK-1). This runs
-/// on new threads, because a hanging disk may block all threads of its pool.
+/// Deletes each directory's incarnation file, so that the next startup assumes an unclean shutdown (MARK-1). The
+/// deletions run on new threads, because a hanging disk may have blocked its directory's whole thread pool.
 fn unmark(runtime: &Handle, replicas: &Arc<ReplicaManager>) {
     for at in 0..replicas.logs().directory_count() {
         let (job, pool) = (Arc::clone(replicas), replicas.pool().another());

@@ -1,6 +1,6 @@
 //! Periodic background work: syncs, checkpoints, retention, expiry of producers, and the check for lagging replicas.
 //!
-//! Each kind of work runs at most once at a time in a log directory. No request waits for this work.
+//! In one log directory, two runs of the same kind of work never overlap. No request waits for this work.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,12 +20,12 @@ use crate::partition::Partition;
 const LAG_CHECKS: u32 = 10;
 const LAG_CHECK_MIN: Duration = Duration::from_millis(100);
 const LAG_CHECK_MAX: Duration = Duration::from_secs(3);
-/// Interval of the periodic sync. If all replicas lose power, at most the records of one interval are lost. Each round
-/// also frees the in-memory copies of records from before the previous round.
+/// Interval of the periodic fsync of the logs. If all replicas lose power, at most the records of one interval are
+/// lost. Each round also drops cached records that were appended before the previous round.
 const SYNC_ROUND: Duration = Duration::from_secs(5);
 /// Minimum interval between two checkpoint writes. It prevents a busy loop if the configured interval is 0.
 const CHECKPOINTS_PAUSE: Duration = Duration::from_millis(100);
-/// Maximum partitions of one directory that wait for a sync.
+/// Maximum number of partitions in one directory's queue of requested fsyncs.
 const FLUSHES_DEPTH: usize = 16_384;
 
 /// Starts the maintenance tasks. They run until the async runtime shuts down.
@@ -50,8 +50,8 @@ pub(crate) fn start(
         blocking_every(at, SYNC_ROUND, replicas, move |replicas| {
             for partition in replicas.partitions_in(at) {
                 if partition.has_unsynced() {
-                    // Errors need no handling here: a failed sync takes the directory offline, and after a full disk
-                    // the next round retries.
+                    // Errors need no handling here: a failed sync takes the directory offline. If the disk is full, the
+                    // next round retries.
                     let _ = partition.flush();
                 }
                 partition.release_old();
@@ -85,7 +85,8 @@ pub(crate) fn start(
     }
 }
 
-/// Checks for lagging replicas. This only shrinks the ISR: a replica that catches up is proposed for the ISR at once.
+/// Periodically removes lagging replicas from the ISR. It never expands the ISR: the leader proposes that as soon as a
+/// replica catches up.
 async fn check_lag(replicas: Arc<ReplicaManager>, period: Duration) {
     let mut ticks = interval(period);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -130,14 +131,15 @@ async fn write_checkpoints(replicas: Arc<ReplicaManager>, directory: usize, kind
             }
         }
         let job = Arc::clone(&replicas);
-        // Errors need no handling here: a failed write takes the directory offline, and after a full disk the next
-        // round retries.
+        // Errors need no handling here: a failed write takes the directory offline. If the disk is full, the next round
+        // retries.
         let written = move || drop(job.write_checkpoints_with(directory, None, &which));
         replicas.pool_of(directory).run(written).await;
     }
 }
 
-/// Passes each requested sync to the task of its data directory. A sync for `flush.ms` is held until it is due.
+/// Passes each partition's fsync request to the task of its data directory. A request caused by `flush.ms` is delayed
+/// until it is due.
 async fn flush_on_demand(replicas: Arc<ReplicaManager>, mut flushes: mpsc::Receiver<FlushRequest>) {
     let tasks: Vec<_> = (0..replicas.logs().directory_count())
         .map(|directory| {
@@ -148,7 +150,7 @@ async fn flush_on_demand(replicas: Arc<ReplicaManager>, mut flushes: mpsc::Recei
         .collect();
     let hand_over = |partition: &Partition| {
         if let Some(task) = tasks.get(partition.directory()) {
-            // If the queue is full, the periodic sync covers the partition.
+            // If the queue is full, the request is dropped. The next periodic sync flushes the partition instead.
             let _ = task.try_send(partition.id());
         }
     };

@@ -6,7 +6,7 @@ use types::TopicIdPartition;
 
 use super::ReplicaManager;
 
-/// Maximum partitions that a warning names.
+/// Maximum number of partitions listed in one warning.
 const NAMED: usize = 20;
 
 /// Replicas of this broker without a log in any of its directories.
@@ -55,7 +55,7 @@ impl ReplicaManager {
             let (Some(registration), Some(topic)) = (image.partition(id), image.topic_by_id(id.topic_id)) else {
                 continue;
             };
-            // A replica that is being added has no log here yet.
+            // A missing log is expected if the partition is new, or if a reassignment is adding this replica.
             let is_coming = registration.is_new() || registration.adding.contains(&self.shared.local);
             let is_here = found.contains_key(&id) || hosted.contains_key(&id);
             if is_coming || is_here || self.logs.directory_of_unopened(id).is_some() {

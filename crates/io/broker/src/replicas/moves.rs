@@ -21,9 +21,9 @@ use super::removal::name_of;
 use crate::logs::LogManagerError;
 use crate::partition::{Adoption, NewDirectory, Partition, RelocationError};
 
-/// Bytes that one job on the data directory's thread pool copies to a future replica.
+/// A log is copied to its future replica in chunks of this size. Each chunk is one job on a thread pool.
 const CHUNK_BYTES: u64 = 4 << 20;
-/// The future replica may replace the current log once at most this many bytes are left to copy.
+/// The future replica may replace the current log when no more than this many bytes are left to copy.
 const NEAR_BYTES: u64 = 1 << 20;
 /// Maximum number of stored AlterReplicaLogDirs requests for replicas that this broker doesn't have yet.
 const PREFERENCES_MAX: usize = 100_000;
@@ -43,7 +43,7 @@ pub(super) struct Moves {
 #[derive(Debug, Default)]
 struct RequestedMoves {
     moves: BTreeMap<TopicIdPartition, Arc<Move>>,
-    /// Whether the copying task is running. There is only one, because copying two logs at once is no faster.
+    /// Whether the copying task is running. There is only one such task, because copying two logs at once is no faster.
     is_worked_on: bool,
 }
 
@@ -149,9 +149,9 @@ impl ReplicaManager {
         }
     }
 
-    /// The directory in which a new replica must be created, if any. It is the directory that holds the replica's
-    /// unopened log (UNOPENED-1), or else the one from AlterReplicaLogDirs. Increments that directory's partition
-    /// count.
+    /// The directory in which a new replica must be created, if any. If the replica has a log on disk that isn't open
+    /// yet, this is that log's directory (UNOPENED-1). Otherwise it is the one requested with AlterReplicaLogDirs. Also
+    /// increments that directory's partition count.
     pub(super) fn preferred_directory(&self, id: TopicIdPartition) -> Option<usize> {
         if let Some(at) = self.logs.directory_of_unopened(id) {
             self.logs.take_place(at);
@@ -253,8 +253,8 @@ impl ReplicaManager {
                 self.throttle(moving, copied).await;
                 continue;
             }
-            // This lock keeps replicas from being created, removed or changing role during the switch to the future
-            // replica.
+            // While this lock is held, no replica is created, removed or given another role. The switch to the future
+            // replica needs that.
             let _one = self.applying.lock().await;
             if !self.still_moves(moving) {
                 continue;
@@ -311,8 +311,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Replaces the current log with the future replica. Also returns the copy, so that the caller can retry. Returns
-    /// `None` if a directory went offline meanwhile.
+    /// Replaces the current log with the future replica. Returns `copy` together with the result, so that the caller
+    /// can retry. Returns `None` if a directory went offline meanwhile.
     async fn take_place(
         self: &Arc<Self>,
         moving: &Arc<Move>,
@@ -361,8 +361,8 @@ impl ReplicaManager {
                 self.remove_later(from, removals.collect());
             }
         }
-        // Each data directory has its own replication streams, so a follower that has moved must restart its
-        // replication.
+        // Each data directory has its own replication streams, so a follower replica restarts its replication after a
+        // move to another directory.
         let image = self.shared.image.load();
         if !self.moves.stopped.load(Ordering::Acquire)
             && let Some(registration) = image.partition(partition.id())

@@ -1,4 +1,5 @@
-//! Removes replicas. Their directories are renamed immediately, in batches, and deleted after `file.delete.delay.ms`.
+//! Removes replicas from this broker. Their directories are renamed immediately, in batches, and deleted after
+//! `file.delete.delay.ms`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,12 +20,12 @@ struct Retiring {
     name: TopicPartition,
     /// The time from the rename of the partition's directory to its deletion (`file.delete.delay.ms`).
     delay: Duration,
-    /// The removed replica. Its running syncs must end before its directory is renamed.
+    /// The removed replica. Its running fsyncs must finish before its directory is renamed.
     ending: Option<Arc<Partition>>,
 }
 
 impl ReplicaManager {
-    /// Removes these replicas. Their directories are renamed when this returns.
+    /// Removes these replicas. Returns after their directories have been renamed for deletion.
     pub(super) async fn remove(self: &Arc<Self>, leaving: Vec<(TopicIdPartition, TopicName)>) {
         let mut retiring: BTreeMap<usize, Vec<Retiring>> = BTreeMap::new();
         for (id, topic) in leaving {
@@ -122,8 +123,9 @@ impl ReplicaManager {
                 }
                 let job = Arc::clone(&replicas);
                 let remove = move || {
-                    // The checkpoints must not list a deleted directory (UNCLEAN-3). If they can't be written, the
-                    // deletion still frees space, and a start after a kill counts as unclean.
+                    // Remove the partition from the checkpoints first (UNCLEAN-3). If that fails, delete it anyway to
+                    // free space. After a kill, the next startup would then find a listed log missing, and assume data
+                    // loss.
                     let _ = job.forget_left(directory);
                     removal.run()
                 };

@@ -39,13 +39,13 @@ pub struct ReplicaManager {
     pub(super) pool: BlockingPool,
     /// A thread pool for each data directory, so that a hanging disk blocks only its own threads.
     pub(super) pools: Vec<BlockingPool>,
-    /// A second thread pool for each directory, for reads of records. So slow reads don't delay syncs, checkpoints or
-    /// new replicas.
+    /// A second thread pool for each directory, used only to read records. This keeps slow reads from delaying syncs,
+    /// checkpoints or the creation of replicas.
     pub(super) read_pools: Vec<BlockingPool>,
     pub(super) hosted: RwLock<HashMap<TopicIdPartition, Arc<Partition>>>,
     pub(super) found: Mutex<HashMap<TopicIdPartition, FoundLog>>,
-    /// Whether the logs that belong to no replica of this broker were removed. That happens once, with the first
-    /// metadata image.
+    /// Whether the stray logs (those that belong to no replica of this broker) have been removed. That happens once,
+    /// with the first metadata image.
     pub(super) sorted_out: Mutex<bool>,
     /// One lock per directory, held while its checkpoints are collected and written, so that older offsets can't
     /// overwrite newer ones. The value is the cleaner checkpoint that was written last.
@@ -53,7 +53,7 @@ pub struct ReplicaManager {
     /// For each directory: whether replicas were removed since its checkpoints were written. If so, the checkpoints are
     /// rewritten before a log is created, so that a new log of the same name doesn't get the old offsets.
     pub(super) left: Vec<AtomicBool>,
-    /// Held while an image is applied, which creates and removes replicas.
+    /// Held while a metadata image is applied, which creates and removes replicas.
     pub(super) applying: tokio::sync::Mutex<()>,
     /// Replicas whose log couldn't be created because the directory was full.
     pub(super) missing: Mutex<BTreeSet<TopicIdPartition>>,
@@ -248,7 +248,8 @@ impl ReplicaManager {
             }
         }
         self.warn_of_missing_logs(image);
-        // Partitions are applied after the settings, so that a new ISR is compared with the new `min.insync.replicas`.
+        // Partition changes are applied after configuration changes, so that a new ISR is compared with the new
+        // `min.insync.replicas`.
         self.apply_partitions(image, &delta.partitions_changed).await;
         if !delta.brokers_changed.is_empty() {
             // Replicas on a broker that was just unfenced may join the ISR.

@@ -30,12 +30,13 @@ impl Named {
 }
 
 impl RoleNews {
-    /// This broker has become the partition's leader.
+    /// Notes that this broker has become the partition's leader.
     pub(super) fn leads(&mut self, partition: impl FnOnce() -> String) {
         self.led.add(partition);
     }
 
-    /// This broker is still the partition's leader. `before` and `isr` are the old and the new ISR.
+    /// Notes a possible ISR change of a partition that this broker still leads. `before` and `isr` are the old and the
+    /// new ISR.
     pub(super) fn keeps_leading(&mut self, partition: impl FnOnce() -> String, before: &[BrokerId], isr: &[BrokerId]) {
         if before != isr {
             self.isr

@@ -6,7 +6,7 @@
 //! - The follower (`follower.replication.throttled.rate`) pauses replication until its average rate is below the limit.
 //!   The leader sends such a replica one message at a time, so that few bytes are discarded when it pauses.
 //!
-//! THR-1: a throttle never delays a replica that the high watermark waits for.
+//! THR-1: a throttle never delays a replica in the maximal ISR, because the high watermark waits for it.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -26,8 +26,8 @@ const BURST: Windows = Windows {
     count: 1,
     length_ms: 1_000,
 };
-/// Interval at which a throttled replica is checked again. The rate may have changed, or the replica may have joined
-/// the ISR.
+/// Interval at which a throttled replica is checked again. By then the configured rate may have changed, or the replica
+/// may have joined the ISR.
 const SLICE: Duration = Duration::from_millis(100);
 
 /// The rate of a throttle that isn't set.
@@ -133,7 +133,7 @@ pub(crate) enum Sending {
     Free,
     /// The leader may send, and the bytes count towards the throttle.
     Counted,
-    /// The leader must wait for this time, or until the follower acknowledges.
+    /// The leader must wait this long, or until the follower sends an acknowledgement.
     Held(Duration),
 }
 
@@ -171,8 +171,8 @@ impl ReplicaManager {
         if !partition.throttled(local, local).by_follower {
             return None;
         }
-        // A replica with every record below the high watermark may be in the ISR, even if this broker's metadata
-        // doesn't show that yet. So it isn't throttled (THR-1).
+        // A replica that has reached the high watermark may be in the ISR, even if this broker's metadata doesn't show
+        // that yet. So it isn't throttled (THR-1).
         partition.set_behind(log_end.0 < push.high_watermark);
         if push.base_offset < push.high_watermark {
             self.throttles.taking.take(push.records.len());

@@ -1,4 +1,5 @@
-//! Sends a call about a transaction to the leader of a partition, on this broker or on another.
+//! Sends a transaction RPC, such as a marker write, to the leader of a partition. The leader may be this broker or
+//! another one.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -24,7 +25,7 @@ use crate::replicas::ReplicaManager;
 /// The partitions that failed verification because they aren't in the transaction, or the error of the whole call.
 pub(super) type CallResult = Result<Vec<TopicPartition>, ErrorCode>;
 
-/// Sends and answers the calls between brokers about transactions. Holds this broker's transaction coordinator.
+/// Sends and handles the transaction RPCs between brokers. Holds this broker's transaction coordinator.
 #[derive(Debug)]
 pub(crate) struct TransactionCalls {
     pub(crate) coordinator: TransactionCoordinator,
@@ -37,7 +38,7 @@ pub(crate) struct TransactionCalls {
     pub(super) unclean: UncleanPartitions,
     streams: PeerStreams,
     inter_broker_listener: String,
-    /// `transaction.partition.verification.enable`.
+    /// The value of `transaction.partition.verification.enable`.
     verifies: AtomicBool,
 }
 
@@ -79,7 +80,7 @@ impl TransactionCalls {
     /// coordinator only verifies that the transaction has them.
     ///
     /// # Errors
-    /// The coordinator's code, or NETWORK_EXCEPTION if it gave no answer.
+    /// The coordinator's error code, or NETWORK_EXCEPTION if it didn't respond.
     pub(crate) async fn enlist(
         &self,
         transactional_id: &str,
@@ -121,8 +122,8 @@ impl TransactionCalls {
         let _ = self.image_changes.subscribe().wait_for(is_over).await;
     }
 
-    /// Sends a call to a partition's leader. The call fails when the leader changes, so an unresponsive broker delays
-    /// it only until that broker is fenced.
+    /// Sends a call to a partition's leader. The call fails when the leader changes. So it waits for an unresponsive
+    /// leader only until that broker is fenced.
     pub(super) async fn call(
         &self,
         to: Leadership<'_>,
@@ -156,7 +157,7 @@ impl TransactionCalls {
         }
     }
 
-    /// The id of a topic in this broker's image.
+    /// The id of a topic in this broker's metadata.
     pub(super) fn topic_id(&self, name: &str) -> Option<TopicId> {
         self.replicas.shared().image.load().topic(name).map(|topic| topic.id)
     }

@@ -26,10 +26,10 @@ use crate::coordinator::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::partition::Partition;
 
 /// The pause after a failed check for lost markers. It is long because each check writes a record to every partition of
-/// `__transaction_state`. New metadata ends the pause.
+/// `__transaction_state`. A metadata update ends the pause early.
 const PAUSE: Duration = Duration::from_secs(5);
 
-/// The partitions that this broker leads after an unclean election, until their open transactions are checked.
+/// The partitions that this broker leads after an unclean election, and whose open transactions aren't checked yet.
 #[derive(Debug, Default)]
 pub(super) struct UncleanPartitions(Mutex<BTreeSet<TopicIdPartition>>);
 
@@ -104,7 +104,8 @@ impl TransactionCalls {
         Ok(())
     }
 
-    /// Asks every transaction coordinator about a producer id, because the partition doesn't know its transactional id.
+    /// Asks every transaction coordinator about a producer id, because the partition's log doesn't contain the
+    /// producer's transactional id.
     async fn ask_coordinators(
         &self,
         producer: ProducerIdAndEpoch,
@@ -127,7 +128,8 @@ impl TransactionCalls {
         if let Some(found) = replies.iter().flatten().find_map(|reply| reply.found) {
             return Ok(found);
         }
-        // Treat the producer id as unknown, and abort, only if every partition of `__transaction_state` has answered.
+        // No coordinator knows the producer id. Abort the transaction, but only if the coordinators of all
+        // `__transaction_state` partitions have answered.
         replies.into_iter().try_for_each(|reply| reply.map(drop))?;
         Ok(FoundResult {
             ended: true,

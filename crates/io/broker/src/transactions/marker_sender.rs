@@ -19,7 +19,7 @@ use crate::coordinator::TRANSACTIONS_TOPIC;
 /// The first and the longest pause between attempts to send a marker. The pause doubles, and new metadata ends it
 /// early.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(500));
-/// A warning is logged after this many failed attempts to write a marker, which take about ten seconds.
+/// A warning is logged after this many failed attempts to write a marker. That is after about ten seconds.
 const WARN_AT_ATTEMPT: u64 = 25;
 const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -83,9 +83,9 @@ impl TransactionCalls {
         }
     }
 
-    /// Confirms that a partition was deleted, and so needs no marker. This broker's metadata may simply be too old to
-    /// contain the partition. So an empty AlterPartition request asks for the controller's metadata offset, which this
-    /// broker must have reached.
+    /// Confirms that a partition was deleted, and so needs no marker. A partition that is missing from this broker's
+    /// metadata may also be new. So this gets the controller's metadata offset with an empty AlterPartition request.
+    /// The deletion is confirmed only if this broker has reached that offset.
     async fn confirm_deleted(&self, partition: &TopicPartition) -> Result<(), ErrorCode> {
         let shared = self.replicas.shared();
         let empty = AlterPartitionRequest {

@@ -1,4 +1,5 @@
-//! One stream to each broker for all calls about transactions. Calls that are ready together share a write.
+//! Keeps one stream to each broker for all transaction RPCs. Calls that are queued at the same time are sent in one
+//! network write.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

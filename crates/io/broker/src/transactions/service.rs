@@ -1,4 +1,4 @@
-//! Answers the calls between brokers about transactions, as the transaction coordinator or as a partition's leader.
+//! Handles the transaction RPCs of other brokers, as the transaction coordinator or as a partition's leader.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ use super::calls::{CallResult, from_message, topic_id_of};
 use crate::apis::KafkaError;
 use crate::coordinator::OFFSETS_TOPIC;
 
-/// A stream isn't read while this many of its calls are in progress.
+/// Maximum number of calls in progress on one stream. At this limit, the broker stops reading from the stream.
 const CALLS_MAX: usize = 16_384;
 /// The first call of a stream must arrive within this time.
 const FIRST_CALL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -169,8 +169,8 @@ impl TransactionCalls {
             .unwrap_or(Err(ErrorCode::RequestTimedOut))
     }
 
-    /// Refuses transactions until the cluster's upgrade is finished. Until then a node may be rolled back to release
-    /// 0.1, which doesn't support them.
+    /// Refuses transactions until the cluster's upgrade is finished. Until then a node may be rolled back to Klamm 0.1,
+    /// which doesn't support transactions.
     pub(super) fn check_level(&self) -> Result<(), ErrorCode> {
         let is_served = self.replicas.shared().image.load().level() >= Level::TRANSACTIONS;
         is_served.then_some(()).ok_or(ErrorCode::UnsupportedVersion)

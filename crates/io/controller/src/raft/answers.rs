@@ -1,7 +1,7 @@
 //! Rejects impossible responses to replication requests (ANSWER-2).
 //!
 //! openraft trusts a follower's response. A response that contradicts the request or an earlier response would make
-//! openraft's core panic, and the process exit. Such a response counts as no response.
+//! openraft's core panic, and the process exit. Such a response is treated as if the follower hadn't answered.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use super::type_config::{LogId, TypeConfig};
 #[derive(Debug, Default)]
 pub(super) struct Matched {
     agreed: Mutex<BTreeMap<u64, (u64, u64)>>,
-    /// When each member last reported that it lacks entries that it had acknowledged.
+    /// For each member, the time of its last report that it has lost acknowledged entries.
     reverted: Mutex<BTreeMap<u64, Instant>>,
 }
 
@@ -37,7 +37,8 @@ const REVERSION_PAUSE: Duration = Duration::from_secs(10);
 const MAX_MEMBERS: usize = 1024;
 
 impl Matched {
-    /// Checks a response and records what the member acknowledged. An error says why the response is impossible.
+    /// Validates a member's response, and stores the index that it acknowledges. An error says why the response is
+    /// impossible.
     pub(super) fn check(
         &self,
         target: u64,

@@ -1,4 +1,4 @@
-//! The newest applied image, and the latest applied batches in a buffer of limited size.
+//! The newest metadata image, and a bounded buffer of the most recently applied batches of metadata records.
 //!
 //! Brokers receive these batches by offset. A broker that is further behind receives the whole image.
 
@@ -15,7 +15,7 @@ use types::MetadataOffset;
 /// The metadata image with its position in the Raft log.
 #[derive(Debug, Clone)]
 pub struct AppliedImage {
-    /// The image after the last applied entry.
+    /// The metadata image after the last applied entry.
     pub image: Arc<MetadataImage>,
     /// The metadata offset of `image`.
     pub offset: MetadataOffset,

@@ -1,7 +1,7 @@
 //! The configuration of a quorum member.
 //!
-//! The timeouts are long on purpose (heartbeat 250 ms, election 500 to 1000 ms). A controller whose port refuses
-//! connections is replaced at once (see `election`). So the timeouts only have to cover hosts that stop answering.
+//! The timeouts can be long (heartbeat 250 ms, election 500 to 1000 ms), because they only have to detect hosts that
+//! stop answering. A leader whose port refuses connections is replaced at once (see `election`).
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -44,7 +44,7 @@ pub struct MemberListener {
 pub enum LogIo {
     /// A dedicated thread. Requests that arrive during a sync are written and synced together (group commit).
     Thread,
-    /// The calling task. For the simulator, whose disk takes no real time.
+    /// The calling task writes the log itself. The simulator uses this, because its disk never blocks.
     Inline,
 }
 
@@ -75,7 +75,7 @@ pub struct QuorumConfig {
     pub directory: PathBuf,
     /// The configured cluster id. A new cluster gets this id, and the node refuses any other cluster.
     pub cluster_id: Option<ClusterId>,
-    /// The cluster that the node's log directories belong to. If set, the node neither joins another cluster nor
+    /// The cluster that the node's log directories belong to. If it is set, the node neither joins another cluster nor
     /// creates a new one.
     pub registered_in: Option<ClusterId>,
     /// The cluster id that `kafka-storage.sh format` wrote into the node's directories, if no broker has used them yet.
@@ -83,7 +83,7 @@ pub struct QuorumConfig {
     pub formatted_for: Option<ClusterId>,
     /// `controller.quorum.voters`, or `controller.quorum.bootstrap.servers` (without node ids). May include this node.
     pub voters: Vec<VoterAddress>,
-    /// Whether the node asks to become a voter of an existing cluster. Otherwise it stays a learner (an observer).
+    /// Whether the node asks to become a voter of an existing cluster. If false, it stays a learner (an observer).
     pub wants_vote: bool,
     /// `controller.quorum.auto.join.enable`: whether a new controller asks to become a voter by itself.
     pub auto_join: bool,
@@ -91,7 +91,8 @@ pub struct QuorumConfig {
     pub heartbeat: Duration,
     /// Minimum election timeout.
     pub election_min: Duration,
-    /// Maximum election timeout, and the length of a leader's lease.
+    /// Maximum election timeout. It is also the leader's lease: for this long after a heartbeat, a follower refuses to
+    /// vote for another node.
     pub election_max: Duration,
     /// Number of entries after which the next snapshot is taken.
     pub snapshot_entries: u64,
@@ -109,7 +110,8 @@ pub struct QuorumConfig {
     pub log_io: LogIo,
     /// The runtime of Raft's tasks.
     pub threads: RaftThreads,
-    /// Directory of the sled cache for the applied image, on the real disk. `None` disables the cache.
+    /// The directory of the sled database that caches the metadata image across restarts. It is never on a simulated
+    /// disk. `None` disables the cache.
     pub image_cache: Option<PathBuf>,
     /// Seed for generated ids. `None` uses the operating system's randomness. The simulator must change the seed after
     /// wiping a disk, or the new disk would get the old directory id.
@@ -150,7 +152,7 @@ impl QuorumConfig {
         }
     }
 
-    /// How long the leader may be silent before this node tries to connect to its port.
+    /// How long the leader may be silent before this node probes the leader's port.
     pub(super) fn patience(&self) -> Duration {
         self.heartbeat * 3 / 2
     }

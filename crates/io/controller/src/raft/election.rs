@@ -1,13 +1,13 @@
-//! Fast election: replaces a dead leader without waiting for its lease.
+//! Fast election: replaces a dead leader without waiting for the election timeout or the leader's lease.
 //!
 //! A follower connects to the leader's port when a heartbeat is missing or the leader's connections have closed. If the
 //! connection is refused, the leader's process is dead. If the port accepts, the follower asks the process whether it
 //! still leads, because a restarted leader doesn't. If the leader is dead or restarted, the voter with the lowest id
 //! and a long enough log stands for election at once. It uses openraft's leadership transfer, which ignores leases.
 //!
-//! Otherwise the follower keeps connecting for a moment, because a killed process closes its connections before its
-//! listener. After that the ordinary election timeout applies. The fast election only starts an election, so Raft's
-//! safety rules still hold.
+//! If the leader doesn't seem dead yet, the follower keeps probing the port briefly, because a killed process closes
+//! its connections before its listener. After that the ordinary election timeout applies. The fast election only starts
+//! an election, so Raft's safety rules still hold.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,11 +30,11 @@ const REDIAL: Duration = Duration::from_millis(2);
 /// How long a follower keeps trying to connect to a silent leader.
 const REDIAL_FOR: Duration = Duration::from_millis(100);
 
-/// Watches the leader until the node stops. If this node leads, it sends the heartbeats.
+/// Watches the leader until the node stops. If this node is the leader, this task sends the heartbeats.
 ///
-/// openraft's own timer ticks five times per heartbeat interval, which is most of the work of an idle node. The timer
-/// only triggers elections and heartbeats. So it is disabled while the leader's heartbeats arrive, or while this task
-/// sends them.
+/// openraft's own timer ticks five times per heartbeat interval, which would be most of an idle node's CPU use. The
+/// timer only triggers elections and heartbeats. So it is disabled while the leader's heartbeats arrive, or while this
+/// task sends them.
 pub(super) async fn watch_leader(node: Arc<Node>) {
     let mut leadership = node.leadership.subscribe();
     let started = Instant::now();
@@ -93,7 +93,8 @@ impl Node {
             .any(|voter| voter == self.raft_id())
     }
 
-    /// Checks at once whether the leader's port refuses connections. Called when the leader's connections have closed.
+    /// Checks at once whether the leader's port refuses connections. It is called when the leader's connections have
+    /// closed.
     pub(super) async fn suspect_leader(&self) {
         if let Some((leader, member)) = self.leader().filter(|(leader, _)| *leader != self.raft_id())
             && self.is_voter()
@@ -114,11 +115,11 @@ impl Node {
         self.elect_survivor(leader, vote).await;
     }
 
-    /// Tries to connect to the leader of `vote` for a moment. Returns the reason why the leader counts as dead. `None`
-    /// if it may be alive, or if this node has a newer vote.
+    /// Probes the port of the leader that `vote` names, for up to `REDIAL_FOR`. Returns the reason why the leader
+    /// counts as dead. `None` if it may be alive, or if this node has a newer vote.
     async fn why_dead(&self, leader: u64, member: &Member, vote: Vote) -> Option<&'static str> {
         let address = self.wire.address_of(member);
-        // The leader has announced another address, so a refusal at the old port proves nothing (RAFT-10).
+        // The leader has announced another address, so a refused connection at the old port proves nothing (RAFT-10).
         if self.wire.peers.has_left(leader, &address) {
             return None;
         }
@@ -221,7 +222,8 @@ impl Node {
         true
     }
 
-    /// Starts an election without waiting for the leader's lease, unless this node lost data in a restore (RAFT-8).
+    /// Starts an election without waiting for the old leader's lease to expire. Does nothing if this node lost data
+    /// when its disk was restored from a backup (RAFT-8).
     pub(super) async fn stand(&self, vote: Vote, last_log_id: Option<LogId>) {
         if self.wire.owed().is_some() {
             return;

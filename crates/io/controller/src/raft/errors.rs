@@ -105,7 +105,8 @@ pub enum MembershipError {
     /// Another change isn't committed yet.
     #[error("another change of the voters is in progress")]
     InProgress,
-    /// The node asks to join with a new directory id, but a process with its previous directory id still answers.
+    /// The node asks to join with a new directory id, but a process with the node's previous directory id is still
+    /// running.
     #[error(
         "node {node} has the new directory id {new}, but a process with directory id {live} was alive a moment ago. \
          The node joins when that process is gone. If this message persists, two processes run with node.id={node}: \
@@ -153,7 +154,7 @@ pub enum MembershipError {
         /// The time that the node had to catch up, in seconds.
         seconds: u64,
     },
-    /// The change would leave the quorum without a majority that answers.
+    /// The change would leave the quorum without a reachable majority.
     #[error(
         "the change is refused: the quorum would then need {needed} of {voters} voters, but only {alive} answer (no \
          answer from {silent}). Start the missing voters, or remove them first"
@@ -163,9 +164,9 @@ pub enum MembershipError {
         voters: usize,
         /// Number of voters that a majority needs after the change.
         needed: usize,
-        /// Voters that answer.
+        /// Number of reachable voters.
         alive: usize,
-        /// Voters that don't answer.
+        /// The unreachable voters.
         silent: String,
     },
     /// The last voter can't be removed.

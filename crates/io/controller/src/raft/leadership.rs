@@ -34,8 +34,8 @@ pub(super) const MAJORITY_REMEDY: &str = "Start the unresponsive voters. If thei
 /// How often a follower rereads openraft's metrics while they don't change.
 const FOLLOWER_LOOK: Duration = Duration::from_secs(1);
 
-/// Follows Raft's metrics until the node stops. It publishes the leadership, detects a stopped Raft core, and purges
-/// the log.
+/// Watches openraft's metrics until the node stops. It publishes the leadership, detects a stopped Raft core, and
+/// purges the log.
 pub(super) async fn follow_metrics(node: Arc<Node>) {
     let mut metrics = node.raft.metrics();
     let mut purged_up_to = 0;
@@ -76,7 +76,7 @@ pub(super) async fn follow_metrics(node: Arc<Node>) {
                 return;
             },
             // A leader must notice when a majority has stopped acknowledging. The metrics don't change then, so this
-            // timer triggers the check. A follower needs it less often.
+            // timer triggers the check. On a follower, the timer fires less often.
             () = tokio::time::sleep(if leads { node.config.patience() } else { FOLLOWER_LOOK }) => {}
         }
     }
@@ -88,7 +88,7 @@ impl Node {
         let membership = metrics.membership_config.membership();
         let leader = metrics.current_leader.and_then(|leader| membership.get_node(&leader));
         let leads = metrics.state == ServerState::Leader && metrics.current_leader == Some(self.raft_id());
-        // A leader that no majority answers can't commit, and another node may lead already.
+        // A leader without recent responses from a majority can't commit, and may already have been replaced.
         let answered = membership.voter_ids().count() == 1
             || metrics
                 .last_quorum_acked
@@ -104,9 +104,9 @@ impl Node {
         }
     }
 
-    /// How much longer no other controller can become active. A majority that has answered this leader elects no other
-    /// within the leader's lease (`election_max`). The fast election (see `election`) ignores the lease, but it happens
-    /// only after the leader's process has ended.
+    /// The remaining time during which no other controller can become active. After a majority has answered this
+    /// leader, it elects no other leader for `election_max` (the leader's lease). The fast election (see `election`)
+    /// ignores the lease, but it happens only after the leader's process has ended.
     pub(super) fn undisputed_for(&self) -> Duration {
         let metrics = self.metrics();
         let membership = metrics.membership_config.membership();
@@ -136,8 +136,8 @@ impl Node {
         }
     }
 
-    /// Records durably that this node is a voter. If an operator removes it later, this record stops it from rejoining
-    /// as a voter by itself.
+    /// Persists the fact that this node is a voter. If an operator removes the node later, this flag stops it from
+    /// rejoining as a voter automatically.
     fn remember_vote(&self, metrics: &Metrics) {
         let membership = &metrics.membership_config;
         let is_voter = membership.voter_ids().any(|voter| voter == self.raft_id());
@@ -150,8 +150,8 @@ impl Node {
         }
     }
 
-    /// Logs when a voter stops answering and when it answers again, not each lost heartbeat. Also logs when the
-    /// majority is lost, because then an operator must act.
+    /// Logs one line when a voter stops answering, and one when it answers again. Also logs the loss of the majority,
+    /// because then an operator must act.
     fn log_silent_voters(&self, metrics: &Metrics, silent: &mut BTreeSet<u64>) {
         if !metrics.state.is_leader() {
             silent.clear();

@@ -46,7 +46,7 @@ const CHUNK_BYTES: usize = 1 << 20;
 const CHUNK_DEADLINE: Duration = Duration::from_secs(10);
 const CHUNK_ATTEMPTS: u32 = 5;
 
-/// This node's identity in every request, and its connection to the other members.
+/// Sends Raft requests to the other members, and adds this node's identity to each.
 #[derive(Debug)]
 pub(super) struct Wire {
     pub(super) member: Member,
@@ -84,7 +84,7 @@ impl Wire {
         member.address_on(&self.listener_name)
     }
 
-    /// Sends a request to the member with Raft id `to`, or 0 if only the address is known. A refusal becomes an error.
+    /// Sends a request to a member. `to` is its Raft id, or 0 if only its address is known. A refusal becomes an error.
     pub(super) async fn call(
         &self,
         address: &VoterAddress,
@@ -148,8 +148,8 @@ impl Wire {
         }
     }
 
-    /// Checks that this node's log still has its own earlier vote or acknowledged entries, as reported by `voter`
-    /// (RAFT-8).
+    /// Handles `voter`'s report of what this node has voted or acknowledged earlier. Logs a warning if this node's log
+    /// has lost that data (RAFT-8).
     pub(super) fn hear_promise(&self, promise: Option<proto::Promise>, voter: &Member) {
         if self.log.promises().hear(promise, |promise| self.log.keeps(promise)) {
             tracing::warn!(
@@ -245,8 +245,8 @@ impl Peer {
         RPCError::Unreachable(Unreachable::new(&TransportError::Refused(what.to_owned())))
     }
 
-    /// Reports a learner's higher term to [`LearnerTerms`] and hides it from openraft, which would make the leader step
-    /// down at once.
+    /// Passes a learner's higher term to [`LearnerTerms`] instead of openraft. If openraft saw the term, the leader
+    /// would step down at once.
     fn refused_by_learner(&self, vote: &Vote) -> RPCError<TypeConfig> {
         self.wire.learner_terms.report(self.target, vote.leader_id.term);
         Self::implausible("a member that isn't a voter reported a higher vote")

@@ -33,7 +33,7 @@ pub(super) struct Node {
     pub(super) receiving: tokio::sync::Mutex<Option<Receiving>>,
     /// Locked while a change of the members is being committed.
     pub(super) admissions: tokio::sync::Mutex<()>,
-    /// Limits the number of join requests handled at once, see `JOINS_MAX`.
+    /// Limits the number of join requests handled concurrently, see `JOINS_MAX`.
     pub(super) joins: tokio::sync::Semaphore,
     /// Locked while an operator adds a voter, which may take minutes.
     pub(super) operator: tokio::sync::Mutex<()>,

@@ -14,7 +14,7 @@ use super::VoterAddress;
 pub(super) struct Peers {
     heard: Mutex<BTreeMap<u64, Instant>>,
     caught_up: Mutex<BTreeMap<u64, Instant>>,
-    /// The address in each member's last message.
+    /// The address that each member advertised in its last message.
     addresses: Mutex<BTreeMap<u64, VoterAddress>>,
     contact: Notify,
 }
@@ -53,13 +53,13 @@ impl Peers {
             .is_some_and(|named| named != address)
     }
 
-    /// Waits for the next contact with any member. A contact since the last call counts, too. Supports one waiting
-    /// task.
+    /// Waits for the next contact with any member. Returns at once if there was a contact since the last call. Only one
+    /// task may wait at a time.
     pub(super) async fn next_contact(&self) {
         self.contact.notified().await;
     }
 
-    /// Records that the member has all of the leader's entries. It counts as caught up at its last contact.
+    /// Marks the member as caught up, as of its last contact. Call it when the member has all of the leader's entries.
     pub(super) fn mark_caught_up(&self, raft_id: u64) {
         let heard = self.heard.lock().get(&raft_id).copied();
         if let Some(heard) = heard {

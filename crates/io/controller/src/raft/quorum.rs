@@ -110,7 +110,7 @@ impl MetadataQuorum {
         }
     }
 
-    /// The newest applied image.
+    /// A receiver of the newest applied metadata image.
     #[must_use]
     pub fn images(&self) -> watch::Receiver<Arc<AppliedImage>> {
         self.inner.node.applied.images.subscribe()
@@ -123,8 +123,8 @@ impl MetadataQuorum {
         self.inner.node.applied.recent.since(offset)
     }
 
-    /// Index of the Raft entry that brought the image to `offset`. It is reported as the log end of a broker that has
-    /// applied `offset`.
+    /// Converts a metadata offset to the index of the Raft entry that ends there. DescribeQuorum uses it for the log
+    /// end offset of a broker.
     #[must_use]
     pub fn index_at(&self, offset: MetadataOffset) -> u64 {
         let applied = Arc::clone(&self.images().borrow());
@@ -197,8 +197,8 @@ impl MetadataQuorum {
         Some(written.map_or(WriteOutcome::Discarded, |batch| WriteOutcome::Written(batch.end_offset)))
     }
 
-    /// Confirms with a majority that this node is still the leader (ReadIndex, never a lease). Waits until this node
-    /// has applied everything that was committed before the call. Returns the image's offset.
+    /// Confirms with a majority that this node is still the leader (Raft's ReadIndex, without relying on clocks). Waits
+    /// until this node has applied everything that was committed before the call. Returns the image's offset.
     ///
     /// # Errors
     /// This node isn't the leader, or no majority answered within two election timeouts.
@@ -218,7 +218,7 @@ impl MetadataQuorum {
             .unwrap_or_else(|| Err(ReadError::Fatal("raft's runtime is gone".to_owned())))
     }
 
-    /// Handles a request of another member. The other side of [`RaftTransport::call`].
+    /// Handles a request of another member. It is the receiving side of [`RaftTransport::call`].
     pub async fn handle(&self, request: Bytes) -> Bytes {
         self.on_raft(|node| node.handle(request)).await.unwrap_or_default()
     }
@@ -248,8 +248,8 @@ impl MetadataQuorum {
             .unwrap_or_else(|| Err(MembershipError::Rejected("raft's runtime is gone".to_owned())))
     }
 
-    /// Removes a member from the quorum, unless that loses the majority. Only the leader can do that. A leader that
-    /// removes itself steps down afterwards.
+    /// Removes a member from the quorum, unless no reachable majority would remain. Only the leader can do that. A
+    /// leader that removes itself steps down afterwards.
     ///
     /// # Errors
     /// See [`MembershipError`].
@@ -271,8 +271,8 @@ impl MetadataQuorum {
         let _ = self.on_raft(|node| async move { node.resign().await }).await;
     }
 
-    /// How much longer no other controller can become active. Zero if this node isn't the active controller, or if no
-    /// majority answered it recently.
+    /// The remaining time during which no other controller can become active. It is zero if this node isn't the active
+    /// controller, or if no majority answered it recently.
     #[must_use]
     pub fn undisputed_for(&self) -> Duration {
         self.inner.node.undisputed_for()
@@ -346,7 +346,7 @@ impl MetadataQuorum {
         let _ = self.on_raft(|node| async move { node.stop(true).await }).await;
     }
 
-    /// Stops like a killed process, without a final sync. For tests.
+    /// Stops like a killed process, without a final sync. Only tests use it.
     pub async fn kill(&self) {
         let _ = self.on_raft(|node| async move { node.stop(false).await }).await;
     }
@@ -360,7 +360,8 @@ impl MetadataQuorum {
     }
 }
 
-/// Checks that the records can be applied. Otherwise the entry would stop every node that replays it.
+/// Checks that the records can be applied. A committed entry that can't be applied would stop every node that replays
+/// it.
 fn try_on_image(node: &Node, decided_on: MetadataOffset, records: &[MetadataRecord]) -> Result<(), WriteError> {
     let applied = Arc::clone(&node.applied.images.borrow());
     if applied.offset != decided_on {

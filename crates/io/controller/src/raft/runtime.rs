@@ -17,7 +17,7 @@ thread_local! {
     static SEED: Cell<Option<u64>> = const { Cell::new(None) };
 }
 
-/// Seeds the election timeouts of all quorum members on this thread. `None` returns to the operating system's
+/// Seeds the election timeouts of all quorum members on this thread. `None` switches back to the operating system's
 /// randomness. The simulator calls it once for each run.
 pub fn seed_randomness(seed: Option<u64>) {
     SEED.set(seed);
@@ -63,7 +63,7 @@ impl TryRng for RaftRandom {
     }
 }
 
-/// Runs blocking or long work. Other tasks of this thread, above all heartbeats, move to another thread meanwhile.
+/// Runs blocking or long work. Other tasks of this thread, especially heartbeats, move to another thread meanwhile.
 pub(crate) fn run_blocking<T>(work: impl FnOnce() -> T) -> T {
     let threads = Handle::try_current().is_ok_and(|handle| handle.runtime_flavor() == RuntimeFlavor::MultiThread);
     if threads {
@@ -73,7 +73,7 @@ pub(crate) fn run_blocking<T>(work: impl FnOnce() -> T) -> T {
     }
 }
 
-/// tokio with [`RaftRandom`].
+/// openraft's tokio runtime, but with random numbers from [`RaftRandom`].
 #[derive(Debug)]
 pub(super) struct RaftRuntime(TokioRuntime);
 

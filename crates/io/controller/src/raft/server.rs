@@ -202,8 +202,9 @@ impl Node {
         }))
     }
 
-    /// A substitute for the vote that this member lost when its disk was restored. The real candidate is unknown, so
-    /// the vote names this member itself. Every other candidate of that term is then refused.
+    /// Builds a substitute for the vote that this member lost when its disk was restored. The member no longer knows
+    /// which candidate it voted for, so the substitute is a vote for itself. Every other candidate of that term is then
+    /// refused.
     fn vote_of(&self, owed: Promise) -> Vote {
         Vote::new(owed.term, self.raft_id())
     }

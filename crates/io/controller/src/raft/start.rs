@@ -160,7 +160,7 @@ fn raft_config(config: &QuorumConfig) -> Result<Config, QuorumError> {
         replication_lag_threshold: config.snapshot_entries.saturating_mul(2),
         enable_pre_vote: Some(true),
         // The leader resends lost entries to a member whose disk was restored from an older copy (RAFT-8). The module
-        // `answers` limits how often.
+        // `answers` limits how often that happens.
         allow_log_reversion: Some(true),
         // A restarted leader must win a new election, because it has lost the in-memory state of its old term.
         enable_leader_restore: Some(false),

@@ -1,8 +1,8 @@
 //! Applies committed entries to the image, in the same order on every node.
 //!
 //! Every node skips an entry whose records were computed from an image at another offset (RAFT-3). A record that can't
-//! be applied stops the node, because an invariant is broken. To prevent that, the active controller tries every batch
-//! on a copy of the image before proposing it.
+//! be applied stops the node, because an invariant is broken. To prevent that, the active controller first applies
+//! every batch to a copy of the image.
 
 use std::io;
 use std::sync::Arc;

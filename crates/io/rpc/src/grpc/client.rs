@@ -70,7 +70,8 @@ impl GrpcNetwork {
             .map_err(|error| unreachable_peer(to, &error.to_string()))?
             .initial_stream_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-            // A follower receives the leader's records here. Large frames save system calls on both ends.
+            // Followers receive the leader's records over these connections. Large frames save system calls on both
+            // ends.
             .max_frame_size(FRAME_BYTES)
             .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
             .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)

@@ -38,7 +38,7 @@ impl Service<Uri> for Dialer {
     }
 
     fn call(&mut self, uri: Uri) -> Self::Future {
-        // The connector tries all addresses of a name within the timeout.
+        // The connector tries all IP addresses of the host within the timeout.
         let mut connector = HttpConnector::new();
         connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
         connector.set_nodelay(true);

@@ -1,8 +1,8 @@
 //! Encodes a leader's messages on a replication stream as the body of a gRPC response, without copying their records.
 //!
-//! tonic would copy each whole message to a buffer. Here the other fields are encoded as small pieces, and the log's
-//! own slices with the records are sent between them. The result is still valid gRPC, which a test checks with tonic's
-//! own client.
+//! tonic would copy each whole message to a buffer. Here the other fields are encoded as small pieces, and the records
+//! are sent between them, directly from the log's buffers. The result is still valid gRPC, which a test checks with
+//! tonic's own client.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -19,8 +19,8 @@ use tonic::codegen::http::{HeaderMap, HeaderValue};
 use crate::proto::leader_to_follower::Message;
 use crate::proto::{LeaderToFollower, PushBatch};
 
-/// Records below this size are copied into the buffer of the other fields, instead of being sent as their own slice.
-/// Each slice becomes an HTTP/2 frame, which costs a system call.
+/// Record data smaller than this is copied into the buffer of the other fields, instead of being sent as a separate
+/// slice. Each slice becomes an HTTP/2 frame, which costs a system call.
 const PIECE_MIN_BYTES: usize = 16 << 10;
 /// The size of gRPC's prefix: whether the message is compressed, and its length.
 pub(super) const PREFIX_BYTES: usize = 5;

@@ -32,7 +32,7 @@ use crate::proto::{
 };
 use crate::services::{CallRefused, ControllerService, RaftService, Services, TransactionService};
 
-/// The most accepted connections that can be queued for the gRPC server.
+/// Maximum number of accepted connections that can be queued for the gRPC server.
 const ACCEPTED_DEPTH: usize = 128;
 
 /// A running gRPC server. It has no listener of its own, because it shares a port with Kafka's protocol.

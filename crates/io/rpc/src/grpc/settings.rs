@@ -16,22 +16,22 @@ pub(super) const STREAM_WINDOW_BYTES: u32 = 8 << 20;
 pub(super) const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 /// The largest HTTP/2 frame.
 pub(super) const FRAME_BYTES: u32 = 1 << 20;
-/// The most concurrent calls and streams on one connection. The calling node queues further calls. Any client can
-/// connect to a PLAINTEXT listener, so this limit and the next three bound the resources that a client can use.
+/// Maximum number of concurrent calls and streams on one connection. The calling node queues further calls. Any client
+/// can connect to a PLAINTEXT listener, so this limit and the next three bound the resources that a client can use.
 pub(super) const CONCURRENT_STREAMS: u32 = 128;
 /// The size limit for the HTTP/2 headers of one call. Klamm's own headers take a few hundred bytes.
 pub(super) const HEADER_LIST_BYTES: u32 = 16 << 10;
-/// The most streams that a client can open and reset before the server handles them ("rapid reset"). With more, the
-/// connection is closed.
+/// Maximum number of streams that a client can open and reset before the server handles them ("rapid reset"). With
+/// more, the connection is closed.
 pub(super) const PENDING_RESETS: usize = 20;
 /// A client must send the HTTP/2 preface within this time.
 pub(super) const HANDSHAKE_DEADLINE: Duration = Duration::from_secs(5);
-/// The most connections from other nodes: four from each of a thousand nodes. Each connection can use memory for
-/// streams and flow-control windows. `max.connections` doesn't bound that memory, because it is meant for clients and
-/// is unlimited by default.
+/// Maximum number of connections from other nodes: four from each of a thousand nodes. Each connection can use memory
+/// for streams and flow-control windows. `max.connections` doesn't bound that memory, because it is meant for clients
+/// and is unlimited by default.
 pub(super) const NODE_CONNECTIONS: usize = 4_096;
-/// The size limit for a request. Only the entries of the metadata quorum travel in large requests. Partition records
-/// travel in responses.
+/// The size limit for a request. Only requests with metadata log entries are large. A leader sends partition records in
+/// responses, not in requests.
 pub(super) const REQUEST_BYTES: usize = 16 << 20;
 /// The size limit for a gRPC message. Replication messages with partition records have a higher limit, `PUSHES_BYTES`.
 pub(super) const MESSAGE_BYTES: usize = 64 << 20;

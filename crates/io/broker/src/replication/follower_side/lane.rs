@@ -1,8 +1,9 @@
-//! The follower's end of one replication stream. There is one stream per leader broker, lane and log directory.
+//! The follower's end of one replication stream. Each log directory has two streams (lanes) to each leader broker: one
+//! for nearly caught-up replicas, and one for the others.
 //!
 //! A task keeps the stream open while it has partitions to replicate. After the stream breaks, it requests every
-//! partition again under a new follow id. The task appends the leader's records itself, and acknowledges several
-//! messages at once.
+//! partition again with a new request id (follow id). The task appends the leader's records itself, and acknowledges
+//! several messages at once.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
@@ -25,7 +26,7 @@ use crate::partition::{AckQueue, FollowTurn, Partition, PushError};
 
 /// Timeout for opening a stream.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
-/// Pause before a broken stream is opened again. Short, because a restarting broker is back within milliseconds.
+/// Pause before a broken stream is opened again. It is short, because a restarting broker is back within milliseconds.
 const REOPEN_PAUSE: Duration = Duration::from_millis(50);
 /// The pause before reopening a stream doubles up to this value while the leader is unreachable.
 const REOPEN_PAUSE_MAX: Duration = Duration::from_millis(500);
@@ -63,7 +64,7 @@ pub(super) struct LaneTask {
     by_follow: HashMap<FollowId, TopicIdPartition>,
     retries: BTreeSet<(Instant, TopicIdPartition)>,
     acks: Arc<AckQueue>,
-    /// Unanswered liveness probes to the leader on this stream (see `metadata/peers`).
+    /// The probes on this stream that ask whether the leader is alive, and have no reply yet (see `metadata/peers`).
     questions: VecDeque<u64>,
 }
 
@@ -131,7 +132,7 @@ impl LaneTask {
     /// Applies a command to the set of followed partitions, without sending anything to the leader.
     fn take(&mut self, command: LaneCommand) {
         match command {
-            // Ignores a late command to move the partition here from the other stream to this leader (REPL-4).
+            // Ignore the command if a newer one for this partition has superseded it (REPL-4).
             LaneCommand::Follow(turn) if self.is_outdated(&turn) => {}
             LaneCommand::Follow(turn) => {
                 let followed = Followed {
@@ -255,15 +256,15 @@ impl LaneTask {
         Some(follow_id)
     }
 
-    /// Requests the partition's records from the leader in a new session.
+    /// Asks the leader to send the partition's records. This replaces any earlier request for the partition.
     async fn follow(&mut self, id: TopicIdPartition, tx: &ToLeaderTx) -> Result<(), Closed> {
         let before = self.forget(id);
         let Some(followed) = self.followed.get_mut(&id) else {
             return Ok(());
         };
         let partition = &followed.turn.partition;
-        // A replica in a full directory keeps replicating until a write fails. So it stays in the ISR while the
-        // partition gets no new records.
+        // A replica in a full directory keeps replicating until a write fails. This lets it stay in the ISR as long as
+        // there is nothing to write.
         followed.lacks_room &= partition.health().is_full();
         let full = followed.lacks_room.then_some(FULL_PAUSE);
         if let Some(wait) = full.or_else(|| self.fetcher.must_wait(partition)) {
@@ -272,7 +273,7 @@ impl LaneTask {
         }
         let follow_id = self.fetcher.next_follow_id();
         let Some(request) = partition.begin_follow(&followed.turn, follow_id, &self.acks) else {
-            // The replica has another role or a newer follow command by now, so this command is obsolete.
+            // This command is obsolete: the replica's role has changed, or a newer command has replaced this one.
             self.followed.remove(&id);
             return unfollow(tx, before).await;
         };
@@ -339,7 +340,7 @@ impl LaneTask {
         Some(Arc::clone(&followed.turn.partition))
     }
 
-    /// Requests the partition's records again after a truncation. `done` is the truncation's result.
+    /// Asks the leader for the partition's records again after a truncation. `done` is the truncation's result.
     async fn follow_again(
         &mut self,
         id: TopicIdPartition,
@@ -359,7 +360,8 @@ impl LaneTask {
             Err(error) => {
                 let partition = self.followed.get(&id).map(|followed| followed.turn.partition.name());
                 tracing::warn!(partition, %error, "could not truncate the log to match the leader's log");
-                // A damaged log isn't retried until the leader or stream changes: each retry would scan the segment.
+                // If the log is damaged, don't retry until the leader or the stream changes. Each retry would scan the
+                // segment.
                 if !error.is_damaged_log() {
                     self.retry(id);
                 }
@@ -397,7 +399,7 @@ impl LaneTask {
                 self.follow(partition.id(), tx).await
             }
             Err(PushError::DiskFull) => {
-                // The replica stops following, so that the leader removes it from the ISR.
+                // The disk is full, so the replica pauses replication. The leader then removes it from the ISR.
                 tracing::debug!(
                     id = %partition.id(),
                     effect = "replication pauses until there is space",
@@ -431,7 +433,7 @@ impl LaneTask {
         self.retry_after(id, REFUSED_PAUSE);
     }
 
-    /// Stops replicating the partition for the time `pause`.
+    /// Stops replicating the partition until `pause` has elapsed.
     async fn pause(&mut self, id: TopicIdPartition, pause: Duration, tx: &ToLeaderTx) -> Result<(), Closed> {
         let before = self.forget(id);
         self.retry_after(id, pause);

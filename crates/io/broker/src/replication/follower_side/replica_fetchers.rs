@@ -1,5 +1,5 @@
-//! Assigns each partition that this broker follows to a stream: by the leader's broker, the lane and the data
-//! directory.
+//! Assigns each follower replica of this broker to a replication stream. The stream depends on the leader's broker, the
+//! replica's data directory, and whether the replica is nearly caught up (its lane).
 //!
 //! It has the role of Kafka's `ReplicaFetcherManager`.
 
@@ -19,8 +19,8 @@ use crate::broker_shared::BrokerShared;
 use crate::partition::{FollowTurn, Partition};
 use crate::replicas::ReplicaManager;
 
-/// Capacity of the command queue of a replication stream's task. A full queue means that the task hangs on its disk.
-/// The command is then dropped, because applying metadata must never wait for a stream.
+/// Capacity of the command queue of a replication stream's task. A full queue means that the task is blocked on its
+/// disk. The command is then dropped, because applying metadata must never wait for a stream.
 const COMMAND_DEPTH: usize = 65_536;
 
 /// The state that all of this broker's replication streams to leaders (lanes) share.
@@ -34,8 +34,8 @@ pub(crate) struct FetcherShared {
     turns: AtomicU64,
     /// The async runtime for the tasks of the replication streams.
     runtime: tokio::runtime::Handle,
-    /// The command queue of each stream's task, by leader, lane and data directory. So a task that hangs in a write
-    /// delays only the replicas of its own directory.
+    /// The command queue of each stream's task, by leader, lane (caught up or catching up) and data directory. Each
+    /// directory has its own tasks, so a hanging write delays only that directory's replicas.
     lanes: Mutex<HashMap<(BrokerId, Lane, usize), mpsc::Sender<LaneCommand>>>,
     replicas: OnceLock<Weak<ReplicaManager>>,
 }
@@ -77,8 +77,8 @@ impl FetcherShared {
         tx.clone()
     }
 
-    /// Moves a partition between the two streams to its leader: one for caught-up replicas, one for those that catch
-    /// up.
+    /// Moves a partition between the two streams to its leader: one is for replicas that are caught up, the other for
+    /// lagging ones.
     pub(crate) fn hand_over(self: &Arc<Self>, leader: BrokerId, lane: Lane, turn: FollowTurn) {
         let tx = self.lane(leader, lane, turn.partition.directory());
         let _ = tx.try_send(LaneCommand::Follow(turn));
@@ -108,8 +108,8 @@ impl ReplicaFetchers {
             network,
             identity,
             inter_broker_listener,
-            // The ids of replication sessions must differ from those before the restart, because an old stream may
-            // still be open.
+            // A follow id identifies one request to replicate a partition. Ids from before a restart must not be
+            // reused, because the leader may still have an old stream open.
             follow_ids: AtomicU64::new(first_follow_id),
             turns: AtomicU64::new(1),
             runtime: tokio::runtime::Handle::current(),

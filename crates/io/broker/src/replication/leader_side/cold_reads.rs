@@ -1,7 +1,7 @@
 //! The leader's disk reads for followers that are catching up.
 //!
-//! - COLD-1: the stream keeps sending during a read. Each log directory reads one partition at a time. A hanging disk
-//!   delays only the partitions that must be read from it.
+//! - COLD-1: the replication stream keeps sending other partitions during a read. It reads one partition at a time from
+//!   each log directory. A hanging disk delays only the partitions that must be read from it.
 //! - COLD-2: the result is sent before the next read begins. So a stream holds one result per directory in memory.
 
 use std::collections::HashMap;
@@ -38,8 +38,8 @@ struct Reading {
 }
 
 impl ColdReads {
-    /// Whether the partition (`follow`) may read from the directory now. If another read is under way, the partition is
-    /// queued.
+    /// Returns whether the partition identified by `follow` may be read from the directory now. If another read is
+    /// under way, queues the partition and returns false.
     pub(super) fn begin(&self, directory: usize, follow: FollowId) -> bool {
         let mut reads = self.0.lock();
         if let Some(reading) = reads.get_mut(&directory) {

@@ -39,14 +39,14 @@ const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum unacknowledged bytes of a stream (REPL-1). It is enough to keep a fast disk busy, and limits the memory that
 /// a stalled follower ties up.
 const IN_FLIGHT_BYTES: usize = 8 << 20;
-/// Maximum queued replies that a follower hasn't read yet. This is far more than its number of partitions.
+/// Maximum number of replies that may be queued for a follower. It is far above any follower's partition count.
 const REPLIES_MAX: usize = 100_000;
-/// How long a new high watermark or log start offset may wait to share a message with records. If the follower becomes
-/// leader meanwhile, it starts with a lower high watermark, which its own followers' acknowledgements then advance.
+/// How long a new high watermark or log start offset may wait to share a message with records. The delay is safe: a
+/// follower that becomes leader meanwhile only starts with a lower high watermark.
 const MARK_DELAY: Duration = Duration::from_millis(5);
 /// Maximum bytes of records in one message to the follower. A single larger batch may exceed it.
 const MESSAGE_BYTES: usize = 1 << 20;
-/// The message size limit for a follower that doesn't announce its own. A larger message would break the stream for all
+/// The message size limit for a follower that doesn't announce a limit. A larger message would break the stream for all
 /// its partitions.
 const LARGEST_PUSHES_BYTES: usize = 64 << 20;
 
@@ -56,7 +56,7 @@ pub(crate) struct FollowerStream {
     ready: Mutex<ReadyQueue>,
     /// The partitions with a new high watermark or log start offset to send.
     moved: Mutex<ReadyQueue>,
-    /// Whether the stream will check for new high watermarks and log start offsets to send within [`MARK_DELAY`].
+    /// Whether the writer will wake up within [`MARK_DELAY`] to send any new high watermarks and log start offsets.
     awaits_marks: AtomicBool,
     replies: Mutex<VecDeque<ToFollower>>,
     follows: Mutex<Follows>,
@@ -140,7 +140,8 @@ impl FollowerStream {
         }
     }
 
-    /// Queues a throttled partition for sending again after an acknowledgement, which may have ended its delay.
+    /// Queues a throttled partition for sending again after an acknowledgement, because the throttle may have been
+    /// waiting for it.
     fn release(&self, follow: FollowId) {
         if self.held.lock().follows.remove(follow) {
             self.mark_ready(follow);
@@ -156,8 +157,8 @@ impl FollowerStream {
         self.in_flight.load(Ordering::Acquire) >= IN_FLIGHT_BYTES
     }
 
-    /// Reads a partition's records from the disk while the stream keeps sending others (COLD-1). The partition is
-    /// queued for sending again when the read is done.
+    /// Reads a partition's records from the disk while the stream keeps sending other partitions (COLD-1). The
+    /// partition is queued for sending again when the read is done.
     fn read_cold(self: &Arc<Self>, replicas: &Arc<ReplicaManager>, directory: usize, cold: ColdFollow) {
         if !self.cold_reads.begin(directory, cold.follow) {
             return;
@@ -366,8 +367,8 @@ impl ReplicationService for ReplicationServer {
                 if send(ToFollower::Pushes(batch)).await.is_err() {
                     break;
                 }
-                // The follower's acknowledgements will advance the high watermark, so the writer expects to send a new
-                // one soon.
+                // The follower's acknowledgements will advance the high watermark, so the writer must soon check for a
+                // new high watermark to send.
                 stream.awaits_marks.store(true, Ordering::Release);
             }
         };
@@ -420,8 +421,8 @@ impl ReplicationServer {
             acknowledgeable_end: Offset(follow.acknowledgeable_end),
             last_epoch: LeaderEpoch(follow.last_epoch),
         };
-        // Register the partition with the stream first. The partition may have records to send as soon as it has
-        // accepted the request and released its lock.
+        // Register the partition with the stream first. Once `on_follow` has accepted the follower's request, the
+        // stream may be asked to send the partition's records at any moment.
         stream
             .follows
             .lock()

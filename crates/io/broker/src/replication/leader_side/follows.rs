@@ -1,4 +1,4 @@
-//! The partitions that a follower's stream serves.
+//! The partitions that a leader replicates to one follower over one stream.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -23,16 +23,17 @@ use crate::replicas::ReplicaManager;
 const REQUEST_PARTITIONS: usize = 1_000;
 /// Timeout of a request that sends ISR changes to the controller.
 const DEADLINE: Duration = Duration::from_secs(3);
-/// Interval at which proposals without an outcome are sent again.
+/// Interval at which ISR proposals are sent again until they are committed or refused.
 const RETRY: Duration = Duration::from_millis(500);
 
-/// Sends ISR proposals to the controller, and repeats those without an outcome. Runs until the broker stops.
+/// Sends ISR proposals to the controller, and repeats each until it is committed or refused. Runs until the broker
+/// stops.
 pub(crate) async fn report_isr_changes(
     replicas: Arc<ReplicaManager>,
     controller: Arc<ControllerClient>,
     mut proposals: mpsc::Receiver<TopicIdPartition>,
 ) {
-    // Partitions whose proposal has no outcome, and when to send them again.
+    // The partitions whose ISR proposal is neither committed nor refused yet, and the time of the next retry.
     let (mut waiting, mut again) = (BTreeSet::new(), Instant::now());
     loop {
         let mut due = BTreeSet::new();

@@ -1,10 +1,11 @@
-//! The partitions that have something to send on a replication stream. A follow id identifies each one.
+//! The partitions that have something to send on a replication stream. Each is identified by its follow id, the id of
+//! the follower's request to replicate it.
 
 use std::collections::{HashSet, VecDeque};
 
 use types::FollowId;
 
-/// A queue of partitions, by follow id, without duplicates. It is first in, first out, so that a busy partition can't
+/// A queue of replicated partitions, without duplicates. It is first in, first out, so that a busy partition can't
 /// starve the others.
 #[derive(Debug, Default)]
 pub(super) struct ReadyQueue {
@@ -41,7 +42,7 @@ impl ReadyQueue {
         self.order.is_empty()
     }
 
-    /// Moves all of `others` to the end.
+    /// Appends the partitions in `others` to this queue.
     pub(super) fn append(&mut self, others: Self) {
         others.order.into_iter().for_each(|follow| self.push(follow));
     }

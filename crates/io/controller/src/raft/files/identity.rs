@@ -5,8 +5,8 @@
 //! (RAFT-6).
 //!
 //! The file also counts the forced recoveries of the quorum (RAFT-7). A voter that the recovery removed may return with
-//! its old disk, and must then neither vote nor lead. Only this count identifies it, because the cluster id is
-//! unchanged.
+//! its old disk, and must then neither vote nor lead. Only its lower count reveals such a voter, because a recovery
+//! keeps the cluster id.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -41,7 +41,7 @@ pub(crate) struct Identity {
     lock: Arc<dyn FileLock>,
 }
 
-/// The open `identity` file, and the values in it other than the ids.
+/// The open `identity` file, and its values other than the node id, directory id and cluster id.
 #[derive(Debug)]
 struct Stored {
     file: SlotFile,
@@ -148,7 +148,7 @@ impl Identity {
         self.store(None, |stored| stored.emptying = false)
     }
 
-    /// Whether this node was a voter with an earlier directory id, which this directory replaces.
+    /// Whether this node was a voter under an earlier directory id, and has emptied its directory to rejoin.
     pub(crate) fn replaces_voter(&self) -> bool {
         self.stored.lock().replaces_voter
     }
@@ -158,7 +158,7 @@ impl Identity {
         self.stored.lock().voted
     }
 
-    /// Records durably that this node is a voter with this directory id.
+    /// Persists the fact that this node is a voter with this directory id.
     pub(crate) fn remember_vote(&self) -> std::io::Result<()> {
         if self.has_voted() {
             return Ok(());
@@ -171,13 +171,13 @@ impl Identity {
         self.stored.lock().recoveries
     }
 
-    /// Durably increments the number of forced quorum recoveries. Called on the surviving voter.
+    /// Durably increments the number of forced quorum recoveries. It is called on the surviving voter.
     pub(crate) fn count_recovery(&self) -> std::io::Result<()> {
         self.store(self.cluster_id().as_ref(), |stored| stored.recoveries += 1)
     }
 
-    /// Compares this node's count of forced recoveries with another member's count, `theirs`. Returns a message if the
-    /// quorum was recovered without this node.
+    /// Compares this node's count of forced recoveries with another member's count, `theirs`. Returns an error message
+    /// if the quorum was recovered without this node.
     pub(crate) fn outdated(&self, theirs: u64, holds_data: bool) -> Option<String> {
         let ours = self.recoveries();
         (holds_data && theirs > ours).then(|| {
@@ -210,8 +210,8 @@ impl Identity {
             })
     }
 
-    /// Returns a message if this node can't join the cluster `offered`, because it is configured for another cluster or
-    /// holds data of one.
+    /// Returns an error message if this node can't join the cluster `offered`. That is the case if the node is
+    /// configured for another cluster, or holds another cluster's data.
     pub(crate) fn mismatch(&self, offered: &ClusterId, holds_data: bool) -> Option<String> {
         let own = match (&self.configured, holds_data) {
             (Some(configured), _) => Some(configured.clone()),
@@ -258,7 +258,7 @@ impl Identity {
     }
 }
 
-/// The node id of the metadata log in a directory, without locking it. `None` when there is no log.
+/// Reads the node id stored in a metadata log directory, without locking the directory. `None` when there is no log.
 pub(crate) fn stored_node(files: &dyn FileSystem, directory: &Path) -> Result<Option<BrokerId>, QuorumError> {
     let path = directory.join("identity");
     if !files.exists(&path)? {

@@ -1,9 +1,9 @@
-//! A sled cache of the applied image, so that a start needn't replay the whole log (RAFT-5).
+//! Caches the metadata image in a sled database, so that a startup needn't replay the whole log (RAFT-5).
 //!
-//! The cache is written at a clean shutdown, and a mark written last declares it valid. At startup, the mark is removed
-//! before the image is used. The cache is discarded if the mark is missing, sled panics, or the node's log lacks the
-//! cached log id. The image is then rebuilt from the snapshot and the log. sled is open only during startup and
-//! shutdown.
+//! The cache is written at a clean shutdown, and a "clean" key, written last, declares it valid. At startup, that key
+//! is removed before the image is used. The cache is discarded if the key is missing, sled panics, or the node's log
+//! lacks the cached log id. The image is then rebuilt from the snapshot and the log. sled is open only during startup
+//! and shutdown.
 
 use std::io;
 use std::panic::AssertUnwindSafe;
@@ -97,7 +97,7 @@ fn write(path: &Path, meta: &SnapshotMeta, image: &MetadataImage) -> io::Result<
     let crc = types::crc32c_append(crc, &encoded);
     database.insert(META, encoded)?;
     database.flush()?;
-    // The mark that declares the cache valid must not become durable before the image.
+    // The `CLEAN` key declares the cache valid, so it must not reach the disk before the image does.
     database.insert(CLEAN, &crc.to_be_bytes())?;
     database.flush()?;
     Ok(())
@@ -108,7 +108,7 @@ fn read(path: &Path) -> io::Result<Option<(SnapshotMeta, MetadataImage)>> {
     let Some(mark) = database.remove(CLEAN)? else {
         return Ok(None);
     };
-    // Sync the removal of the mark that declares the cache valid, so that the cache isn't reused after a crash.
+    // Sync the removal of the `CLEAN` key, so that the cache isn't reused after a crash.
     database.flush()?;
     let mut crc = 0;
     let mut bytes = Vec::new();

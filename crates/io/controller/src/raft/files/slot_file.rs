@@ -1,8 +1,8 @@
 //! Stores a small value twice in one file. Each copy (slot) has a checksum and a sequence number.
 //!
 //! A durable write syncs the first slot before it writes the second. So one slot is intact at any moment. After the
-//! write both contain the value, so a single damaged slot can't lose an acknowledged vote (RAFT-1). A durable value is
-//! rewritten when the file is opened, because its last sync may have failed.
+//! write both contain the value, so a single damaged slot can't lose an acknowledged vote (RAFT-1). Opening a durable
+//! file rewrites the value, because the previous process's last sync may have failed.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -28,7 +28,8 @@ pub(crate) struct SlotFile {
 impl SlotFile {
     /// Opens or creates the file, and reads its newest value.
     ///
-    /// If both slots are damaged, this fails for a `durable` file. Any other file counts as empty.
+    /// If both copies of the value are damaged, this fails when `durable` is true. Otherwise the file is treated as
+    /// empty.
     pub(crate) fn open(files: &dyn FileSystem, path: &Path, durable: bool) -> io::Result<(Self, Option<Bytes>)> {
         let created = !files.exists(path)?;
         let file = files.open(path, OpenMode::CREATE).map_err(about(path))?;
@@ -117,8 +118,8 @@ pub(crate) fn about(path: &Path) -> impl FnOnce(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
-/// Rewrites data that was just read from the same place. Ignores a full disk, which a copy-on-write file system may
-/// report even for a rewrite. The node must start anyway, and relies on the data that it has read.
+/// Runs `write`, which writes data back to where it was just read from. Ignores a full disk, which a copy-on-write file
+/// system may report even for a rewrite. The node must start anyway, and relies on the data that it has read.
 pub(crate) fn write_again(write: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
     match write() {
         Err(error) if is_full(&error) => Ok(()),

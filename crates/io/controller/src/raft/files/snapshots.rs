@@ -93,7 +93,7 @@ impl Snapshots {
         self.kept.lock().last().cloned()
     }
 
-    /// Index up to which the log can be purged. The older of the two snapshots contains the entries up to it.
+    /// Index up to which the log can be purged. It is the last index in the older of the two kept snapshots.
     pub(crate) fn purgeable(&self) -> Option<u64> {
         let kept = self.kept.lock();
         let older = kept.first().filter(|_| kept.len() >= KEPT)?;
@@ -124,7 +124,8 @@ impl Snapshots {
         writer.finish()
     }
 
-    /// Makes a complete temporary file the newest snapshot, and removes the oldest one beyond [`KEPT`].
+    /// Makes a complete temporary file the newest snapshot, and removes the oldest snapshot if there are more than
+    /// [`KEPT`].
     pub(crate) fn adopt(&self, temporary: &Path) -> io::Result<SnapshotFile> {
         let checked = open_file(self.file_system.as_ref(), temporary)?;
         let id = checked.meta.last_log_id.unwrap_or_default();
@@ -230,7 +231,7 @@ pub(crate) fn check(path: &Path, file: Arc<dyn File>) -> io::Result<SnapshotFile
     })
 }
 
-/// Checks a snapshot's bytes, and splits them into header data and records.
+/// Checks a snapshot's bytes, and splits them into the snapshot's metadata and its records.
 fn split(path: &Path, bytes: &Bytes) -> io::Result<(proto::SnapshotMeta, Bytes)> {
     let end = bytes
         .len()

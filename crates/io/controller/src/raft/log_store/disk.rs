@@ -3,9 +3,9 @@
 //! Consecutive appends are written, synced once, and acknowledged together (group commit). After the first error every
 //! later operation fails, and the process exits (RAFT-1).
 //!
-//! A full disk isn't an error. The log first uses its reserved space. When that is used up, all operations wait for
-//! free space. The node acknowledges nothing meanwhile, so the quorum commits without it. A node can also start on a
-//! full disk.
+//! A full disk isn't an error. The log first uses disk space that it has reserved in advance. When that is used up, all
+//! operations wait for free space. The node acknowledges nothing meanwhile, so the quorum commits without it. A node
+//! can also start on a full disk.
 //!
 //! DISK-1: an operation that hits a full disk can safely be repeated from its beginning. The repeat writes the same
 //! bytes to the same position, and no sync of the first attempt has failed.
@@ -73,8 +73,8 @@ pub(super) enum Operation {
         vote: Vec<u8>,
         done: Done,
     },
-    /// Stores the committed log id once the entries before it are synced. The id itself isn't synced, so a power cut
-    /// may restore an older id.
+    /// Stores the committed log id once the entries up to that id are synced. The id itself isn't synced, so a power
+    /// cut may restore an older id.
     Committed {
         committed: Vec<u8>,
     },
@@ -103,7 +103,7 @@ pub(super) struct Disk {
     pub(super) room: Room,
 }
 
-/// The state of the reserved space, and the operations that wait for room.
+/// The state of the disk space reserved for the metadata log, and the operations that wait for free space.
 pub(super) struct Room {
     reserve: Reserve,
     /// Whether the log has begun to use its reserved disk space.
@@ -318,8 +318,9 @@ impl Disk {
             if let Some(committed) = committed {
                 result = self.attempt(|disk| disk.committed.write_soon(&committed));
                 if found_disk_full(&result) {
-                    // The append still succeeds, because its entries are synced. The committed log id may lag: a power
-                    // cut could revert it anyway. It is written again with the next sync.
+                    // The append still succeeds, because its entries are synced. Only the committed log id wasn't
+                    // written, and the next sync retries that. An outdated id is harmless, because a power cut could
+                    // revert it anyway.
                     self.unsynced.committed = Some(committed);
                     result = Ok(());
                 }

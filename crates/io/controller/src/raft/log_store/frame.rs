@@ -1,4 +1,4 @@
-//! The format of one entry on disk, and the check whether a damaged frame had been synced.
+//! The on-disk format of a Raft log entry (a frame), and the check whether a damaged frame had been synced.
 //!
 //! ```text
 //! segment:  magic 8 | version u32 | crc32c of the 12 bytes before u32 | frame | frame | ...

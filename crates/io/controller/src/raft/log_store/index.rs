@@ -14,7 +14,7 @@ pub(super) struct Slot {
     pub(super) cached: Option<Entry>,
 }
 
-/// The log's index in memory, with the latest entries as a cache.
+/// The in-memory index of the Raft log. It also caches the latest entries.
 #[derive(Debug, Default)]
 pub(super) struct LogIndex {
     pub(super) vote: Option<Vote>,

@@ -25,7 +25,8 @@ pub(super) struct Loaded {
     pub(super) files: BTreeMap<u64, Arc<dyn File>>,
 }
 
-/// The stored values that say which entries the log must contain. Loading checks the segments against them.
+/// Values stored outside the segments that prove which entries the log must contain. The segments are checked against
+/// them at startup.
 pub(super) struct Evidence {
     pub(super) purged: Option<LogId>,
     /// The log was synced up to this index at least.

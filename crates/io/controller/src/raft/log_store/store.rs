@@ -46,7 +46,8 @@ struct Shared {
     promises: Promises,
 }
 
-/// The location of an entry, determined under the lock and read without it.
+/// Where a log entry is stored. The location is looked up under the index lock, and the entry is read after the lock is
+/// released.
 enum EntryLocation {
     Cached(Entry),
     Stored {
@@ -185,7 +186,7 @@ impl LogStore {
         self.0.index.lock().purged
     }
 
-    /// The log id at an index, if the log still contains the entry or purged it last.
+    /// The log id at an index, if that entry is still in the log or is the last purged entry.
     pub(in crate::raft) fn log_id_at(&self, at: u64) -> Option<LogId> {
         let index = self.0.index.lock();
         if let Some(purged) = index.purged.filter(|purged| purged.index == at) {
@@ -204,7 +205,7 @@ impl LogStore {
             .map_err(|_| io::Error::other("the log's writer is gone"))?
     }
 
-    /// Locates the entries of a range. Returns at least one entry, and more until `limit_bytes` is reached.
+    /// Locates the log entries in an index range. Returns at least one entry, and more until `limit_bytes` is reached.
     fn find(&self, range: (u64, u64), limit_bytes: u64) -> Vec<EntryLocation> {
         let index = self.0.index.lock();
         // Take the file handles while the index is still locked, so that no located entry's segment is removed

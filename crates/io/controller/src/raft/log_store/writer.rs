@@ -49,7 +49,7 @@ impl LogWriter {
                 let queue = Arc::new(Queue::default());
                 let taken = Arc::clone(&queue);
                 std::thread::Builder::new().name("raft-log".to_owned()).spawn(move || {
-                    // All operations that were queued during the last sync form the next batch.
+                    // All operations that were queued during the previous fsync form the next batch.
                     let mut has_room = true;
                     while let Some(batch) = taken.next_batch(has_room) {
                         has_room = disk.run(batch);

@@ -2,8 +2,8 @@
 //!
 //! A blank node, which has no metadata yet, asks every listed voter for its identity. If any voter has a cluster, the
 //! node joins that cluster. The node creates a cluster only if all listed voters answered, all are blank, and it has
-//! the lowest id. The voters are exactly the (node, directory) pairs that answered. Otherwise the node waits and logs
-//! the missing voters, because one of them might have a cluster.
+//! the lowest id. The voters are exactly the (node, directory) pairs that answered. If some listed voters don't answer,
+//! the node waits and logs them, because one of them might have a cluster.
 //!
 //! A member without contact to a leader also asks the listed voters. It may have been removed without knowing it, or
 //! the other members may have an outdated address for it.
@@ -33,16 +33,16 @@ use crate::raft::{TransportError, VoterAddress};
 /// start together begin to listen within milliseconds of each other.
 const FIRST_PAUSE: Duration = Duration::from_millis(10);
 const ASK_DEADLINE: Duration = Duration::from_secs(2);
-/// Timeout of a join request. The leader has to commit a membership change.
+/// Timeout of a join request. It is long because the leader has to commit a membership change.
 pub(super) const JOIN_DEADLINE: Duration = Duration::from_secs(15);
 /// Interval between two log lines while the node waits for a quorum.
 const LOG_INTERVAL: Duration = Duration::from_secs(5);
 /// Interval between two warnings while the node waits for a quorum.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
-/// After this time without a leader or the other voters, the log lines about the wait are warnings.
+/// After the node has waited this long for a leader or for the other voters, it logs the wait as a warning.
 const ELECTION_OVERDUE: Duration = Duration::from_secs(10);
-/// How long the leader may refuse this node's id as a duplicate before the node stops, in multiples of
-/// `Node::link_timeout`. The leader stops counting a dead process as a duplicate after one such timeout.
+/// The node stops if the leader keeps rejecting its node id as a duplicate for this many `Node::link_timeout`s. If the
+/// other process with that id is dead, the rejections end after one such timeout.
 const DUPLICATE_LINK_TIMEOUTS: u32 = 4;
 
 /// What the process at a voter's address answered when it was asked for its identity.
@@ -161,8 +161,8 @@ impl Node {
         let is_member = is_known && (is_voter || !self.wants_vote());
         let leads = metrics.state.is_leader();
         let alone = membership.voter_ids().count() <= 1;
-        // A leader with followers is certainly in the right cluster. A leader that is the only voter still asks the
-        // listed voters, because it may have been configured for the wrong cluster.
+        // A member in contact with a leader normally has nothing to check. But a leader that is the only voter asks the
+        // configured voters for their cluster, because it may be misconfigured.
         let in_touch = is_member && self.leader_in_touch().is_some();
         if in_touch && stored != Some(&self.wire.member) {
             self.announce_listeners().await;
@@ -210,8 +210,9 @@ impl Node {
         Ok(self.found(&listed, &answers).await?)
     }
 
-    /// Whether the node asks to become a voter. A removed voter doesn't: only an operator can add it again. Without
-    /// automatic joining, a node asks only if it is a listed voter or its directory replaces a voter's.
+    /// Whether the node asks to become a voter. A removed voter never asks: only an operator can add it again. Without
+    /// `controller.quorum.auto.join.enable`, a node asks only if it is a configured voter, or was a voter before it
+    /// emptied its directory.
     fn wants_vote(&self) -> bool {
         let listed = || {
             self.config
@@ -259,8 +260,8 @@ impl Node {
         if response.blank {
             return Ok(Answer::Blank(member));
         }
-        // This member joined a moment ago, and the leader hasn't sent it the cluster id yet. Until then, no node can
-        // join through it.
+        // The node that answered has only just joined, and hasn't received the cluster id yet. No other node can join
+        // through it until it has the id.
         if response.cluster_id.is_empty() {
             return Err("has no cluster id yet".to_owned());
         }
@@ -274,9 +275,9 @@ impl Node {
         }))
     }
 
-    /// Stops this node if it is configured for the wrong cluster. That is assumed if at least half of the listed voters
-    /// belong to another cluster, and no more listed voters belong to this node's cluster than to others. A single
-    /// foreign voter must not stop the nodes of a healthy quorum.
+    /// Stops this node if it is configured for the wrong cluster. That is assumed if the configured voters of other
+    /// clusters are at least half of the list, and no fewer than those of this cluster. So a single foreign voter can't
+    /// stop the nodes of a healthy quorum.
     fn refuse_strangers(&self, listed: &BTreeSet<VoterAddress>, answers: &Answers) -> Result<(), String> {
         let mut ours = usize::from(listed.is_empty());
         let mut strangers = Vec::new();
@@ -314,8 +315,8 @@ impl Node {
         Ok(())
     }
 
-    /// Stops this node when the quorum was recovered without it (RAFT-7). Only voters and listed addresses are trusted
-    /// to report a recovery, because anyone can add a learner.
+    /// Stops this node if an operator has force-recovered the quorum without it (RAFT-7). Only voters and configured
+    /// addresses are trusted to report a recovery, because any node can join as a learner.
     fn end_when_left_behind(&self, trusted: &BTreeSet<VoterAddress>, answers: &Answers) -> Result<(), String> {
         for (_, answer) in answers.iter().filter(|(address, _)| trusted.contains(*address)) {
             let Answer::Cluster(found) = answer else { continue };
@@ -342,7 +343,8 @@ impl Node {
             {
                 continue;
             }
-            // A member rejoins only if it was removed, that is, if a node in contact with a leader no longer lists it.
+            // A member rejoins only if it was removed from the quorum. It counts as removed if it is missing from the
+            // membership of a node that is in contact with a leader.
             let is_removed = found.leader.is_some() && found.membership.get_node(&self.raft_id()).is_none();
             if is_member && !is_removed {
                 continue;
@@ -389,7 +391,7 @@ impl Node {
         reason.into()
     }
 
-    /// Creates the cluster if no listed voter has metadata and this node has the lowest id.
+    /// Creates the cluster if no configured voter has metadata and this node has the lowest id.
     async fn found(&self, listed: &BTreeSet<VoterAddress>, answers: &Answers) -> Result<(), String> {
         let mut founders = BTreeMap::from([(self.raft_id(), self.wire.member.clone())]);
         let mut missing = Vec::new();
@@ -459,7 +461,7 @@ impl Node {
     }
 }
 
-/// Names the listed voters without a usable answer. If all answered, an election is under way.
+/// Describes, for a log line, which configured voters gave no usable answer. If all answered, an election is under way.
 fn describe_missing(answers: &Answers) -> String {
     let silent: Vec<String> = answers
         .iter()

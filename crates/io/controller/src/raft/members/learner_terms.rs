@@ -25,13 +25,13 @@ use tokio::sync::Notify;
 use crate::raft::node::Node;
 use crate::raft::type_config::{Vote, log_id};
 
-/// Minimum time between two elections that the leader starts to get above a learner's term.
+/// Minimum time between two elections that the leader starts to raise its term above a learner's.
 pub(crate) const ELECTION_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum number of terms by which a learner may be ahead of the leader. An isolated voter gets ahead by only a few
 /// terms, because pre-votes don't raise the term.
 pub(crate) const MAX_TERMS_AHEAD: u64 = 1000;
 
-/// Terms that learners have reported to this node as the leader. All are higher than the leader's.
+/// The terms that learners have reported to this leader. Each is higher than the leader's own term.
 #[derive(Debug, Default)]
 pub(crate) struct LearnerTerms {
     reported: Mutex<BTreeMap<u64, u64>>,
@@ -39,7 +39,7 @@ pub(crate) struct LearnerTerms {
 }
 
 impl LearnerTerms {
-    /// Records that a learner refused an append or a snapshot because of its term.
+    /// Remembers that a learner refused an append or a snapshot because the learner's term is higher.
     pub(crate) fn report(&self, learner: u64, term: u64) {
         self.reported.lock().insert(learner, term);
         self.changed.notify_one();
@@ -50,7 +50,8 @@ impl LearnerTerms {
     }
 }
 
-/// Whether the learner's term is near enough to the leader's own that the leader may stand for election above it.
+/// Whether the learner's term is at most `MAX_TERMS_AHEAD` above the leader's. Only then does the leader start an
+/// election to get a higher term than the learner.
 fn is_in_reach(own: u64, learner: u64) -> bool {
     learner.saturating_sub(own) <= MAX_TERMS_AHEAD && learner < u64::MAX
 }
@@ -117,8 +118,9 @@ impl Node {
             reason = "an observer with a higher term rejects this leader's records",
             "starting an election to raise the Raft term"
         );
-        // Take the learner's term by voting for the learner, which never receives this vote. The node casts no other
-        // vote in that term. The request's log id is made up, and only has to be higher than the leader's.
+        // Adopt the learner's term by granting a fake vote request from the learner. The learner never receives this
+        // vote. The node casts no other vote in that term. The request's log id is made up, and only has to be higher
+        // than the leader's.
         let vote = Vote::new(term, learner);
         let request = VoteRequest {
             vote,

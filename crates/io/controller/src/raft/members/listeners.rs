@@ -4,8 +4,8 @@
 //! puts it first in `controller.listener.names`. The third removes the old one. During the second, each node needs the
 //! other members' addresses on its own first listener, even without a leader. So the Raft log stores the addresses.
 //!
-//! Nodes of release 0.1 drop the listeners from the membership. So a member never waits for its listeners to be stored.
-//! It announces them again until its own log has them.
+//! Nodes of Klamm 0.1 drop the listeners from the membership, so the listeners may never be stored. A member therefore
+//! doesn't wait for that. It keeps announcing them until its own log has them.
 
 use crate::raft::members::bootstrap::JOIN_DEADLINE;
 use crate::raft::node::Node;
@@ -23,7 +23,7 @@ impl Member {
 }
 
 impl Node {
-    /// Asks the leader to store this member's listeners. The leader logs a refusal.
+    /// Asks the leader to store this member's listeners. If the leader refuses, it logs the reason.
     pub(super) async fn announce_listeners(&self) {
         let Some((id, leader)) = self.leader() else { return };
         if id == self.raft_id() {

@@ -167,8 +167,8 @@ impl Node {
     }
 
     /// Completes a change of the voters that an earlier leader left unfinished. Until then a commit needs a majority of
-    /// both the old and the new voters, and the old ones may include a lost disk. The new voter doesn't repeat its join
-    /// request, because it already counts as a voter.
+    /// both the old and the new voters, and an old voter may have lost its disk. No join request would complete the
+    /// change, because the new node already sees itself as a voter.
     pub(crate) fn end_unfinished_change(self: &Arc<Self>) {
         let is_joint = |node: &Self| {
             let metrics = node.metrics();

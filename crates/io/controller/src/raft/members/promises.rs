@@ -18,7 +18,8 @@ use crate::raft::codec::{log_id_from, log_id_to};
 use crate::raft::proto;
 use crate::raft::type_config::{LogId, log_id};
 
-/// Maximum number of members whose promises are kept. They must fit into one sector on disk.
+/// Maximum number of members whose newest vote or acknowledgement is remembered. All of them must fit into one sector
+/// on disk.
 const MAX_REMEMBERED: usize = 64;
 
 /// A member's vote in a term, or its acknowledgement of a leader's entries. See [`proto::Promise`].
@@ -49,7 +50,8 @@ impl Promise {
     }
 }
 
-/// The newest vote or acknowledgement (promise) of each member, and this member's own promises that its log lacks.
+/// The newest vote or acknowledgement (promise) of each member, and any of this member's own promises that it has lost
+/// in a disk restore.
 #[derive(Debug, Default)]
 pub(crate) struct Promises {
     received: Mutex<BTreeMap<u64, Promise>>,
@@ -78,7 +80,7 @@ impl Promises {
         stored.collect()
     }
 
-    /// Records another member's vote or acknowledgement.
+    /// Remembers another member's vote or acknowledgement.
     pub(crate) fn receive(&self, member: u64, promise: Promise) {
         let mut received = self.received.lock();
         let newest = received.entry(member).or_insert(promise);
@@ -101,7 +103,7 @@ impl Promises {
         self.received.lock().get(&member).map(|promise| promise.to_proto())
     }
 
-    /// Handles this member's own earlier vote or acknowledgement, as another member reports it. `keeps` checks whether
+    /// Handles another member's report of what this member has voted or acknowledged earlier. `keeps` checks whether
     /// this member's log still has that data. Returns true if the data is newly found to be missing.
     pub(crate) fn hear(&self, promise: Option<proto::Promise>, keeps: impl FnOnce(&Promise) -> bool) -> bool {
         let Some(promise) = promise.map(Promise::from_proto).filter(|promise| !keeps(promise)) else {
@@ -128,7 +130,8 @@ impl Promises {
     }
 }
 
-/// Whether a member that has lost the promised data `owed` may vote in `term` for a candidate whose log ends at `last`.
+/// Whether a member may vote in `term` for a candidate whose log ends at `last`. `owed` is the vote or acknowledgement
+/// that the member has lost in a disk restore.
 pub(crate) fn may_vote(owed: Promise, term: u64, last: Option<LogId>) -> bool {
     term > owed.term && last >= owed.log_id
 }
@@ -138,15 +141,16 @@ pub(crate) fn may_vote(owed: Promise, term: u64, last: Option<LogId>) -> bool {
 pub(crate) struct Extent {
     /// The term of this member's last stored vote.
     pub(crate) term: u64,
-    /// Index of the last entry that only a snapshot contains.
+    /// Index of the last entry that was purged from the log after a snapshot.
     pub(crate) purged: Option<u64>,
     /// Term of the entry at the index that this member once acknowledged, if the log has an entry there.
     pub(crate) term_there: Option<u64>,
 }
 
 impl Extent {
-    /// Whether the log contains the promised data. A stored vote in a later term proves that the disk is newer than the
-    /// promise. In the same term the promised entry must still exist, because the leader's entries are never truncated.
+    /// Whether the log still has the data of `promise`, an earlier vote or acknowledgement. A stored vote in a later
+    /// term proves that the disk is newer than `promise`. In the same term the acknowledged entry must still exist,
+    /// because the current leader's entries are never truncated.
     pub(crate) fn keeps(self, promise: &Promise) -> bool {
         if self.term != promise.term {
             return self.term > promise.term;

@@ -135,7 +135,8 @@ impl Survivor {
     /// # Errors
     /// The identity file, the vote or the new log entry can't be written.
     pub async fn recover(mut self) -> io::Result<()> {
-        // Store the count of recoveries first. Without it, the new quorum would still accept votes of the lost voters.
+        // Increment the stored count of forced recoveries first. With the old count, the new quorum would still accept
+        // votes of the lost voters.
         self.identity.count_recovery()?;
         let (id, term) = (self.member.raft_id(), self.term + 1);
         let members = BTreeMap::from([(id, self.member.clone())]);

@@ -27,7 +27,8 @@ use crate::raft::type_config::Member;
 
 /// The usual cause of a metadata log that lacks acknowledged records, for log lines.
 pub(crate) const LOST_ENTRIES_HINT: &str = "check whether the disk was restored from a copy";
-/// Timeout for the leader's decision. The leader asks every other voter first.
+/// How long a restored voter waits for the leader's permission to rejoin with an empty directory. The leader asks every
+/// other voter first.
 const LEAVE_DEADLINE: Duration = Duration::from_secs(5);
 
 impl Node {
@@ -136,7 +137,8 @@ impl Node {
         if !voters.contains(&voter.raft_id()) {
             return Err(MembershipError::Unknown(voter.node_id));
         }
-        // The restored voter stops voting first, so the other voters alone must form a majority to admit it again.
+        // The restored voter can't vote once it has emptied its directory. So the other voters alone must form the
+        // majority that admits it again.
         let (needed, alive) = (voters.len() / 2 + 1, voters.len() - 1);
         if alive < needed {
             return Err(MembershipError::WouldLoseMajority {

@@ -4,8 +4,8 @@
 //! has caught up. If it dies meanwhile, the request times out and the voters are unchanged.
 //!
 //! VOTER-2: a majority of the voters must answer after a change. The leader asks each of them first, because a voter
-//! that has just died still counts as recently heard. Without such a majority the change could neither be committed nor
-//! reverted. So it is refused, and the error names the silent voters.
+//! that has just died would still seem alive by its last contact. Without such a majority the change could neither be
+//! committed nor reverted. So it is refused, and the error names the silent voters.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -84,7 +84,8 @@ impl Node {
             sleep(self.config.heartbeat).await;
         }
         if !was_known {
-            // The operator asked for a voter, not a learner, so the learner is removed. A failed removal does no harm.
+            // The node didn't catch up in time. Remove the learner that this request added. If that fails, the node
+            // stays a learner, which is harmless.
             let _ = self.change(ChangeMembers::RemoveNodes(BTreeSet::from([id]))).await;
         }
         Err(MembershipError::TooSlow {
