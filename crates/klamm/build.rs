@@ -1,4 +1,5 @@
-//! Adds linker options that lower the memory of an idle node, where this machine's linker and C library support them.
+//! Adds linker options that lower the memory use of an idle node, if the build machine's linker and C library support
+//! them.
 
 #![expect(
     clippy::disallowed_methods,

@@ -1,7 +1,7 @@
 //! Configures glibc's memory allocator for a node.
 //!
 //! A node uses buffers of 100 KiB to 1 MiB for a very short time. By default, glibc returns such memory to the kernel
-//! and requests it again, and each time the kernel clears every page. glibc also creates eight heaps per core, each
+//! and requests it again. Each time, the kernel has to clear every page. glibc also creates eight heaps per core, each
 //! with unused memory. This module limits the number of heaps and lets them keep their free memory. At full load, this
 //! saves a sixth of the CPU time and a third of the memory.
 
@@ -43,6 +43,6 @@ pub(crate) fn set_up() {
     }
 }
 
-/// Other C libraries need no settings.
+/// Does nothing, because only glibc's allocator needs settings.
 #[cfg(not(target_env = "gnu"))]
 pub(crate) fn set_up() {}

@@ -62,7 +62,7 @@ pub(crate) enum Command {
 }
 
 /// Runs a command. On failure, prints the error to standard error and returns exit code 1. `whole` is clap's definition
-/// of the entire program, which shell completion needs.
+/// of the entire `klamm` command line, which shell completion needs.
 #[must_use]
 pub(crate) fn run(command: Command, whole: clap::Command) -> ExitCode {
     match execute(command, whole).and(admin::relay::finish()) {

@@ -3,7 +3,7 @@
 //!
 //! Reading is strict. A file with any error is treated as missing, and the caller derives the content from the logs.
 
-/// Renders a checkpoint of version 0.
+/// Builds the text of a checkpoint file (format version 0).
 pub(crate) fn encode<I>(entries: I) -> String
 where
     I: ExactSizeIterator<Item: std::fmt::Display>,
@@ -17,7 +17,7 @@ where
     text
 }
 
-/// Reads a checkpoint of version 0. `None` for an invalid text.
+/// Parses the text of a checkpoint file (format version 0). `None` if the text is invalid.
 pub(crate) fn decode<T>(text: &str, parse: impl Fn(&str) -> Option<T>) -> Option<Vec<T>> {
     let mut lines = text.lines();
     if lines.next()?.trim() != "0" {

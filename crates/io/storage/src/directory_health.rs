@@ -1,4 +1,4 @@
-//! Whether a data directory is online, full or offline. All logs in the directory share this state.
+//! Whether a log directory is online, full or offline. All logs in the directory share this state.
 //!
 //! ```text
 //! online ⇄ full          full: no room for records; reads go on, and so do small writes, which use the reserve
@@ -6,15 +6,15 @@
 //!      offline           a read, write or sync failed or hangs; the directory stays offline until the process restarts
 //! ```
 //! - HEALTH-1: offline is final. A failed or hanging write may have lost bytes, so it is never retried (promise DISK).
-//!   The incarnation file is removed, so that the next startup assumes an unclean shutdown. If the disk refuses the
-//!   removal, [`DirectoryHealth::is_wrongly_marked`] is true.
+//!   The file `klamm.incarnation` tells the next startup that no writes are lost, so it is removed after such a write.
+//!   If the disk refuses the removal, [`DirectoryHealth::is_wrongly_marked`] is true.
 //! - HEALTH-2: a directory is marked as full before its reserved disk space is freed, so that records can't use that
 //!   space.
 //! - HEALTH-3: a full directory is online again only after [`DirectoryHealth::resume`], because the broker has to write
 //!   its checkpoints first.
 //!
-//! This module has no clock. Each running disk call has a numbered ticket. The caller polls the oldest ticket. If that
-//! stays the same for a long time, its disk call is hanging.
+//! This module has no clock. Each running disk call has a sequence number (ticket). The caller polls the oldest ticket.
+//! If that ticket stays the same for a long time, its disk call is hanging.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -25,26 +25,28 @@ use crate::directory::Incarnation;
 use crate::file_system::FileSystem;
 use crate::room::Reserve;
 
-/// Disk space set aside in a data directory, so that checkpoints, markers, indexes and new files fit on a full disk.
+/// Disk space set aside in a log directory, so that checkpoints, markers, indexes and new files fit on a full disk.
 pub const DATA_RESERVE_BYTES: u64 = 2 << 20;
-/// Free bytes, beyond the reserve, that a full directory needs to accept records again. With less it would be full
-/// again at once.
+/// The free space that a full directory needs before it accepts records again, in addition to `DATA_RESERVE_BYTES`.
+/// With less, the directory would be full again at once.
 pub const RESUME_BYTES: u64 = 8 << 20;
-/// Maximum number of disk calls tracked at once. The blocking pool and the async runtime together have fewer threads.
+/// Maximum number of disk calls tracked at once. It exceeds the total number of threads in the blocking pool and the
+/// async runtime.
 const TICKETS: usize = 64;
 
 const ONLINE: u8 = 0;
 const FULL: u8 = 1;
 const OFFLINE: u8 = 2;
 
-/// No writes are lost, so the incarnation file (`klamm.incarnation`) may stay.
+/// No writes are lost. The file `klamm.incarnation` tells the next startup so, and may stay.
 const MARK_RIGHT: u8 = 0;
-/// Writes are lost, but the incarnation file may still exist. The next startup might not notice the loss.
+/// Writes are lost, but `klamm.incarnation` may still exist. That file would tell the next startup that none are lost.
 const MARK_WRONG: u8 = 1;
-/// Writes are lost, and the incarnation file is removed, so the next startup assumes an unclean shutdown.
+/// Writes are lost, and `klamm.incarnation` is removed. Without that file, the next startup assumes an unclean
+/// shutdown.
 const MARK_GONE: u8 = 2;
 
-/// The state of a data directory. The module's documentation shows the transitions.
+/// The state of a log directory. The module's documentation shows the transitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DirectoryStatus {
     /// Reads and writes work.
@@ -55,7 +57,7 @@ pub enum DirectoryStatus {
     Offline,
 }
 
-/// The state of one data directory.
+/// Tracks whether one log directory is online, full or offline.
 pub struct DirectoryHealth {
     path: PathBuf,
     status: AtomicU8,
@@ -164,15 +166,16 @@ impl DirectoryHealth {
         }
     }
 
-    /// Takes the directory offline because a write or sync hangs. This call must not block, so it leaves the removal of
-    /// the incarnation file to [`Self::unmark`].
+    /// Takes the directory offline because a write or sync hangs. It doesn't block on the disk. The caller must call
+    /// [`Self::unmark`] later, so that the next startup assumes an unclean shutdown.
     pub fn fail_hanging(&self, reason: &str) {
         self.lose_writes();
         self.fail(reason);
     }
 
-    /// As [`Self::fail`], after a write or sync has failed. Also removes the incarnation file, because the page cache
-    /// may treat the lost bytes as written. Blocks on the disk, as the failed call did.
+    /// Takes the directory offline after a failed write or sync. The page cache may treat the lost bytes as written. So
+    /// this also removes `klamm.incarnation`, which makes the next startup assume an unclean shutdown. Blocks on the
+    /// disk.
     pub(crate) fn fail_change(&self, reason: &str) {
         let first = self.go_offline(reason);
         self.lose_writes();
@@ -196,14 +199,16 @@ impl DirectoryHealth {
             .compare_exchange(MARK_RIGHT, MARK_WRONG, Ordering::AcqRel, Ordering::Acquire);
     }
 
-    /// Whether writes are lost that the next startup may not notice, because the incarnation file still exists.
+    /// Whether writes are lost but `klamm.incarnation` still exists. That file would tell the next startup that no
+    /// writes are lost.
     #[must_use]
     pub fn is_wrongly_marked(&self) -> bool {
         self.mark.load(Ordering::Acquire) == MARK_WRONG
     }
 
-    /// Removes the incarnation file after lost writes, durably. Blocks on the disk. A failure isn't reported to the
-    /// `on_change` callback, because the callback would retry for ever.
+    /// After lost writes, durably removes `klamm.incarnation`, so that the next startup assumes an unclean shutdown.
+    /// Blocks on the disk. A failure isn't reported to the `on_change` callback, because the callback would retry for
+    /// ever.
     pub fn unmark(&self) {
         if self.is_wrongly_marked() && self.remove_mark() {
             let _ = self.sync_names();
@@ -229,7 +234,8 @@ impl DirectoryHealth {
         );
     }
 
-    /// Syncs the removal of the incarnation file. Otherwise a remount in the same boot could bring the file back.
+    /// Syncs the directory after `klamm.incarnation` was removed. Without the sync, remounting the disk could bring the
+    /// file back.
     fn sync_names(&self) -> bool {
         let synced = self.file_system.sync_dir(&self.path);
         if let Err(error) = &synced {
@@ -266,7 +272,7 @@ impl DirectoryHealth {
         self.reserve.release()
     }
 
-    /// Allocates the reserved disk space. If that doesn't fit, the directory is marked as full.
+    /// Allocates the reserved disk space. If the disk has no room for it, the directory is marked as full.
     pub(crate) fn hold_reserve(&self) {
         match self.reserve.hold() {
             Ok(()) => {}
@@ -278,8 +284,8 @@ impl DirectoryHealth {
         }
     }
 
-    /// Whether a full directory has room for records and the reserve again. If so, call [`Self::resume`]. Blocks on the
-    /// disk.
+    /// Whether a full directory again has room for records and for its reserved disk space. If so, call
+    /// [`Self::resume`]. Blocks on the disk.
     #[must_use]
     pub fn has_room(&self) -> bool {
         self.is_full() && self.reserve.probe(RESUME_BYTES).is_ok()
@@ -303,7 +309,7 @@ impl DirectoryHealth {
         self.slow.load(Ordering::Relaxed)
     }
 
-    /// Records whether the last append was slow.
+    /// Sets whether the last append was slow.
     pub fn note_slow(&self, slow: bool) {
         // All threads read the flag, so it is written only when it changes.
         if self.is_slow() != slow {

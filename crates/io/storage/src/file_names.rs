@@ -12,10 +12,10 @@ pub(crate) const SNAPSHOT: &str = "snapshot";
 /// Suffix for a deleted segment's files until they are removed. It prevents a half-removed segment from being loaded at
 /// startup.
 pub(crate) const DELETED: &str = "deleted";
-/// Added to the suffix of an unfinished compacted segment.
+/// An extra suffix for the files of a segment that compaction is still writing, as in `.log.cleaned`.
 pub(crate) const CLEANED: &str = "cleaned";
-/// Suffix of the `.log` of a compacted segment that is being installed. It supersedes all segments in its range of
-/// offsets, even if their files still exist.
+/// Suffix of the `.log` of a compacted segment that is being installed. Such a file replaces all segments in its range
+/// of offsets, even if their files still exist.
 pub(crate) const LOG_SWAP: &str = "log.swap";
 pub(crate) const LEADER_EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
 pub(crate) const PARTITION_METADATA: &str = "partition.metadata";

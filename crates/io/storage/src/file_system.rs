@@ -18,24 +18,24 @@ use types::TimestampMs;
 /// How to open a file. Every mode allows reads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OpenMode {
-    /// Creates an empty file when there is none. Needs `write`.
+    /// Whether to create the file if it is missing. `write` must be set too.
     pub create: bool,
-    /// Writes are allowed. The file isn't truncated.
+    /// Whether writes are allowed. Opening never truncates the file.
     pub write: bool,
 }
 
 impl OpenMode {
-    /// Reads an existing file.
+    /// Opens an existing file for reading.
     pub const READ: Self = Self {
         create: false,
         write: false,
     };
-    /// Reads and writes an existing file.
+    /// Opens an existing file for reading and writing.
     pub const READ_WRITE: Self = Self {
         create: false,
         write: true,
     };
-    /// Reads and writes a file, which is created when it is missing.
+    /// Opens a file for reading and writing, and creates it if it is missing.
     pub const CREATE: Self = Self {
         create: true,
         write: true,
@@ -101,7 +101,8 @@ pub trait File: Debug + Send + Sync {
     /// The disk's error. Part of the space may have been reserved.
     fn allocate(&self, length: u64) -> io::Result<()>;
 
-    /// Sets [`FileStat::changed`]. Compaction uses it, so that a rewritten segment keeps its modification time.
+    /// Sets the file's modification time ([`FileStat::changed`]). Compaction uses it, so that a rewritten segment keeps
+    /// its age.
     ///
     /// # Errors
     /// The disk's error.
@@ -205,7 +206,7 @@ pub trait FileSystem: Debug + Send + Sync {
     /// As [`FileSystem::file_len`].
     fn file_stat(&self, path: &Path) -> io::Result<FileStat>;
 
-    /// Locks a file, which is created when it is missing, against other processes and other callers.
+    /// Locks a file against other processes and other callers. Creates the file if it is missing.
     ///
     /// # Errors
     /// `WouldBlock` when the file is locked, else the disk's error.

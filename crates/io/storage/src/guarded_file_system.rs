@@ -1,8 +1,8 @@
-//! The file system of a data directory. Every call checks and updates the directory's state ([`DirectoryHealth`]).
+//! The file system of a log directory. Every call checks and updates the directory's state ([`DirectoryHealth`]).
 //!
 //! - GUARD-1: nothing is read or written in an offline directory.
 //! - GUARD-2: any call that hits a disk fault takes the directory offline.
-//! - GUARD-3: on a full disk, records (`.log` files) are refused. Any other write that finds the disk full frees the
+//! - GUARD-3: on a full disk, writes to `.log` files are refused. Any other write that finds the disk full frees the
 //!   reserved disk space, and is retried once with the same bytes at the same position. That is safe, because no caller
 //!   has been told that the write succeeded.
 //! - GUARD-4: calls that change the disk are tracked while they run, to detect one that hangs. Removals aren't tracked,
@@ -80,7 +80,8 @@ impl DirectoryHealth {
         self.observe(what, path, call(), Self::fail_change)
     }
 
-    /// Runs a small write. On a full disk it frees the reserved space and retries once (GUARD-3).
+    /// Runs a small write, such as a checkpoint's. On a full disk it frees the reserved space and retries once
+    /// (GUARD-3).
     fn small_change<T>(&self, what: &str, path: Option<&Path>, call: impl Fn() -> io::Result<T>) -> io::Result<T> {
         self.check()?;
         let _pending = self.begin();

@@ -4,8 +4,9 @@
 //! are in the crate `partition`.
 //!
 //! The crate is synchronous, and has neither tasks nor a clock. The *owner* of a [`Log`] is the code that uses it, such
-//! as the broker. The owner passes the time, holds a lock per log, and runs slow work ([`PreparedRead`], [`FlushTask`],
-//! [`DeletionTask`]) outside that lock. All I/O goes through [`FileSystem`], so that the simulator can cut the power.
+//! as the broker. The owner supplies the current time. It holds a lock per log, and runs slow work ([`PreparedRead`],
+//! [`FlushTask`], [`DeletionTask`]) outside that lock. All I/O goes through [`FileSystem`], so that tests can simulate
+//! a power cut.
 
 mod atomic_file;
 mod checkpoint_file;

@@ -24,7 +24,7 @@ pub struct LogConfig {
     pub segment_bytes: u32,
     /// `segment.ms`: an active segment older than this is rolled at the next append.
     pub segment_ms: i64,
-    /// `segment.jitter.ms`: reduces `segment_ms` by up to this, differently for each segment.
+    /// `segment.jitter.ms`: the most that is subtracted from `segment_ms`. The amount differs for each segment.
     pub segment_jitter_ms: i64,
     /// `segment.index.bytes`: a segment whose index reaches this size is rolled.
     pub segment_index_bytes: u32,
@@ -45,7 +45,8 @@ pub struct LogConfig {
     pub flush_messages: Option<i64>,
     /// `flush.ms`: the longest time that a record stays unsynced. No acknowledgement waits for that sync.
     pub flush_ms: Option<i64>,
-    /// Bytes of the newest batches that stay in memory, for followers and for consumers at the log end. 0 turns it off.
+    /// The size of the cache of the log's newest batches, which serves followers and consumers at the log end. 0 turns
+    /// the cache off.
     pub tail_cache_bytes: usize,
 }
 
@@ -70,8 +71,8 @@ impl Default for LogConfig {
 }
 
 impl LogConfig {
-    /// Whether acknowledgements wait for a sync. Only `flush.messages=1` promises that. With any other value Kafka
-    /// acknowledges before the sync, and many topics have such a value.
+    /// Whether acknowledgements wait for a sync. That is true only with `flush.messages=1`. With any other value, Kafka
+    /// too acknowledges before the sync.
     #[must_use]
     pub fn acknowledges_synced_end(&self) -> bool {
         self.flush_messages == Some(1)

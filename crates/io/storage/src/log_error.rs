@@ -28,7 +28,8 @@ pub enum LogError {
         #[source]
         source: io::Error,
     },
-    /// An earlier write or sync failed with `Storage`. It is never retried, because written bytes may be lost.
+    /// An earlier write or sync failed with `Storage`. The log accepts no more changes, because written bytes may be
+    /// lost.
     #[error("the log {path} refuses writes: an earlier write or sync failed")]
     Poisoned {
         /// The partition's directory.
@@ -58,7 +59,7 @@ pub enum LogError {
     /// An appended batch is invalid.
     #[error("invalid batch: {0}")]
     InvalidBatch(#[from] BatchError),
-    /// The appended bytes are more, or fewer, than one batch.
+    /// The appended bytes aren't exactly one batch.
     #[error("the batch has {actual} bytes, but its header declares {expected}")]
     BatchSize {
         /// The size that the batch's header declares.
@@ -137,7 +138,7 @@ impl LogError {
     }
 }
 
-/// Turns a temporary error, such as a full disk, into success. It is for writes that the log can do without.
+/// Turns a temporary error, such as a full disk, into success. Use it for optional writes, such as index entries.
 pub(crate) fn ignore_passing(result: Result<(), LogError>) -> Result<(), LogError> {
     match result {
         Err(error) if error.is_passing() => Ok(()),

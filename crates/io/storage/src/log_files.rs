@@ -10,7 +10,8 @@ use crate::file_names::{CLEANED, INDEX, LOG, TIME_INDEX, TXN_INDEX, segment_file
 use crate::file_system::{File, FileSystem, OpenMode};
 use crate::log_error::{LogError, StorageContext};
 
-/// A log's directory and file system. Clones are cheap, so reads and flushes keep one for their work outside the lock.
+/// A log's directory and file system. Clones are cheap, so each read or flush keeps its own for work outside the log's
+/// lock.
 #[derive(Debug, Clone)]
 pub(crate) struct LogFiles {
     file_system: Arc<dyn FileSystem>,
@@ -72,8 +73,8 @@ impl LogFiles {
         ignore_not_found(self.file_system.remove_file(path)).during("remove", path)
     }
 
-    /// Removes the files of a segment. The `.log` goes first, because startup removes any indexes that a crash leaves
-    /// without a `.log`.
+    /// Removes the files of a segment. The `.log` is removed first. If a crash then leaves the indexes behind, startup
+    /// removes them.
     pub(crate) fn remove_segment(&self, base_offset: Offset) -> Result<(), LogError> {
         for suffix in [LOG, INDEX, TIME_INDEX, TXN_INDEX] {
             self.remove(&self.path(base_offset, suffix))?;

@@ -1,4 +1,4 @@
-//! A full disk: how to recognise it, and a reserve for small writes that must not fail.
+//! A full disk: how to recognise it, and how to reserve disk space for small writes that must not fail.
 //!
 //! A full disk isn't a disk fault, because nothing is lost, and writes may succeed later.
 //!
@@ -38,7 +38,7 @@ pub struct Reserve {
 }
 
 impl Reserve {
-    /// The name of the reserve file. Kafka's tools and Klamm's ignore a file of this name.
+    /// The name of the reserve file. The tools of both Kafka and Klamm ignore this file.
     pub const FILE_NAME: &'static str = "klamm.reserve";
 
     /// Creates a reserve of `bytes` for a directory, without allocating the space yet.
@@ -85,7 +85,7 @@ impl Reserve {
     }
 
     /// Checks that the disk has room for the reserve file plus `more` bytes. Afterwards only the reserve stays
-    /// allocated. It really allocates the bytes, because the free space that the file system reports ignores quotas.
+    /// allocated. The check allocates the bytes, because the free space that the file system reports ignores quotas.
     ///
     /// # Errors
     /// The disk's error. The reserve may then be unallocated.

@@ -79,7 +79,8 @@ fn connection(
     if is_node {
         config.alpn_protocols = vec![NODE_ALPN.to_vec()];
     }
-    // rustls uses this name only for SNI, which it omits for IP addresses. The verifier checks the real host.
+    // If `host` isn't a valid name, pass a placeholder IP address, so that rustls sends no SNI. The certificate is
+    // still checked against `host`.
     let name = ServerName::try_from(host).unwrap_or_else(|_| IpAddr::from(Ipv4Addr::UNSPECIFIED).into());
     UnbufferedClientConnection::new(Arc::new(config), name)
 }

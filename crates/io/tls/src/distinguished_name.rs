@@ -59,8 +59,8 @@ fn keyword(oid: &str) -> Option<&'static str> {
     })
 }
 
-/// Decodes an ASN.1 string. Java 17 reads all types as UTF-8 and replaces invalid bytes, so that different users can
-/// get the same name. Here, a BMPString and a T61String in Latin-1 keep their characters.
+/// Decodes an ASN.1 string. Java 17 reads all types as UTF-8 and replaces invalid bytes, which can give different users
+/// the same name. Klamm instead decodes a BMPString as UTF-16, and a T61String as UTF-8 or Latin-1.
 pub(crate) fn string(value: &Any<'_>) -> Option<String> {
     let utf8 = || str::from_utf8(value.data).ok().map(str::to_owned);
     match value.tag() {

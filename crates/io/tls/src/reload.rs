@@ -48,8 +48,8 @@ impl Reloadable {
         let mut last_seen = self.last_seen.lock();
         let sources = Sources::read(config)?;
         let fingerprint = sources.fingerprint();
-        // A half-written PEM file is valid if it ends between two certificates. So a changed file is loaded only when
-        // two refreshes in a row have seen the same content.
+        // A half-written PEM file looks valid if it ends between two certificates. So a changed file is loaded only
+        // when two refreshes in a row have seen the same content.
         let is_settled = std::mem::replace(&mut *last_seen, fingerprint) == fingerprint;
         let current = self.current();
         if current.config == *config && (current.fingerprint == fingerprint || !is_settled) {
@@ -78,8 +78,8 @@ impl Reloadable {
     }
 }
 
-/// Checks that a new certificate may replace the old one. By Kafka's rules, the subject stays, and alternative names
-/// may only be added. The new certificate must also be valid now.
+/// Checks that a new certificate may replace the old one. By Kafka's rules, the subject must not change, and
+/// alternative names may only be added. The new certificate must also be valid now.
 fn check_succession(old: &[Certificate<'_>], new: &[Certificate<'_>], config: &TlsConfig) -> Result<(), String> {
     for new in new.iter().filter(|new| old.iter().all(|old| old.der != new.der)) {
         new.check_dates(UnixTime::now())?;

@@ -28,8 +28,8 @@ pub struct Accepted {
     /// Whether the peer announced itself as a Klamm node and has a trusted certificate. Such a peer must not be served
     /// as a Kafka client, because its certificate may allow only server authentication.
     pub is_node: bool,
-    /// Why the certificate of a peer that announced itself as a node isn't trusted. With `ssl.client.auth=none` this
-    /// doesn't fail the handshake, because the node may still log in with SASL.
+    /// Set if the peer announced itself as a Klamm node, but its certificate isn't trusted. It holds the reason. With
+    /// `ssl.client.auth=none` this doesn't fail the handshake, because the node may still log in with SASL.
     pub node_refusal: Option<HandshakeError>,
 }
 

@@ -1,4 +1,4 @@
-//! Protocol versions and cipher suites by Java's names.
+//! The TLS versions and cipher suites, under the names that Java uses for them.
 
 use std::sync::Arc;
 

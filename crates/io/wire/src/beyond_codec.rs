@@ -50,7 +50,7 @@ pub fn topic_reference(name: &TopicName) -> TopicReference<'_> {
     id.map_or(TopicReference::Name(text), |id| TopicReference::Id(TopicId(id)))
 }
 
-/// The transaction version of a decoded marker. It is 0 in WriteTxnMarkers v1.
+/// The transaction version of a marker in a decoded WriteTxnMarkers request. It is 0 if the request has version 1.
 #[must_use]
 pub fn marker_transaction_version(marker: &WritableTxnMarker) -> i8 {
     let field = marker.unknown_tagged_fields.get(&i32::from(TRANSACTION_VERSION_TAG));
@@ -87,8 +87,7 @@ pub(crate) fn request_codec_version(api_key: i16, version: i16) -> i16 {
 }
 
 /// Replaces the null metrics of a PushTelemetry request by empty ones, before the decode guard checks the request.
-/// Clients without metrics may send either form. A request with metrics isn't copied, because it may be a megabyte in
-/// size.
+/// Clients without metrics may send either form. Any other request is returned without a copy.
 pub(crate) fn without_null_metrics(api_key: i16, body: Bytes) -> Bytes {
     let is_null = api_key == ApiKey::PushTelemetry as i16 && body.get(BEFORE_METRICS) == Some(&0);
     if !is_null {
@@ -163,7 +162,8 @@ pub(crate) fn request_for_codec(api_key: i16, version: i16, body: Bytes) -> Opti
     }
 }
 
-/// The cluster and the node that an ApiVersions request of v5 or later expects; `None` and -1 if it doesn't name them.
+/// The cluster id and node id that the client expects to reach, from an ApiVersions request of v5 or later. Returns
+/// `None` and -1 if the request doesn't name them.
 #[must_use]
 pub fn expected_node(version: i16, body: &Bytes) -> (Option<String>, i32) {
     let mut expected = (None, -1);
@@ -230,7 +230,8 @@ pub(crate) fn response_from_codec(api_key: i16, version: i16, body: Bytes) -> Op
     }
 }
 
-/// Converts an encoded message to another version by copying it field by field. For flexible versions (KIP-482).
+/// Converts an encoded message to another version by copying it field by field. It supports only flexible versions
+/// (KIP-482).
 struct Rewrite {
     left: Bytes,
     written: BytesMut,

@@ -49,7 +49,8 @@ pub struct Client {
     client_id: StrBytes,
     correlation_id: i32,
     ranges: Vec<ApiRange>,
-    /// Whether the connection is unusable. It is set during each call, and stays set if the call fails or is cancelled.
+    /// Whether the connection is unusable. The flag is set during each call, and stays set if the call fails or is
+    /// cancelled.
     broken: bool,
 }
 
@@ -163,8 +164,8 @@ impl Client {
         if !is_unsupported_version(&body) {
             return self.ranges_of(newest, &mut body);
         }
-        // An older broker responds in version 0 and names its newest version (KIP-511). Before Kafka 2.4 it doesn't
-        // name any.
+        // An older broker responds in version 0, and names the newest `ApiVersions` version that it supports (KIP-511).
+        // Brokers before Kafka 2.4 name none.
         let fallback = self.decode_response::<ApiVersionsRequest>(0, &mut body)?;
         let range = fallback
             .api_keys

@@ -165,7 +165,8 @@ impl FetchResponse {
     }
 }
 
-/// A frame under construction: the fields in one buffer, and the positions of the records between them.
+/// A Fetch response frame that is being built. One buffer holds all fields except the records, which are kept with
+/// their positions in it.
 struct Chain {
     version: i16,
     flexible: bool,

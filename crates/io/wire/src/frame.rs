@@ -2,11 +2,11 @@
 //!
 //! Memory use depends on the received bytes, never on the declared size (WIRE-1). A connection that announces 100 MB
 //! and sends nothing costs one small buffer. Reserved memory isn't touched before bytes arrive for it. If several
-//! frames arrive together, one read splits them without copies. A large frame gets the reader's whole buffer, so that
-//! the frame's owner can reuse the memory.
+//! frames arrive together, one read splits them without copies. A large frame takes over the reader's whole buffer, so
+//! that the caller can reuse the memory.
 //!
-//! The reader recognizes HTTP and TLS, because operators often mix up ports. Otherwise it would read the first bytes
-//! from a browser, a health check or a TLS client as a frame size of about a gigabyte.
+//! The reader recognizes HTTP and TLS, because operators often mix up ports. Without this check, it would read the
+//! first bytes from a browser, a health check or a TLS client as a frame size of about a gigabyte.
 
 use bytes::{Buf, Bytes, BytesMut};
 use thiserror::Error;
@@ -125,8 +125,8 @@ impl FrameReader {
         }
         self.buffer.advance(SIZE_BYTES);
         if size > READ_BYTES && self.buffer.len() == size {
-            // Give the whole buffer to a large frame, so that the frame's owner can reuse the memory. If the reader
-            // kept a reference, its next read would try to reuse that memory itself.
+            // Return the whole buffer as the frame. The reader then holds no reference to it, so the caller can reuse
+            // the memory.
             return Ok(Some(std::mem::take(&mut self.buffer).freeze()));
         }
         Ok(Some(self.buffer.split_to(size).freeze()))
@@ -199,8 +199,9 @@ impl FrameReader {
 
     /// How many bytes to reserve for the next read. Small frames, and those of unknown size, get `READ_BYTES`.
     ///
-    /// A large frame gets [`GROWTH`] times its received part, between `READ_BYTES` and `GROWTH_BYTES_MAX`, but no more
-    /// than its missing part. The steps are large, because growing the buffer may copy the received part.
+    /// For a large frame, it is [`GROWTH`] times the bytes received so far, clamped between `READ_BYTES` and
+    /// `GROWTH_BYTES_MAX`. It never exceeds the bytes that are still missing. The steps are large, because growing the
+    /// buffer may copy its content.
     fn room(&mut self) -> Result<usize, FrameError> {
         let arrived = self.buffer.len();
         let Some(size) = self.size()? else {

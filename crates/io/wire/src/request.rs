@@ -1,7 +1,7 @@
 //! Decodes requests from frames.
 //!
-//! The codec allocates arrays with the lengths that the client declares. So the decode guard checks every body first
-//! (WIRE-1, WIRE-2). Bytes after the last field are ignored, as in Kafka's parser.
+//! The codec (`kafka-protocol`) allocates arrays with the lengths that the client declares. So the decode guard first
+//! checks every body against its schema (WIRE-1, WIRE-2). Bytes after the last field are ignored, as in Kafka's parser.
 
 use bytes::{Buf, Bytes};
 use kafka_protocol::messages::ApiKey;
@@ -17,7 +17,7 @@ use crate::decode_guard::{GuardError, check_body, check_header};
 pub struct RequestHeader {
     /// Kafka's API key.
     pub api_key: i16,
-    /// The version of the body. If it isn't supported, only the header is reliable.
+    /// The API version of the request. If it isn't supported, the body can't be decoded.
     pub api_version: i16,
     /// An id from the client. The response repeats it.
     pub correlation_id: i32,
@@ -70,7 +70,7 @@ pub enum MalformedReason {
 /// Reads the header, and advances `frame` to the body.
 ///
 /// For an `ApiVersions` request of an unsupported version, only the first 8 bytes are read. A newer client may use a
-/// header format that this broker doesn't know. It always gets the fallback response (KIP-511).
+/// header format that this broker doesn't know. Such a client always gets the version 0 fallback response (KIP-511).
 ///
 /// # Errors
 /// [`DecodeError::UnknownApi`] for a key that Kafka doesn't have, [`DecodeError::Malformed`] for an invalid header.
@@ -108,8 +108,8 @@ pub fn decode_header(frame: &mut Bytes) -> Result<RequestHeader, DecodeError> {
     })
 }
 
-/// Decodes a body of the `version` in its header, after the decode guard has checked it. Byte fields, like the records
-/// of Produce, are slices of `body`.
+/// Checks a request body against its schema, and decodes it. `version` is the API version from the request's header.
+/// Byte fields, like the records of Produce, are slices of `body`.
 ///
 /// # Errors
 /// [`DecodeError::UnknownApi`] and [`DecodeError::UnsupportedVersion`] for APIs and versions that aren't in

@@ -30,7 +30,7 @@ impl ResponseFrame {
         self.chunks.iter().all(Bytes::is_empty)
     }
 
-    /// Copies all slices to a single one, for tests and small frames.
+    /// Copies the frame into one buffer, for tests and small frames.
     #[must_use]
     pub fn to_bytes(&self) -> Bytes {
         self.chunks.concat().into()

@@ -54,8 +54,9 @@ pub fn scram_nonce() -> String {
     Alphanumeric.sample_string(&mut rand::rng(), 24)
 }
 
-/// Runs [`ScramClient::prove`] on a blocking thread, and locks the password only there. An async task that held the
-/// lock might never run again to release it, because Klamm's commands block their runtime while they call librdkafka.
+/// Runs [`ScramClient::prove`] on a blocking thread, and locks the password only there. An async task must not hold
+/// that lock. Klamm's command-line tools block their runtime while they call librdkafka, so the task might never run
+/// again to release it.
 ///
 /// # Errors
 /// The server's challenge is malformed.

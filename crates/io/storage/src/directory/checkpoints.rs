@@ -45,7 +45,7 @@ impl Checkpoint {
     }
 }
 
-/// A line of a checkpoint.
+/// One partition's line in a checkpoint file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CheckpointEntry {
     /// The partition.

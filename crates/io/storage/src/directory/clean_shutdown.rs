@@ -44,7 +44,8 @@ impl LogDirectory {
     }
 }
 
-/// Parses the number after `"brokerEpoch":`. A marker with any other text is valid too, but has no epoch.
+/// Parses the number after `"brokerEpoch":`. A clean-shutdown marker without that number is still valid, and gives
+/// `BrokerEpoch::NONE`.
 fn parse(text: &str) -> BrokerEpoch {
     text.split_once("\"brokerEpoch\"")
         .and_then(|(_, rest)| rest.trim_start().strip_prefix(':'))

@@ -2,9 +2,9 @@
 //!
 //! If the clean-shutdown marker is missing at startup, the broker uses this file to find out whether writes may be
 //! lost:
-//! - The boot id differs from the current one: the machine has restarted, and unsynced writes may be lost. The file is
-//!   rewritten only after the controller has committed the broker's new registration. Otherwise a second crash would
-//!   look clean.
+//! - The boot id differs from the current one: the machine has restarted, and unsynced writes may be lost. The file
+//!   keeps the old boot id until the controller has committed the broker's new registration. So the loss is still
+//!   detected if the broker crashes again before that.
 //! - The file is missing: a write or sync has failed, and the file was removed. The page cache may hold bytes that the
 //!   disk lacks. The broker also removes the file when it finds that a log has lost records.
 //! - The file's creation time differs from the one written in it: the directory is a copy, and may lack later writes. A
@@ -20,7 +20,7 @@ use crate::directory::{DirectoryError, LogDirectory};
 use crate::file_system::{FileSystem, OpenMode};
 
 const FILE_NAME: &str = "klamm.incarnation";
-/// The property under which the incarnation file stores its own creation time, in nanoseconds.
+/// The key under which `klamm.incarnation` stores its own creation time, in nanoseconds.
 const CREATED: &str = "file.created";
 
 /// The last broker process that wrote to a directory.
@@ -59,7 +59,7 @@ impl Incarnation {
         })
     }
 
-    /// Removes the incarnation file, so that the next startup assumes an unclean shutdown. The caller syncs the
+    /// Removes `klamm.incarnation`, so that the next startup assumes an unclean shutdown. The caller syncs the
     /// directory.
     pub(crate) fn remove(file_system: &dyn FileSystem, directory: &Path) -> std::io::Result<()> {
         ignore_not_found(file_system.remove_file(&directory.join(FILE_NAME)))
@@ -110,14 +110,14 @@ impl LogDirectory {
         self.sync_names()
     }
 
-    /// Durably records which broker process writes to this directory (`klamm.incarnation`).
+    /// Durably writes `klamm.incarnation`, which names the broker process that writes to this directory.
     ///
     /// # Errors
     /// `Storage` if the file can't be created, written or synced.
     pub fn write_incarnation(&self, incarnation: &Incarnation) -> Result<(), DirectoryError> {
         let (files, path) = (self.file_system(), self.path().join(FILE_NAME));
-        // The file contains its own creation time, so the temporary file is created first. Writing and renaming it
-        // keeps that time.
+        // Create the temporary file first, because its own creation time is part of its content. The later write and
+        // rename don't change that time.
         let temporary = temporary(&path);
         drop(files.open(&temporary, OpenMode::CREATE).during("create", &temporary)?);
         let created = files.file_stat(&temporary).during("stat", &temporary)?.created_ns;

@@ -18,7 +18,7 @@ use crate::log::read_topic_id;
 
 const LOCK_FILE_NAME: &str = ".lock";
 
-/// A log directory. Its lock is held until this is dropped.
+/// A log directory. It stays locked against other processes until this value is dropped.
 #[derive(Debug)]
 pub struct LogDirectory {
     file_system: Arc<dyn FileSystem>,
@@ -138,8 +138,8 @@ impl LogDirectory {
         self.file_system.exists(&mark).during("stat", &mark)
     }
 
-    /// Removes the mark that says the log has moved away (MOVE-3). Call it when no other log directory has the
-    /// partition.
+    /// Removes the marker file that says the partition's log has moved to another log directory (MOVE-3). Call it when
+    /// no other log directory has the partition.
     ///
     /// # Errors
     /// `Storage` if the marker file can't be removed.
@@ -172,9 +172,9 @@ impl LogDirectory {
         Ok(found)
     }
 
-    /// Renames the directories of deleted or stray partitions, durably, so that new partitions can use the names. Drop
-    /// the logs first. The returned tasks remove the directories, in the order of `partitions`. If one rename fails,
-    /// the other directories are still renamed.
+    /// Renames the directories of deleted or stray partitions, durably, so that new partitions can use the names. The
+    /// caller must first drop the partitions' `Log` values. The returned tasks remove the directories, in the order of
+    /// `partitions`. If one rename fails, the other directories are still renamed.
     ///
     /// # Errors
     /// `Storage` if the log directory can't be synced. The renames may then not be durable.
@@ -239,7 +239,8 @@ impl LogDirectory {
         Ok(retired.map(removal).collect())
     }
 
-    /// The partitions of the [`leftovers`](Self::leftovers). A topic name of over 200 characters may be truncated.
+    /// The partitions that have a `-delete` or `-future` directory here (see [`leftovers`](Self::leftovers)). A topic
+    /// name of over 200 characters may be truncated.
     ///
     /// # Errors
     /// `Storage` if the directory can't be listed.

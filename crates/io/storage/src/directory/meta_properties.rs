@@ -11,7 +11,7 @@ use crate::directory::{DirectoryError, LogDirectory};
 
 const FILE_NAME: &str = "meta.properties";
 
-/// A directory's identity. Until the node has joined a cluster, it has only a directory id.
+/// The content of a directory's `meta.properties`. Until the node has joined a cluster, only the directory id is set.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MetaProperties {
     /// `cluster.id`.
@@ -86,7 +86,7 @@ impl MetaProperties {
         text.is_some_and(|text| Self::decode(&text).is_ok_and(|found| found.encode() != text))
     }
 
-    /// Replaces the identity of a directory, durably. This function takes no lock, so only the process that uses the
+    /// Durably replaces a directory's `meta.properties`. This function takes no lock, so only the process that uses the
     /// directory may call it.
     ///
     /// # Errors

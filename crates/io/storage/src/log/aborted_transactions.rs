@@ -11,7 +11,7 @@ use crate::log::Log;
 use crate::log_error::LogError;
 use crate::segment::{AbortedTransaction, aborted_transactions};
 
-/// The aborted transactions of a log, in the order of their markers.
+/// The aborted transactions of a log, in the order of their abort markers.
 #[derive(Debug, Default)]
 pub(crate) struct AbortedIndex {
     entries: Vec<AbortedTransaction>,
@@ -32,7 +32,7 @@ impl AbortedIndex {
         }
     }
 
-    /// The entries whose markers are at this offset or above.
+    /// The aborted transactions whose abort markers are at `offset` or above.
     pub(crate) fn since(&self, offset: Offset) -> &[AbortedTransaction] {
         self.entries.get(self.position(offset)..).unwrap_or_default()
     }

@@ -1,4 +1,4 @@
-//! Appends batches: one vectored write, then the updates of everything that is derived from their headers.
+//! Appends batches with one vectored write. Then updates the indexes, leader epochs and producer states.
 //!
 //! - APPEND-1: an append to one segment is visible as a whole or not at all.
 //! - APPEND-2: after a failed write the log accepts no more changes. The next startup recovers the log end from the
@@ -8,7 +8,7 @@
 //!   change the log in any other way. Reads, syncs and leader epoch updates may continue, because they don't depend on
 //!   the unfinished append.
 //!
-//! An append syncs nothing, and changes file names only to roll a segment.
+//! An append syncs nothing, and creates or renames segments only when it rolls the log.
 
 use std::io::{self, IoSlice};
 use std::path::PathBuf;
@@ -98,8 +98,8 @@ impl Log {
     /// Finishes an append with the result of its write.
     ///
     /// # Errors
-    /// The error in `written`, after which the log is poisoned. A temporary error, such as a full disk, leaves the log
-    /// as it was before the append (APPEND-3).
+    /// The error in `written`. The log then accepts no more changes. A temporary error, such as a full disk, leaves the
+    /// log as it was before the append (APPEND-3).
     pub fn finish_append(&mut self, pending: PendingAppend, written: Result<(), LogError>) -> Result<(), LogError> {
         self.check_not_poisoned()?;
         self.segments.active().keep_file(pending.file.get());
@@ -112,7 +112,7 @@ impl Log {
     /// changed.
     ///
     /// # Errors
-    /// `Storage` if the written bytes can't be truncated. The log is then poisoned.
+    /// `Storage` if the written bytes can't be truncated. The log then accepts no more changes.
     pub fn abandon_append(&mut self, pending: PendingAppend) -> Result<(), LogError> {
         self.segments.active().keep_file(pending.file.get());
         drop(pending);
@@ -243,7 +243,8 @@ impl Log {
         let active = self.segments.active_mut();
         active.note_batch(self.files.fs(), &self.config, header)?;
         active.last_append = now;
-        // The epoch starts at the old log end, so that it includes any gap before the batch (EPOCH-2).
+        // A new leader epoch starts at the old log end offset, so that it includes any offset gap before the batch
+        // (EPOCH-2).
         self.epochs.assign(header.leader_epoch, self.log_end_offset);
         let completed = self.producers.on_append(header, bytes, now);
         if let Some(aborted) = completed.and_then(|ended| self.producers.index_entry(&ended)) {
@@ -271,7 +272,7 @@ impl Log {
             return Ok(());
         }
         match self.roll_at(self.log_end_offset, now) {
-            // A temporary error has changed nothing, so the log isn't poisoned.
+            // A temporary error has changed nothing, so the log stays writable.
             Err(error) if error.is_passing() => Err(error),
             rolled => self.poisoning(rolled),
         }

@@ -1,4 +1,4 @@
-//! A file that is read only from the page cache. Reads that would have to wait for the disk fail with `WouldBlock`.
+//! A file that is read only from the page cache. A read that would have to wait for the disk fails with `WouldBlock`.
 
 use std::io;
 use std::sync::Arc;

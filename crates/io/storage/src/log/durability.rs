@@ -1,4 +1,4 @@
-//! How much of a log is durable, shared with the flushes that run outside the log's lock.
+//! Tracks how much of a log is durable. This state is shared with the flushes, which run outside the log's lock.
 //!
 //! ```text
 //! offsets:  | synced ............ | written, not synced ... |
@@ -18,7 +18,7 @@ pub(crate) struct FlushState {
     /// Set when the log no longer owns its directory, for example after a topic deletion. Flushes and reads must then
     /// not use the directory (FLUSH-4).
     given_up: AtomicBool,
-    /// Held by a flush while it runs, and by a truncation (FLUSH-3).
+    /// The lock that keeps flushes and truncations from running at the same time (FLUSH-3).
     exclusive: Mutex<FlushProgress>,
 }
 
@@ -54,8 +54,8 @@ impl FlushState {
         self.exclusive.lock()
     }
 
-    /// Returns [`FlushProgress::epochs_written`] without blocking, or 0 while a flush holds the lock. Returning 0 is
-    /// safe, because the next flush checks the version again.
+    /// Returns [`FlushProgress::epochs_written`] without blocking, or 0 while a flush holds the lock. A wrong 0 is
+    /// harmless, because each flush checks the real value before it writes the leader epochs.
     pub(crate) fn epochs_written(&self) -> u64 {
         self.exclusive.try_lock().map_or(0, |progress| progress.epochs_written)
     }
@@ -92,8 +92,8 @@ impl PartialEq for LogVersion {
 #[derive(Debug)]
 pub(crate) struct Durability {
     recovery_point: Offset,
-    /// Counts how often files were created, renamed or removed in the log's directory. `names_synced` is the count at
-    /// the last directory sync.
+    /// The change counter of the log's directory. It counts file creations, renames and removals. `names_synced` is its
+    /// value at the last directory sync.
     names_version: u64,
     names_synced: u64,
     /// Whether the parent log directory has been synced, so that the partition's directory survives a power cut.
@@ -143,7 +143,7 @@ impl Durability {
         self.version.truncations = progress.truncations;
     }
 
-    /// Records that files were created, renamed or removed, so that the next flush syncs the directory.
+    /// Makes the next flush sync the directory. Call it after creating, renaming or removing files.
     pub(crate) fn on_names_changed(&mut self) {
         self.names_version += 1;
     }
@@ -152,7 +152,7 @@ impl Durability {
         self.names_version
     }
 
-    /// Whether the directory was synced after the file name change with the number `names_version`.
+    /// Whether the directory has been synced since its change counter reached `names_version`.
     pub(crate) fn are_names_synced(&self, names_version: u64) -> bool {
         self.names_synced >= names_version
     }

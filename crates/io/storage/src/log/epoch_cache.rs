@@ -9,7 +9,8 @@
 //! - EPOCH-2: when compaction has left a gap before an epoch's first batch, the epoch starts where the gap starts. So a
 //!   follower truncates its own records in the gap, which the leader of that epoch may have overwritten.
 //!
-//! Entries are derived from batch headers. The file only needs the entries for batches that recovery doesn't scan.
+//! Recovery derives the entries from the batch headers that it scans. So the file only needs the entries for older
+//! batches.
 
 use types::{EpochEnd, LeaderEpoch, Offset};
 
@@ -34,7 +35,7 @@ impl std::fmt::Display for EpochEntry {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct EpochCache {
     entries: Vec<EpochEntry>,
-    /// Counts changes. A flush writes the file when this version is newer than the written one.
+    /// A counter of changes. A flush rewrites `leader-epoch-checkpoint` if the counter has risen since the last write.
     version: u64,
 }
 

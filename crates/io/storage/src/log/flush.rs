@@ -2,8 +2,8 @@
 //!
 //! - FLUSH-1: the recovery point rises only after all records below it, with their leader epochs and file names, were
 //!   synced without an error.
-//! - FLUSH-2: a failed sync poisons the log. It is never retried, because a later sync may succeed without writing the
-//!   lost bytes.
+//! - FLUSH-2: after a failed sync the log is *poisoned*: it accepts no more changes. The sync is never retried, because
+//!   a later sync may succeed without writing the lost bytes.
 //! - FLUSH-3: a truncation and a flush exclude each other. A flush that was planned before a truncation does nothing.
 //! - FLUSH-4: once the log gives up its directory, for example after a topic deletion, no flush writes to it and no
 //!   read opens a file in it. A new partition of the same name may own the path by then.
@@ -50,12 +50,12 @@ pub struct FlushTask {
     up_to: Offset,
     names_version: u64,
     segments: Vec<(PathBuf, Arc<dyn File>)>,
-    /// Indexes of closed segments. They are opened by path; a missing one is skipped.
+    /// The index files of closed segments that have to be synced. A missing file is skipped.
     indexes: Vec<PathBuf>,
     epochs: Option<(u64, String)>,
     snapshot: Option<Vec<u8>>,
     high_watermark: Offset,
-    /// The active segment's `.txnindex`, the number of its synced entries, and the entries after them.
+    /// The path of the active segment's `.txnindex`, the number of its synced entries, and the new entries to write.
     aborted: Option<(PathBuf, usize, Vec<AbortedTransaction>)>,
     sync_names: bool,
     sync_directory: bool,
@@ -75,8 +75,8 @@ impl FlushTask {
     /// Runs the flush. Blocks on the disk.
     ///
     /// # Errors
-    /// `Storage` if a write or sync fails. Unless the error is temporary, such as a full disk, the log is then poisoned
-    /// and its directory must go offline. `Poisoned` if an earlier write or sync failed.
+    /// `Storage` if a write or sync fails. Unless the error is temporary, such as a full disk, the log then accepts no
+    /// more changes, and its directory must go offline. `Poisoned` if an earlier write or sync failed.
     pub fn run(self) -> Result<Flushed, LogError> {
         let flushes = Arc::clone(&self.version.flushes);
         let mut progress = flushes.exclusive();
@@ -151,7 +151,7 @@ impl FlushTask {
 
 impl Log {
     /// Returns a task that makes everything appended so far durable. Returns `None` if there is nothing to sync, or if
-    /// the log is poisoned.
+    /// an earlier write or sync failed.
     #[must_use]
     pub fn flush_task(&self) -> Option<FlushTask> {
         let durability = &self.durability;
@@ -209,7 +209,8 @@ impl Log {
         self.producers.on_flushed();
     }
 
-    /// Plans and runs a flush, and raises the recovery point. It is for callers that can block the log during the sync.
+    /// Plans and runs a flush, and raises the recovery point. Use it only where holding the log's lock during the sync
+    /// is acceptable.
     ///
     /// # Errors
     /// As [`FlushTask::run`].
@@ -222,7 +223,7 @@ impl Log {
         Ok(())
     }
 
-    /// Writes indexes and producer states, syncs everything, and returns the recovery point. The owner may write the
+    /// Writes indexes and producer states, syncs everything, and returns the recovery point. The caller may write the
     /// clean-shutdown marker only after this returned `Ok` for every log of the directory.
     ///
     /// # Errors

@@ -37,7 +37,7 @@ pub struct OpenInput {
     /// The offset from `recovery-point-offset-checkpoint`, below which all records were synced. Zero when it is
     /// unknown.
     pub recovery_point: Offset,
-    /// Whether the log directory had its clean-shutdown marker. The marker has been removed since.
+    /// Whether the log directory had its clean-shutdown marker at startup.
     pub clean_shutdown: bool,
     /// Whether to rewrite everything past the recovery point. That is needed after a failed sync, because the page
     /// cache may treat bytes as written that the disk lacks.
@@ -82,8 +82,8 @@ impl Log {
             }
             (clean_up(&files)?, read_epochs(fs, directory)?)
         } else {
-            // A new directory is empty, so it isn't searched for files. For thousands of new partitions, the search
-            // would take as long as creating them.
+            // Don't list a new directory, because it is empty. With thousands of new partitions, listing would take as
+            // long as creating them.
             partition_metadata::write(fs, directory, topic_id)?;
             (Vec::new(), None)
         };
@@ -125,8 +125,8 @@ impl Log {
         } else {
             input.recovery_point
         };
-        // The recovery point isn't raised to the first segment's base offset. The segments deleted before that offset
-        // may be unsynced, and a power cut can restore them until the directory is synced.
+        // Don't raise the recovery point to the first segment's base offset. Until the directory is synced, a power cut
+        // can restore deleted segments, and their records may never have been synced.
         let recovery_point = trusted.min(self.log_end_offset);
         self.durability.set_recovery_point(recovery_point);
         self.log_start_offset = self.segments.first_base_offset().max(input.log_start_offset);
@@ -150,7 +150,8 @@ impl Log {
             .last()
             .is_some_and(|last| last.last_offset >= self.log_end_offset)
         {
-            // The `.txnindex` lists markers beyond the log end, lost to damage or an interrupted truncation. Drop them.
+            // Drop the `.txnindex` entries beyond the log end. Their abort markers were lost to corruption or to an
+            // interrupted truncation.
             active.reopen_aborted(self.files.fs(), Some(self.log_end_offset))?;
         }
         self.on_high_watermark(input.high_watermark);

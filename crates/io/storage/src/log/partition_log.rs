@@ -13,7 +13,7 @@
 //!   only has to read more batches. The exception is `.txnindex`, which is trusted below the recovery point, as in
 //!   Kafka.
 //!
-//! [`Log`] has no lock: the owner holds a mutex per partition. Slow work is returned as a task, which the owner runs
+//! [`Log`] has no lock: the caller holds a mutex per partition. Slow work is returned as a task, which the caller runs
 //! outside that mutex: [`PreparedRead`](crate::PreparedRead), [`FlushTask`](crate::FlushTask),
 //! [`DeletionTask`](crate::DeletionTask).
 //!
@@ -109,8 +109,8 @@ impl Log {
         self.log_end_offset
     }
 
-    /// The offset below which records survive a power cut (LOG-2). With `flush.messages=1`, acknowledgements wait for
-    /// it. The caller checkpoints it.
+    /// The offset below which records survive a power cut (LOG-2). With `flush.messages=1`, only records below it are
+    /// acknowledged. The caller checkpoints this offset.
     #[must_use]
     pub fn recovery_point(&self) -> Offset {
         self.durability.recovery_point()
@@ -128,7 +128,7 @@ impl Log {
         self.epochs.entries()
     }
 
-    /// Records the first offset of a new leader's epoch. It reaches the disk with the first flushed records of that
+    /// Sets the start offset of a new leader epoch. The entry reaches the disk with the first flushed records of that
     /// epoch.
     pub fn assign_epoch_start(&mut self, epoch: LeaderEpoch, start_offset: Offset) {
         self.epochs.assign(epoch, start_offset);
@@ -187,7 +187,7 @@ impl Log {
         self.tail.unsent_from(offset);
     }
 
-    /// Releases the batches in memory below `offset`.
+    /// Drops the cached batches below `offset` from memory.
     pub fn release_tail_below(&mut self, offset: Offset) {
         self.tail.release_below(offset);
     }

@@ -22,7 +22,7 @@ use crate::log_files::LogFiles;
 use crate::segment::{AbortedTransaction, aborted_transactions};
 
 /// Several snapshots are kept, because a truncation below the oldest one replays the whole log. A snapshot takes 46
-/// bytes for each remembered batch of a producer.
+/// bytes for each of a producer's recent batches.
 const SNAPSHOTS_KEPT: usize = 3;
 
 /// A flush writes a snapshot once this many bytes were appended since the last snapshot. This bounds the replay after
@@ -52,7 +52,7 @@ impl LogProducers {
         &mut self.states
     }
 
-    /// Updates the states after an append. Returns the transaction that the batch ended, if it is a marker.
+    /// Updates the states after an append. If the batch is a transaction marker, returns the transaction that it ended.
     pub(crate) fn on_append(
         &mut self,
         header: &BatchHeader,
@@ -102,8 +102,8 @@ impl LogProducers {
         (self.bytes_since_snapshot >= SNAPSHOT_INTERVAL_BYTES).then(|| encode_snapshot(&self.states))
     }
 
-    /// Restarts the byte count for the next snapshot if the flush wrote one. Bytes appended during the flush aren't
-    /// counted.
+    /// If the flush wrote a producer snapshot, resets the byte count that triggers the next one. Bytes appended during
+    /// the flush aren't counted.
     pub(crate) fn on_flushed(&mut self) {
         if self.bytes_since_snapshot >= SNAPSHOT_INTERVAL_BYTES {
             self.bytes_since_snapshot = 0;
@@ -206,8 +206,8 @@ pub(crate) fn write_snapshot(files: &LogFiles, offset: Offset, content: &[u8]) -
 }
 
 impl Log {
-    /// Records that producers with ids below `next` may have written to this partition although it has no state for
-    /// them. See [`ProducerStates::may_have_forgotten_below`].
+    /// Declares that producers with ids below `next` may have written to this partition, even if the log has no state
+    /// for them. See [`ProducerStates::may_have_forgotten_below`].
     pub fn may_have_forgotten_producers_below(&mut self, next: ProducerId) {
         self.producers.states.may_have_forgotten_below(next);
     }
@@ -220,7 +220,8 @@ impl Log {
             .last_stable_offset(&self.producers.states, self.log_start_offset, high_watermark)
     }
 
-    /// Notes that the records below `high_watermark` are committed.
+    /// Passes the partition's high watermark to the log, which needs it for the last stable offset and producer
+    /// snapshots.
     pub fn on_high_watermark(&mut self, high_watermark: Offset) {
         self.producers.high_watermark = high_watermark;
         self.producers.unreplicated.on_high_watermark(high_watermark);
@@ -251,7 +252,8 @@ impl Log {
         Ok(())
     }
 
-    /// Replays from `from` to the end of its segment, and returns the base offset of the next one.
+    /// Applies one segment's batches to the producer states, starting at offset `from`. Returns the next segment's base
+    /// offset.
     fn replay_segment(
         &mut self,
         from: Offset,

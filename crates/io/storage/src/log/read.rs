@@ -34,8 +34,8 @@ use crate::segment::{IndexEntry, OffsetEntry};
 pub enum CachedRead {
     /// The batches were in memory.
     Found(ReadOutcome),
-    /// The batches aren't in memory: call [`FileRead::run`], outside the lock. Its outcome may say to continue at
-    /// another offset.
+    /// The batches aren't in memory: call [`FileRead::run`], outside the lock. If the outcome has `continue_at`, read
+    /// again from that offset.
     Cold(FileRead),
 }
 
@@ -70,8 +70,8 @@ pub struct FileRead {
     file: Arc<dyn File>,
     segment: Offset,
     size_bytes: u64,
-    /// The offset index entry to start from, if it is only in memory. The active segment's newest index entries aren't
-    /// in the index file yet.
+    /// The offset index entry at which the read starts, if that entry isn't in the index file yet. The active segment
+    /// keeps its newest entries in memory.
     known: Option<OffsetEntry>,
     /// Number of valid entries in the index file. `None` means all, as in a closed segment.
     index_entries: Option<u64>,

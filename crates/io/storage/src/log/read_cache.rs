@@ -34,7 +34,7 @@ struct Content {
 pub(crate) struct ReadCache(Arc<Mutex<Content>>);
 
 impl ReadCache {
-    /// Forgets positions and closes the file.
+    /// Drops the cached read positions, and closes the cached file.
     pub(crate) fn clear(&self) {
         *self.0.lock() = Content::default();
     }
@@ -70,7 +70,8 @@ impl ReadCache {
         Some(known.position)
     }
 
-    /// Records that a read from offset `from` ended before `next_offset`, at `position`.
+    /// Caches `position` as the file position of `next_offset`, where a read has ended. Drops the entry for `from`,
+    /// where that read began.
     pub(crate) fn remember(&self, segment: Offset, from: Offset, next_offset: Offset, position: u64) {
         let mut content = self.0.lock();
         if content.is_outdated {

@@ -13,7 +13,7 @@ pub struct ReadRequest {
     /// Exclusive bound: the high watermark, the last stable offset or the log end. A batch that ends above this offset
     /// isn't returned.
     pub up_to: Offset,
-    /// Returns the first batch even if it is larger than `max_bytes`.
+    /// Whether to return the first batch even if it is larger than `max_bytes`.
     pub min_one_batch: bool,
 }
 
@@ -50,7 +50,7 @@ impl ReadOutcome {
         self.slices.is_empty()
     }
 
-    /// All batches in one buffer. Copies them, unless there is one slice.
+    /// All batches in one buffer. They are copied, unless they are already in a single slice.
     #[must_use]
     pub fn into_bytes(self) -> Bytes {
         let mut slices = self.slices.into_iter();

@@ -7,8 +7,8 @@
 //! - REC-1: everything below the recovery point is loaded as it is. Everything above is read, and the log ends before
 //!   the first batch that is damaged or out of order. Only the batches decide where the log ends.
 //! - REC-2: past the recovery point each segment must start where the one before ends. Offsets that are missing between
-//!   two segments were lost in a power cut, so all later segments are removed. Compaction leaves gaps too, so it must
-//!   stay below the recovery point.
+//!   two segments were lost in a power cut, so all later segments are removed. Compaction leaves gaps too, so only
+//!   segments below the recovery point may be compacted.
 //! - REC-3: recovery time depends on the bytes past the recovery point, not on the size of the log.
 //! - REC-4: after a failed sync, bytes may be in the page cache only, and later syncs don't write them. Recovery writes
 //!   them again, so that the next flush syncs them like a new append.
@@ -34,8 +34,8 @@ enum Check {
 }
 
 impl Log {
-    /// Loads the segments with the base offsets `bases`, at least one. `derive_epochs` is set when there is no valid
-    /// epoch file. Returns false when damaged batches were removed.
+    /// Loads the segments with the base offsets `bases`, which must not be empty. Set `derive_epochs` if there is no
+    /// valid `leader-epoch-checkpoint`. Returns false when damaged batches were removed.
     pub(super) fn load_segments(
         &mut self,
         bases: &[Offset],
@@ -122,7 +122,7 @@ impl Log {
     /// Closes the scanned segment, because another one follows.
     fn close_scanned(&mut self) -> Result<(), LogError> {
         let active = self.segments.active_mut();
-        // Startup must succeed on a full disk. Without index entries, reads scan the segment.
+        // Ignore a full disk, so that startup succeeds. Reads still work without index entries: they scan the segment.
         ignore_passing(active.write_indexes(self.files.fs()))?;
         // The placeholder is never used: the caller replaces it by the next segment at once.
         let placeholder = ActiveSegment::bare(&self.files, active.base_offset, active.created);
@@ -185,7 +185,8 @@ impl Log {
         }
     }
 
-    /// Rewrites the active segment from position `from` on (REC-4).
+    /// Writes the active segment's bytes again from position `from` on, because a failed sync may have lost them
+    /// (REC-4).
     fn write_again(&self, from: u64) -> Result<(), LogError> {
         let active = self.segments.active();
         let (file, path) = (active.file(self.files.fs())?, active.path());
@@ -241,7 +242,7 @@ impl Log {
     }
 }
 
-/// Calls `assign` with the epoch of each batch, and the end of the batch before it (EPOCH-2).
+/// Calls `assign` for each batch, with its leader epoch and the end offset of the previous batch (EPOCH-2).
 fn for_each_epoch(
     mut scan: SegmentScan,
     base_offset: Offset,

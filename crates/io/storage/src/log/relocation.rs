@@ -88,8 +88,8 @@ impl Log {
         }
     }
 
-    /// Creates `directory` and begins a copy of this log in it. The copy doesn't count as the partition's log yet
-    /// (MOVE-2).
+    /// Creates `directory` and begins a copy of this log in it. The copy is a future replica: it isn't the partition's
+    /// log yet (MOVE-2).
     ///
     /// # Errors
     /// `Storage` if the copy's directory can't be created.
@@ -105,8 +105,8 @@ impl Log {
         })
     }
 
-    /// Switches the log to `directory`, which has the copy that [`LogCopy::finish`] has finished. The log must not have
-    /// changed since. Reads that were prepared earlier still use the old files.
+    /// Switches the log to `directory`, which holds its complete copy. The log must not have changed since
+    /// [`LogCopy::finish`]. Reads that were prepared earlier still use the old files.
     pub fn continue_in(&mut self, file_system: Arc<dyn FileSystem>, directory: PathBuf) {
         self.files = LogFiles::new(file_system, &directory);
         self.segments.relocate(&self.files);
@@ -143,7 +143,7 @@ impl LogCopy {
             if there < end {
                 budget = budget.saturating_sub(end.saturating_sub(there));
                 if !self.copy_log(segment.base_offset, there, end)? {
-                    // Retention has removed the segment since `content` was taken. The next `content` won't list it.
+                    // Retention has deleted the segment since `content` listed it, so delete its copy too.
                     self.remove_copied(segment.base_offset)?;
                     continue;
                 }

@@ -32,8 +32,8 @@ impl DeletionTask {
         self.files.directory()
     }
 
-    /// How long to wait before running the task (`file.delete.delay.ms`). Reads that were prepared earlier may still
-    /// open the files.
+    /// How long to wait before running the task (`file.delete.delay.ms`). The delay lets reads that began before the
+    /// deletion still open the files.
     #[must_use]
     pub fn delay(&self) -> Duration {
         self.delay
@@ -142,8 +142,8 @@ impl Log {
         })
     }
 
-    /// Renames the segments' files to `.deleted`, in the given order (RET-2). The `.log` is renamed first, because
-    /// startup removes any indexes that a crash leaves without a `.log`.
+    /// Renames the segments' files to `.deleted`, in the given order (RET-2). The `.log` is renamed first. If a crash
+    /// then leaves the indexes behind, startup removes them.
     pub(super) fn retire_files(&mut self, segments: &[Offset]) -> Result<Option<DeletionTask>, LogError> {
         let mut renamed = Vec::new();
         for base_offset in segments {

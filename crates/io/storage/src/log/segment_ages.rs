@@ -9,7 +9,8 @@ use crate::log_error::LogError;
 use crate::log_files::LogFiles;
 use crate::segment::ClosedSegment;
 
-/// Reads unknown ages of a log's closed segments. Run it outside the log's lock. Blocks on the disk.
+/// A task that reads the ages of closed segments from the disk, for retention and compaction. Run it outside the log's
+/// lock, because it blocks.
 #[derive(Debug)]
 #[must_use = "segments of unknown age are kept"]
 pub struct AgeCheck {

@@ -153,7 +153,7 @@ impl Segments {
         self.change_closed(|all| drop(all.splice(first..first + count, std::iter::once(segment))));
     }
 
-    /// Closed segments that aren't synced yet, with the handles that wrote them.
+    /// The closed segments that aren't synced yet, with the file handles that wrote them.
     pub(crate) fn unsynced(&self) -> impl Iterator<Item = (Offset, &Arc<dyn File>)> {
         self.closed
             .iter()

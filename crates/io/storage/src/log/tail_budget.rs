@@ -1,4 +1,4 @@
-//! The memory limit for the tails of all logs together. A tail is a log's newest batches in memory.
+//! One memory limit for the newest batches that all logs cache in memory (their tails).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -21,7 +21,7 @@ impl TailBudget {
         }
     }
 
-    /// Bytes of the batches that all logs with this budget keep in memory.
+    /// The total size of the batches cached by all logs that share this budget.
     #[must_use]
     pub fn used_bytes(&self) -> usize {
         self.used.load(Ordering::Relaxed)

@@ -7,8 +7,8 @@
 //! - TAIL-1: the tail is contiguous, and ends at the log end. Its size is limited.
 //! - TAIL-2: while the tails of all logs exceed their common budget, each append drops batches of its own log. So with
 //!   thousands of busy partitions, reads fall back to the segment files.
-//! - TAIL-3: batches that aren't sent to every follower yet stay longer. Otherwise a few large batches would force the
-//!   leader to read from files for its followers.
+//! - TAIL-3: the leader caches a batch longer while it hasn't sent the batch to every follower. Without this, a few
+//!   large batches would force it to read from files for its followers.
 //!
 //! A cached batch is a slice that keeps its whole buffer alive, and that buffer may be much larger. So the broker drops
 //! the cached batches of idle logs.
@@ -39,7 +39,8 @@ pub(crate) struct TailCache {
     start_offset: Offset,
     size_bytes: usize,
     batches: VecDeque<TailBatch>,
-    /// The lowest offset that isn't sent to every follower yet. Batches from there on stay cached longer (TAIL-3).
+    /// The lowest offset that the leader hasn't sent to every follower yet. Batches from there on stay cached longer
+    /// (TAIL-3).
     unsent_from: Option<Offset>,
     budget: TailBudget,
 }
@@ -56,8 +57,8 @@ impl TailCache {
         }
     }
 
-    /// Sets the lowest offset that isn't sent to every follower yet (TAIL-3). It applies to the next batch only. The
-    /// leader appends one batch at a time, and calls this before each append.
+    /// Sets the lowest offset that some follower hasn't been sent yet (TAIL-3). The value applies only to the next
+    /// append. The leader appends one batch at a time, and calls this before each append.
     pub(crate) fn unsent_from(&mut self, offset: Option<Offset>) {
         self.unsent_from = offset;
     }

@@ -70,8 +70,8 @@ impl Log {
         }
     }
 
-    /// Whether the look-up's result or error is still valid: the log wasn't truncated, compacted or moved since it
-    /// began.
+    /// Whether the look-up's result or error is still valid. A truncation, a compaction or a move to another log
+    /// directory makes it invalid.
     #[must_use]
     pub fn is_as_in(&self, lookup: &TimeLookup) -> bool {
         lookup.version == self.content_version() && lookup.files.directory() == self.directory()

@@ -28,7 +28,7 @@ use crate::room::is_full;
 use crate::segment::ActiveSegment;
 use crate::segment::scan::SegmentScan;
 
-/// This file exists while a truncation runs; see [`Log::note_pending_truncation`].
+/// A marker file that exists while a truncation runs. See [`Log::note_pending_truncation`].
 const PENDING_TRUNCATION: &str = "truncation.pending";
 
 /// The result of a truncation.
@@ -37,7 +37,7 @@ const PENDING_TRUNCATION: &str = "truncation.pending";
 pub struct TruncateOutcome {
     /// The new log end. It is below the requested offset when that was inside a batch, or in a gap between batches.
     pub log_end_offset: Offset,
-    /// Whether the recovery point was lowered: write its checkpoint before the next append.
+    /// Whether the recovery point was lowered. If so, the caller must checkpoint it before the next append.
     pub recovery_point_lowered: bool,
     /// The task that deletes the files of the removed segments. `None` if no segment was removed.
     pub deletion: Option<DeletionTask>,
@@ -174,7 +174,7 @@ impl Log {
         // Write the in-memory index entries first, because reopening the segment reads its indexes from the files.
         let active = self.segments.active_mut();
         if base_offset == active.base_offset {
-            // A full disk doesn't fail the truncation. Without index entries, reads scan the segment.
+            // Ignore a full disk. Reads still work without index entries: they scan the segment.
             ignore_passing(active.write_indexes(self.files.fs()))?;
         }
         let mut active = ActiveSegment::reopen(&self.files, base_offset, log_end_offset, created)?;
@@ -199,8 +199,9 @@ impl Log {
     fn write_epochs_durably(&mut self, epochs_written: &mut u64) -> Result<(), LogError> {
         let path = self.directory().join(LEADER_EPOCH_CHECKPOINT);
         match write_file_atomically(self.files.fs(), &path, self.epochs.encode().as_bytes()) {
-            // A full disk is harmless here. The old file still lists the removed epochs, but startup drops epochs above
-            // the lowered recovery point. The next flush writes the file before it raises that point.
+            // A full disk is harmless here. The old `leader-epoch-checkpoint` still lists the removed epochs, but
+            // startup drops epochs above the lowered recovery point. The next flush writes the file before it raises
+            // that point.
             Err(error) if is_full(&error) => {}
             written => {
                 written.during("write", &path)?;
@@ -262,9 +263,9 @@ impl Log {
     /// Creates the marker file `truncation.pending`. If the marker exists when the log is opened, the log is synced
     /// first.
     ///
-    /// When a process is killed during a truncation, readers see a shorter file, but a power cut may still undo that.
-    /// Without the sync, appended batches could end up next to batches that were truncated. The marker itself needs no
-    /// sync: a power cut that loses it has also lost everything else that wasn't durable.
+    /// A process that is killed during a truncation leaves a shorter file, but a later power cut may undo the
+    /// truncation. Without the sync, appended batches could end up next to batches that were truncated. The marker
+    /// itself needs no sync: a power cut that loses it has also lost everything else that wasn't durable.
     fn note_pending_truncation(&self) -> Result<(), LogError> {
         let path = self.pending_truncation();
         let created = self.files.fs().open(&path, OpenMode::CREATE);

@@ -102,8 +102,7 @@ pub(crate) fn truncate(
     end: Offset,
 ) -> Result<Vec<AbortedTransaction>, LogError> {
     let mut entries = read(file_system, path)?;
-    // Also remove the entries from the first one whose marker offset doesn't rise. A partly written entry may have an
-    // offset that is too low.
+    // Marker offsets must rise. An entry that breaks this order may be partly written, so remove it and all later ones.
     let mut previous = Offset::ZERO;
     let kept = entries
         .iter()

@@ -39,8 +39,8 @@ pub(crate) struct ActiveSegment {
     pub(crate) base_offset: Offset,
     pub(crate) size_bytes: u64,
     pub(crate) created: TimestampMs,
-    /// The time of the last append. It gives the age of records without timestamps, like Kafka's file modification
-    /// time.
+    /// The time of the last append. Retention uses it for records without timestamps, as Kafka uses the file's
+    /// modification time.
     pub(crate) last_append: TimestampMs,
     path: PathBuf,
     file: OnceLock<Arc<dyn File>>,
@@ -49,8 +49,8 @@ pub(crate) struct ActiveSegment {
     max_timestamp: Option<MaxTimestamp>,
     /// Whether some batch has a record that is newer than its header's MaxTimestamp.
     understates: bool,
-    /// Like `max_timestamp`, but ignores the empty batches that compaction leaves. Kafka's tools check the time index
-    /// against it.
+    /// Like `max_timestamp`, but ignores the empty batches that compaction leaves. Kafka's tools expect this timestamp
+    /// in the time index.
     max_record_timestamp: Option<MaxTimestamp>,
     bytes_since_index_entry: u64,
     pub(crate) offset_index: SparseIndex<OffsetEntry>,
@@ -132,9 +132,9 @@ impl ActiveSegment {
         }
     }
 
-    /// Opens a segment that is on disk, and keeps its index entries below `trusted_below`. If the last of them doesn't
-    /// point at its batch, all are dropped. `size_bytes` is set to the position of the last kept entry, or 0. The
-    /// caller scans from there, and [notes](Self::note_batch) every batch.
+    /// Opens an existing segment, and keeps its index entries below the offset `trusted_below`. If the last kept entry
+    /// doesn't point at its batch, all entries are dropped. `size_bytes` is set to the position of the last kept entry,
+    /// or 0. The caller scans from there, and calls [`Self::note_batch`] for every batch.
     pub(crate) fn reopen(
         files: &LogFiles,
         base_offset: Offset,
@@ -237,8 +237,8 @@ impl ActiveSegment {
         self.max_timestamp
     }
 
-    /// The time from which `retention.ms` counts: the largest timestamp. The time of the last append counts too, if
-    /// batch headers have no MaxTimestamp or one that is too low.
+    /// The time from which `retention.ms` counts: the largest timestamp. If that is missing, or a header's MaxTimestamp
+    /// is too low, the result is at least the time of the last append.
     pub(crate) fn newest(&self) -> TimestampMs {
         match self.max_timestamp {
             Some((timestamp, _)) if self.understates => timestamp.max(self.last_append),
@@ -313,7 +313,7 @@ impl ActiveSegment {
         Ok(())
     }
 
-    /// Whether `offset` fits into a relative offset of this segment (32 bits).
+    /// Whether `offset` is close enough to the base offset for a 32-bit relative offset.
     pub(crate) fn reaches(&self, offset: Offset) -> bool {
         offset.0.saturating_sub(self.base_offset.0) <= i64::from(i32::MAX)
     }

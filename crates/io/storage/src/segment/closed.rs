@@ -20,7 +20,7 @@ pub(crate) struct ClosedSegment {
     pub(crate) size_bytes: u64,
     /// When this process created the segment or found it on disk.
     pub(crate) created: TimestampMs,
-    /// The modification time of the segment's file. It gives the age of records without timestamps.
+    /// The modification time of the segment's file. Retention uses it for records without timestamps.
     pub(crate) last_append: TimestampMs,
     pub(crate) times: Arc<SegmentTimes>,
     /// The file handle that wrote the segment, kept until it is synced. Linux reports a failed write-back only to
@@ -44,8 +44,7 @@ impl ClosedSegment {
     /// Whether every record is older than `time`. `None` when that depends on timestamps that [`Self::learn_age`] has
     /// to read first.
     ///
-    /// The time of the last append is used instead if no batch has a timestamp, or if a header's MaxTimestamp is too
-    /// low.
+    /// The file's modification time decides if no batch has a timestamp, or if a header's MaxTimestamp is too low.
     pub(crate) fn is_older(&self, time: TimestampMs) -> Option<bool> {
         match self.times.indexed()? {
             Some((largest, _)) if largest >= time => Some(false),

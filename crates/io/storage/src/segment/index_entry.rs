@@ -7,7 +7,7 @@
 
 /// An index entry that can be stored in an index file and found by binary search.
 pub(crate) trait IndexEntry: Copy + std::fmt::Debug {
-    /// Bytes of one entry on disk.
+    /// The size of one entry on disk, in bytes.
     const BYTES: usize;
     /// The key by which entries are ordered.
     fn key(self) -> i64;

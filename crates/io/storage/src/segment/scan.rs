@@ -15,12 +15,12 @@ use crate::file_system::File;
 use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
 
-/// Read size for a scan of headers. It covers the batches between two index entries.
+/// The chunk size for a scan of batch headers. It covers the batches between two index entries.
 const HEADER_CHUNK_BYTES: usize = 8 << 10;
-/// Read size for recovery and producer state replay, which read a segment sequentially.
+/// The chunk size for recovery and producer state replay, which read a segment sequentially.
 pub(crate) const SEQUENTIAL_CHUNK_BYTES: usize = 256 << 10;
 
-/// A batch's CRC covers everything from its attributes on.
+/// The position of a batch's attributes field. The CRC covers all bytes from there on.
 const CRC_COVERS_FROM: usize = 21;
 
 /// A batch's header and where the batch starts in its segment.
@@ -70,7 +70,7 @@ impl SegmentScan {
         ))
     }
 
-    /// Reads larger chunks, for callers that need every byte.
+    /// Switches the scan to larger chunks, for callers that need every byte.
     pub(crate) fn sequential(mut self) -> Self {
         self.chunk = SEQUENTIAL_CHUNK_BYTES;
         self
@@ -150,7 +150,7 @@ impl SegmentScan {
         }
     }
 
-    /// `wanted` bytes at `position`, fewer at the end of the file.
+    /// Reads `wanted` bytes at `position`, or fewer if the file ends first.
     fn bytes_at(&mut self, position: u64, wanted: usize) -> Result<&[u8], LogError> {
         let buffered_end = self.buffer_position + self.buffer.len() as u64;
         if position < self.buffer_position || position + wanted as u64 > buffered_end {

@@ -36,7 +36,7 @@ pub(crate) struct Tail {
 }
 
 impl SegmentTimes {
-    /// The timestamps of a segment that this process has written, so that they needn't be read from the disk.
+    /// Creates the value from timestamps that are already in memory, because this process has written the segment.
     pub(crate) fn known(tail: Tail, first: Option<TimestampMs>) -> Arc<Self> {
         Arc::new(Self {
             indexed: tail.largest.into(),
@@ -94,8 +94,8 @@ impl SegmentTimes {
             match scan.next_header() {
                 Ok(Some(located)) => tail.note(&located.header),
                 Ok(None) => break,
-                // Mark the headers' timestamps as unreliable. The segment is damaged, or compaction has just replaced
-                // it. After a compaction, this result is dropped with the old segment.
+                // The segment is damaged, or compaction has just replaced it. Mark its timestamps as unreliable. That
+                // doesn't affect a replacement segment, which has its own timestamps.
                 Err(LogError::Corrupt { .. }) => {
                     tail.understates = true;
                     break;
@@ -120,7 +120,7 @@ impl SegmentTimes {
 }
 
 impl Tail {
-    /// Updates the largest timestamp and `understates` from one batch header.
+    /// Updates the largest timestamp from one batch header. Sets `understates` if the header's MaxTimestamp is too low.
     pub(crate) fn note(&mut self, header: &records::BatchHeader) {
         let timestamp = header.largest_timestamp();
         if timestamp.0 >= 0 && self.largest.is_none_or(|(known, _)| timestamp > known) {

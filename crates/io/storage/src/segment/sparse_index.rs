@@ -1,4 +1,4 @@
-//! The indexes of the active segment, which keep their newest entries in memory. Also the binary search in index files.
+//! The indexes of the active segment, which keep their newest entries in memory. This module also searches index files.
 //!
 //! Entries are written in groups, and no acknowledgement waits for their sync. After an unclean shutdown recovery
 //! rebuilds the index past the recovery point.
@@ -10,7 +10,8 @@ use crate::file_system::{File, FileSystem, OpenMode};
 use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::segment::index_entry::IndexEntry;
 
-/// Maximum number of unwritten entries. They take half a KiB, and cover 256 KiB of log at Kafka's index interval.
+/// Maximum number of index entries that are only in memory. They take half a KiB, and cover 256 KiB of log at Kafka's
+/// index interval.
 const MAX_PENDING: usize = 64;
 
 /// The offset index or the time index of the active segment.

@@ -1,4 +1,5 @@
-//! A disk in memory whose power can be cut, and the conformance suite for every [`FileSystem`](crate::FileSystem).
+//! An in-memory disk that can simulate power cuts, and the conformance suite for every
+//! [`FileSystem`](crate::FileSystem).
 //!
 //! The module is public because the simulator runs whole brokers on this disk. The same calls and seeds give the same
 //! bytes.

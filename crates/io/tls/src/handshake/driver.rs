@@ -55,8 +55,8 @@ impl Side for UnbufferedClientConnection {
     }
 }
 
-/// A running TLS handshake. rustls gets one TLS record at a time, so that the records after the handshake remain for
-/// the stream.
+/// A running TLS handshake. rustls gets one TLS record at a time, so that it doesn't consume the application data that
+/// follows the handshake.
 pub(crate) struct Handshake<S> {
     side: S,
     received: Vec<u8>,

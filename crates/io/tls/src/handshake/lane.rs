@@ -1,4 +1,4 @@
-//! The threads that compute handshakes (TLS-2).
+//! The threads that run the cryptography of TLS handshakes (TLS-2).
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread;

@@ -41,14 +41,14 @@ impl ClientVerifier {
         self.setup.config.client_auth
     }
 
-    /// The result of the certificate's check, or `None` if the client sent no certificate. The client has proved that
-    /// it owns the key only after the handshake has succeeded.
+    /// The result of the certificate's check, or `None` if the client sent no certificate. Rely on it only after the
+    /// handshake has succeeded, which proves that the client owns the key.
     pub(crate) fn verdict(&self) -> Option<Verdict> {
         self.verdict.get().cloned()
     }
 
-    /// Checks the certificate chain again when a session is resumed. Each resumption issues a new ticket, so a client
-    /// could otherwise keep connecting after its certificate has expired.
+    /// Checks the certificate chain again when a TLS session is resumed. Without this check, a client could renew its
+    /// session ticket for ever, even after its certificate has expired.
     pub(crate) async fn resume(
         self: Arc<Self>,
         chain: Vec<CertificateDer<'static>>,

@@ -79,7 +79,8 @@ impl Keystore {
     }
 }
 
-/// Parses the certificates of a chain. None is skipped, because [`certified`] has checked that all can be parsed.
+/// Parses the certificates of a chain. Parsing can't fail here, because [`certified`] has already checked each
+/// certificate.
 fn parsed<'a>(chain: &'a [CertificateDer<'static>]) -> impl Iterator<Item = Certificate<'a>> {
     chain.iter().flat_map(|der| Certificate::parse(der))
 }
@@ -116,8 +117,8 @@ impl ResolvesServerCert for Keystore {
 }
 
 impl ResolvesClientCert for Keystore {
-    /// Selects the client's key, and prefers one whose issuer the server trusts. Otherwise it selects an untrusted one,
-    /// so that the server's refusal can name the certificate.
+    /// Selects the client's key, and prefers one whose issuer the server trusts. If there is no such key, it selects an
+    /// untrusted one, so that the server's refusal can name the certificate.
     fn resolve(&self, issuers: &[&[u8]], schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
         let is_trusted =
             |key: &CertifiedKey| parsed(&key.cert).any(|link| issuers.contains(&link.x509.issuer().as_raw()));

@@ -1,4 +1,4 @@
-//! Large buffers that connections borrow while data flows. An idle connection has none.
+//! Large buffers that connections borrow while data flows. An idle connection holds no such buffer.
 
 use std::cell::RefCell;
 

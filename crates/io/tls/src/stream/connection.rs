@@ -53,7 +53,8 @@ impl Stream {
         })
     }
 
-    /// The socket, for its addresses and options. With TLS, the stream can have data although the socket has none.
+    /// The socket, for its addresses and options. With TLS, received data may be waiting in this stream's buffer while
+    /// the socket is empty.
     #[must_use]
     pub fn tcp(&self) -> &TcpStream {
         &self.tcp

@@ -16,8 +16,8 @@ use super::buffer::{Buffer, CAPACITY};
 use super::record::{Cipher, MAX_RECORD, whole_record};
 use crate::HandshakeError;
 
-/// The limit for TLS records without application data. A peer could otherwise keep a thread busy with such records,
-/// because no quota counts them.
+/// The limit for TLS records without application data. Without the limit, a peer could keep a thread busy with such
+/// records, because no quota counts them.
 const MAX_RECORDS_WITHOUT_DATA: usize = 64;
 /// The largest handshake message, as in rustls. After the handshake, only session tickets are large.
 const MAX_MESSAGE_BYTES: usize = 64 << 10;
@@ -40,7 +40,7 @@ pub(super) struct Reader {
     buffer: Buffer,
     plaintext: usize,
     trailer: usize,
-    /// The start of a handshake message that continues in the next record.
+    /// The start of a handshake message that continues in the next TLS record.
     message: Vec<u8>,
     records_without_data: usize,
     end: Option<End>,
@@ -116,7 +116,8 @@ impl Reader {
         }
     }
 
-    /// Replaces the error of a write by the alert that the peer sent before it reset the connection.
+    /// Improves the error of a failed write. If the peer sent a TLS alert before it reset the connection, returns that
+    /// alert instead.
     pub(super) fn explain(&mut self, error: io::Error, tcp: &TcpStream, keys: &mut KeySchedule) -> io::Error {
         let is_reset = matches!(error.kind(), io::ErrorKind::BrokenPipe | io::ErrorKind::ConnectionReset);
         if is_reset && !self.decrypt_buffered(keys) {
@@ -148,8 +149,8 @@ impl Reader {
         Poll::Ready(Ok(()))
     }
 
-    /// Reads into `out` and decrypts there, which is cheaper than a copy from the reader's buffer. That buffer must hold
-    /// less than one TLS record. Returns the number of decrypted bytes, which may be 0.
+    /// Reads into `out` and decrypts there, which is cheaper than a copy from the reader's buffer. The reader's buffer
+    /// must not hold a complete TLS record. Returns the number of decrypted bytes, which may be 0.
     fn poll_read_in_place(
         &mut self,
         cx: &mut Context<'_>,
@@ -252,7 +253,7 @@ impl Reader {
         self.records_without_data = 0;
     }
 
-    /// Handles the complete messages of TLS 1.3 that follow the handshake.
+    /// Handles TLS 1.3 post-handshake messages, such as KeyUpdate, once they have arrived completely.
     fn handle_messages(&mut self, keys: &mut KeySchedule) -> Result<(), End> {
         let mut rest = self.message.as_slice();
         while let &[kind, high, middle, low, ref after_header @ ..] = rest {

@@ -1,4 +1,4 @@
-//! Encrypts and decrypts one record: RFC 8446 section 5 for TLS 1.3, RFC 5288 and RFC 7905 for TLS 1.2.
+//! Encrypts and decrypts one TLS record: RFC 8446 section 5 for TLS 1.3, RFC 5288 and RFC 7905 for TLS 1.2.
 
 use std::io;
 use std::ops::Range;
@@ -12,7 +12,7 @@ pub(super) const MAX_RECORD: usize = HEADER + MAX_PLAINTEXT + 256;
 /// The size of a TLS record's header: type, version and length.
 const HEADER: usize = 5;
 
-/// The length of the first record with its header, or `None` if it is incomplete.
+/// The length of the first TLS record with its header, or `None` if it is incomplete.
 pub(crate) fn whole_record(bytes: &[u8]) -> Result<Option<usize>, InvalidMessage> {
     let Some(&[kind, _, _, high, low]) = bytes.first_chunk() else {
         return Ok(None);
@@ -27,13 +27,13 @@ pub(crate) fn whole_record(bytes: &[u8]) -> Result<Option<usize>, InvalidMessage
     }
 }
 
-/// The cipher for one direction of a connection. Each record takes the next sequence number, so no nonce repeats.
+/// The cipher for one direction of a connection. Each TLS record takes the next sequence number, so no nonce repeats.
 pub(super) struct Cipher {
     key: Key,
     iv: [u8; NONCE],
     sequence: u64,
     pub(super) is_tls13: bool,
-    /// How many bytes from the end of the nonce are sent in each record. It is 0 except for AES-GCM in TLS 1.2.
+    /// How many bytes from the end of the nonce are sent in each TLS record. It is 0 except for AES-GCM in TLS 1.2.
     explicit_nonce: usize,
 }
 
@@ -76,8 +76,8 @@ impl Cipher {
         sealed.ok_or_else(|| io::Error::other("can't encrypt a TLS record"))
     }
 
-    /// Decrypts a whole record in place, and returns its type and the position of its content. `None` if the record is
-    /// malformed, tampered with, or out of sequence.
+    /// Decrypts a whole TLS record in place, and returns its type and the position of its content. `None` if the record
+    /// is malformed, tampered with, or out of sequence.
     pub(super) fn open(&mut self, record: &mut [u8]) -> Option<(ContentType, Range<usize>)> {
         let (sequence, mut nonce) = self.next_nonce()?;
         let (&mut received, body) = record.split_first_chunk_mut::<HEADER>()?;
@@ -115,7 +115,7 @@ impl Cipher {
     }
 }
 
-/// Builds a record's header. Its version is always TLS 1.2, as TLS 1.3 also requires.
+/// Builds a TLS record's header. Its version is always TLS 1.2, as TLS 1.3 also requires.
 fn header(kind: ContentType, length: usize) -> [u8; HEADER] {
     let [.., high, low] = length.to_be_bytes();
     [kind.into(), 3, 3, high, low]

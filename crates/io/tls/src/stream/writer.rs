@@ -13,9 +13,9 @@ use super::KeySchedule;
 use super::buffer::{Buffer, CAPACITY};
 use super::record::{Cipher, MAX_PLAINTEXT, MAX_RECORD};
 
-/// One key encrypts at most 2^24 full records, the limit of rustls for AES-GCM (RFC 8446, section 5.5).
+/// One key encrypts at most 2^24 full TLS records, the limit of rustls for AES-GCM (RFC 8446, section 5.5).
 const MAX_BYTES_PER_KEY: u64 = (MAX_PLAINTEXT as u64) << 24;
-/// The bytes that each TLS record counts against its key's usage limit, besides its data: the tag and a partial block.
+/// The overhead of each TLS record that counts against `MAX_BYTES_PER_KEY`: the authentication tag and a partial block.
 const KEY_BYTES_PER_RECORD: u64 = 32;
 const WARNING_LEVEL: u8 = 1;
 

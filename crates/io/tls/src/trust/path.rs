@@ -1,4 +1,5 @@
-//! Searches a path from a leaf to a trusted certificate (RFC 5280, section 6, without policies and revocation).
+//! Searches for a chain from a leaf certificate to a trusted one (RFC 5280, section 6, without policies and
+//! revocation).
 
 use rustls::CertificateError;
 use rustls::pki_types::UnixTime;

@@ -23,7 +23,7 @@ const MAX_HINT_BYTES: usize = 24 << 10;
 #[derive(Debug)]
 pub(crate) struct Truststore {
     name: String,
-    /// Each certificate with its canonical subject.
+    /// Each certificate with its subject, normalised for comparisons.
     certificates: Vec<(Vec<String>, CertificateDer<'static>)>,
     hints: Vec<DistinguishedName>,
     /// Whether SHA-1 signatures are accepted. Java allows them only in chains of private authorities.
@@ -83,7 +83,7 @@ impl Truststore {
         &self.hints
     }
 
-    /// Checks a peer's chain. The leaf comes first, the others have any order.
+    /// Checks a peer's chain. The leaf must come first. The other certificates may be in any order.
     pub(crate) fn verify(&self, chain: &[CertificateDer<'_>], purpose: Purpose, now: UnixTime) -> Result<(), Distrust> {
         if !(1..=MAX_CHAIN).contains(&chain.len()) {
             return Err(format!("the chain has {} certificates, expected 1 to {MAX_CHAIN}", chain.len()).into());

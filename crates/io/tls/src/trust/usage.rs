@@ -11,7 +11,7 @@ use crate::certificate::Certificate;
 pub(crate) enum Purpose {
     Server,
     Client,
-    /// A node that calls another node. A server certificate is enough, because public authorities issue no client
+    /// A node that calls another node. It may present a server certificate, because public authorities issue no client
     /// certificates.
     Node,
 }

@@ -6,20 +6,19 @@ use super::{schemas, walk};
 
 /// The maximum number of array elements (structures, strings and numbers) in one request.
 ///
-/// A decoded element takes at most a few hundred bytes. So a request needs about 200 MB at worst, and only if it is
-/// several megabytes long. The largest ordinary requests name each partition of a broker once.
+/// A decoded element takes at most a few hundred bytes. So a decoded request takes at most about 200 MB, and only a
+/// request of several megabytes gets there. The largest ordinary requests name each partition of a broker once.
 pub const DECODED_ELEMENTS_MAX: usize = 1 << 20;
 
-/// Limits the bytes that a handler may spend on repeating a name, such as a topic's for each partition (DECODE-3). Each
-/// string counts with its length times the number of array elements below it.
+/// The limit for the total size of a request's repeated names (DECODE-3). A handler may copy a topic's name for each
+/// partition, for example. So each string counts once for each array element nested under it.
 ///
 /// The limit allows [`DECODED_ELEMENTS_MAX`] partitions of topics with the longest valid name. Without the limit, a 4
 /// MB request could make a handler copy a 32 KB name a million times.
 pub const REPEATED_BYTES_MAX: usize = 256 * DECODED_ELEMENTS_MAX;
 
-/// The maximum number of unknown tagged fields in one request. The codec stores them in a tree for each structure. A
-/// structure's first such field needs about 400 bytes of memory, but only two bytes in the request. Current clients
-/// send none.
+/// The maximum number of unknown tagged fields in one request. Such a field may take only two bytes in the request, but
+/// about 400 bytes of memory after decoding. Current clients send none.
 pub(super) const UNKNOWN_TAGGED_FIELDS_MAX: usize = 1 << 14;
 
 /// Why a request is refused before it is decoded.

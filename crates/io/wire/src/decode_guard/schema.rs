@@ -3,7 +3,7 @@
 //! A schema only has what the decode guard needs: the versions and the sizes of fields. The source is Kafka's message
 //! definitions. Tests compare each schema with the codec in every supported version.
 
-/// A version that is never reached. It marks a request that is never flexible, or a field that is never nullable.
+/// A version number above all real ones. It marks a request that is never flexible, or a field that is never nullable.
 pub(super) const NEVER: i16 = i16::MAX;
 
 /// The fields of one request.
@@ -38,13 +38,13 @@ pub(super) struct Field {
 pub(super) enum Kind {
     /// A number, boolean or UUID with this many bytes.
     Fixed(usize),
-    /// UTF-8 with an int16 length, or a compact one.
+    /// A UTF-8 string. Its length is an int16, or a varint in flexible versions.
     String,
-    /// Bytes or records with an int32 length, or a compact one.
+    /// Bytes or records. Their length is an int32, or a varint in flexible versions.
     Bytes,
     /// An array of numbers with this many bytes each.
     FixedArray(usize),
-    /// An array of strings that can't be null.
+    /// An array of strings. Its elements can't be null.
     StringArray,
     /// An array of structures.
     StructArray(&'static [Field]),

@@ -22,7 +22,7 @@ pub(super) fn walk(schema: &Schema, version: i16, body: &[u8]) -> Result<usize, 
     Ok(cursor.offset())
 }
 
-/// Reads a request's bytes in order, and tracks how much of the limits for one request is left.
+/// Reads a request's bytes in order, and enforces the per-request limits, such as that on array elements.
 pub(super) struct Cursor<'a> {
     rest: &'a [u8],
     length: usize,
@@ -304,8 +304,8 @@ impl Walk {
                 None => null_allowed(cursor)?,
             },
             Kind::Struct(fields) => {
-                // A signed byte precedes a nullable structure, and is negative for null. Otherwise Kafka writes 1, and
-                // the codec accepts no other value.
+                // A signed byte precedes a nullable structure, and is negative for null. For a structure that is
+                // present, Kafka writes 1, and the codec accepts no other value.
                 if nullable {
                     match cursor.byte()? {
                         1 => {}

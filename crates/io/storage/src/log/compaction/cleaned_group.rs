@@ -29,7 +29,7 @@ use crate::log_files::LogFiles;
 use crate::segment::scan::SegmentScan;
 use crate::segment::{AbortedTransaction, ActiveSegment, ClosedSegment};
 
-/// An old segment that a compacted segment replaces.
+/// An old segment that compaction replaces.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Replaced {
     pub(crate) base_offset: Offset,
@@ -91,8 +91,8 @@ impl Log {
     /// Replaces old segments by the compacted one. Only renames files. The returned task removes the old segments'
     /// files.
     ///
-    /// Returns false if the old segments have changed since compaction read them. The caller must then abandon the
-    /// group.
+    /// Returns false if the old segments have changed since compaction read them. The caller must then call `abandon`
+    /// on `group`.
     ///
     /// # Errors
     /// `Storage` if a file can't be renamed or removed. `Poisoned` if an earlier write or sync failed.
@@ -116,7 +116,8 @@ impl Log {
         self.poisoning(installed).map(|deletion| (true, deletion))
     }
 
-    /// The index of the group's first segment. `None` if any of its segments has changed or gone since it was read.
+    /// The position of the first segment that `group` replaces, among the closed segments. `None` if any segment to
+    /// replace has changed or been deleted since compaction read it.
     fn position_of(&self, group: &CleanedGroup) -> Option<usize> {
         let is_current = *self.durability.version() == group.version;
         let base_offset = group.replaced.first().filter(|_| is_current)?.base_offset;
@@ -131,8 +132,8 @@ impl Log {
     }
 
     fn swap(&mut self, group: &CleanedGroup, first: usize, end: Offset) -> Result<Option<DeletionTask>, LogError> {
-        // Drops the cached read positions, which are invalid in the compacted file. The whole cache is replaced,
-        // because a read that is already running may open the compacted file too (READ-3).
+        // Drop the cached read positions, which are invalid in the compacted file. The whole cache is replaced, because
+        // a read that is already running may open the compacted file too (READ-3).
         self.reads.replace();
         let (files, base_offset) = (self.files.clone(), group.closed.base_offset);
         let rename = |from: PathBuf, to: PathBuf| files.fs().rename(&from, &to).during("rename", &from);
@@ -163,8 +164,8 @@ impl Log {
     }
 }
 
-/// Installs the compacted `.txnindex` (SWAP-2). There is none if the group has no aborted transactions, or if the file
-/// is installed already.
+/// Installs the compacted `.txnindex` (SWAP-2). Does nothing if compaction wrote no such file, or if the file is
+/// installed already.
 fn install_txn_index(files: &LogFiles, base_offset: Offset) -> Result<(), LogError> {
     let cleaned = files.cleaned_path(base_offset, TXN_INDEX);
     ignore_not_found(files.fs().rename(&cleaned, &files.path(base_offset, TXN_INDEX))).during("rename", &cleaned)
@@ -223,7 +224,7 @@ fn rebuild_indexes(files: &LogFiles, base_offset: Offset) -> Result<Offset, LogE
             Err(error) => return Err(error),
         }
     }
-    // Startup must succeed on a full disk. Without index entries, reads scan the segment.
+    // Ignore a full disk, so that startup succeeds. Reads still work without index entries: they scan the segment.
     ignore_passing(segment.write_indexes(fs))?;
     Ok(end)
 }

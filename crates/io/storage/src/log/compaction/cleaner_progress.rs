@@ -11,11 +11,11 @@ use types::Offset;
 #[derive(Debug)]
 pub(crate) struct CleanerProgress {
     first_dirty: Offset,
-    /// How many times files in the log's directory had been created, renamed or removed when the last compaction pass
-    /// ended. `first_dirty` may be checkpointed only after a directory sync has covered these changes (CLEAN-6).
+    /// The directory's change counter at the end of the last compaction pass. It counts file creations, renames and
+    /// removals. `first_dirty` may be checkpointed only after a directory sync has covered these changes (CLEAN-6).
     names_version: u64,
-    /// Counts installed compacted segments. Log copies and timestamp look-ups run outside the log's lock, and use this
-    /// count to detect a compaction.
+    /// The number of compacted segments installed so far. Tasks that run outside the log's lock, such as a timestamp
+    /// look-up, use it to detect a compaction.
     installed: u64,
 }
 
@@ -49,8 +49,8 @@ impl CleanerProgress {
         self.installed += 1;
     }
 
-    /// Records that a compaction pass has ended at `end`. Its renames are durable once a directory sync has covered
-    /// `names_version`.
+    /// Marks the log as compacted up to `end`. `names_version` is the directory's change counter after the compaction's
+    /// file renames.
     pub(crate) fn on_cleaned(&mut self, end: Offset, names_version: u64) {
         self.first_dirty = self.first_dirty.max(end);
         self.names_version = names_version;

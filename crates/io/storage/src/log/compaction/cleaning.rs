@@ -1,14 +1,14 @@
 //! Compaction: rewrites closed segments without the records that a later record of the same key has replaced.
 //!
 //! A pass ([`Cleaning`]) is planned under the log's lock and runs outside it, in steps. It rewrites each group of
-//! neighbouring segments into one ([`CleanedGroup`]), which the owner installs under the lock.
+//! neighbouring segments into one ([`CleanedGroup`]), which the caller installs under the lock.
 //!
 //! - CLEAN-1: a pass only rewrites closed segments below the last stable offset and the checkpointed recovery point. So
 //!   the batches that recovery scans at startup, mainly for their leader epochs, stay as they were appended.
 //! - CLEAN-2: a rewritten segment keeps the base offset and the end offset of its group. So each segment still starts
 //!   where the previous one ends (REC-2).
-//! - CLEAN-3: a pass only replaces whole groups. That also holds if it fails, or if retention or a truncation removes
-//!   its segments.
+//! - CLEAN-3: a pass replaces either all segments of a group or none. That also holds if it fails, or if retention or a
+//!   truncation removes its segments.
 //! - CLEAN-4: a damaged batch ends the pass and is kept.
 //! - CLEAN-5: a pass leaves free disk space for new records.
 //! - CLEAN-6: the progress is checkpointed only when no power cut can bring the old segments back. Otherwise a later
@@ -73,7 +73,7 @@ pub(crate) struct Source {
 
 #[derive(Debug)]
 pub(crate) enum Stage {
-    /// Reads the dirty segments to find the last offset of each key.
+    /// The first stage, which reads the dirty segments to find the last offset of each key.
     Note(Option<SegmentScan>),
     /// Rewrites groups of segments.
     Write(Option<Box<Writing>>),
@@ -91,7 +91,7 @@ pub(crate) struct Writing {
     unwritten: Vec<u8>,
     unsynced: u64,
     changed: bool,
-    /// Whether the old segments have markers of aborted transactions.
+    /// Whether the old segments have abort markers.
     had_aborted: bool,
     removes_markers: bool,
 }
@@ -115,7 +115,8 @@ impl Cleaning {
     ///
     /// # Errors
     /// `Storage` if the disk fails or has too little free space. `Corrupt` if a batch is damaged. `Uncleanable` if the
-    /// keys of one batch don't fit into the key map. Any error ends the pass, but installed groups stay.
+    /// keys of one batch don't fit into the key map. Any error ends the pass, but the compacted segments that are
+    /// already installed stay.
     pub fn step(&mut self, bytes: u64) -> Result<CleaningStep, LogError> {
         let step = match &self.stage {
             Stage::Note(_) => self.note(bytes),
@@ -129,8 +130,8 @@ impl Cleaning {
         }
     }
 
-    /// Removes the files of an unfinished group. Blocks on the disk. Files that can't be removed now are removed at the
-    /// next startup.
+    /// Removes the files of the unfinished compacted segment. Blocks on the disk. Files that can't be removed now are
+    /// removed at the next startup.
     pub fn abandon(self) {
         if let Stage::Write(Some(writing)) = &self.stage {
             CleanedGroup::remove_files(&self.files, writing.output.base_offset);
@@ -170,7 +171,7 @@ impl Cleaning {
         Ok(self.begin_writing(read))
     }
 
-    /// Adds the keys of one batch to the key map. Returns false when the map is full.
+    /// Adds the keys of one batch to the map from each key to its last offset. Returns false when the map is full.
     fn note_batch(&mut self, batch: &Batch) -> Result<bool, LogError> {
         if !self.transactions.supersedes(&batch.header) {
             return Ok(true);
@@ -266,8 +267,8 @@ impl Cleaning {
         Ok(group.map_or(CleaningStep::More(0), |group| CleaningStep::Group(Box::new(group))))
     }
 
-    /// Continues to rewrite the group. Returns the bytes read and written once they reach `bytes`, or `None` when the
-    /// group is finished.
+    /// Continues to compact a group of segments. Stops after about `bytes` bytes of I/O, and returns their number.
+    /// Returns `None` when the group is finished.
     fn write_group(&mut self, writing: &mut Writing, bytes: u64) -> Result<Option<u64>, LogError> {
         let mut read = 0;
         loop {
@@ -338,7 +339,7 @@ impl Cleaning {
         Ok(())
     }
 
-    /// Closes the rewritten segment. `None` when it equals the old one.
+    /// Closes the compacted segment. Returns `None` if compaction has changed nothing.
     fn finish_group(&mut self, mut writing: Writing) -> Result<Option<CleanedGroup>, LogError> {
         let base_offset = writing.output.base_offset;
         let sources = self

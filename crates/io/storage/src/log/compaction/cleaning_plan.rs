@@ -14,14 +14,14 @@ use crate::segment::ClosedSegment;
 
 const MILLION: u128 = 1_000_000;
 
-/// The limits for a compaction pass that come from the broker, not from the log itself.
+/// The input that the broker supplies for planning a compaction pass.
 #[derive(Debug, Clone, Copy)]
 pub struct CleaningInput {
     /// The current time.
     pub now: TimestampMs,
-    /// Records at or above the high watermark aren't compacted.
+    /// The partition's high watermark. Compaction stays below it.
     pub high_watermark: Offset,
-    /// Whether all replicas of the partition are in the ISR. Otherwise transaction markers are kept.
+    /// Whether all replicas of the partition are in the ISR. If not, compaction keeps all transaction markers.
     pub all_in_sync: bool,
     /// The recovery point in the directory's checkpoint file. Recovery at startup scans the log from this offset.
     pub checkpointed: Offset,
@@ -30,7 +30,7 @@ pub struct CleaningInput {
 }
 
 impl Log {
-    /// Earlier passes have compacted everything below this offset.
+    /// The first offset that isn't compacted yet.
     #[must_use]
     pub fn first_dirty_offset(&self) -> Offset {
         let first_dirty = self.cleaner.first_dirty();
@@ -112,14 +112,14 @@ impl Log {
         })
     }
 
-    /// Records that a pass has compacted everything below `end`. That offset can be checkpointed after the next flush.
+    /// Marks the log as compacted up to `end`. That offset can be checkpointed after the next flush.
     pub fn on_cleaned(&mut self, cleaning: &Cleaning, end: Offset) {
         if self.is_cleaned_by(cleaning) {
             self.cleaner.on_cleaned(end, self.durability.names_version());
         }
     }
 
-    /// Whether the pass is still valid: the log was neither truncated nor moved since it began.
+    /// Whether the compaction pass is still valid. A truncation or a move to another log directory makes it invalid.
     #[must_use]
     pub fn is_cleaned_by(&self, cleaning: &Cleaning) -> bool {
         *self.durability.version() == cleaning.version

@@ -6,7 +6,7 @@ use types::TimestampMs;
 
 use super::memory_file_system::{MemoryFileSystem, State};
 
-/// The result of reads that must not wait for the disk.
+/// What the simulated disk returns for a non-blocking read from the page cache.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum CachedReads {
     /// All bytes are in the page cache.
@@ -42,7 +42,7 @@ impl MemoryFileSystem {
         self.resumed.notify_all();
     }
 
-    /// Blocks while the test stalls this path.
+    /// Blocks while a test simulates a hanging disk for this path.
     pub(super) fn wait_for_disk(&self, path: &Path) {
         let mut state = self.state.lock();
         while state.is_stalled(path) {

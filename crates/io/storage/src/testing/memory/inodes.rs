@@ -25,8 +25,8 @@ impl SeededRandom {
     }
 }
 
-/// Added to the creation time of a copied file. Fake creation times are file sequence numbers, which never get this
-/// high, so a copy's time is unique.
+/// The amount added to a file's creation time when the file is copied. Simulated creation times are small sequence
+/// numbers, so a copy's time never equals an original's.
 const COPIED_LATER_NS: u64 = 1 << 40;
 
 #[derive(Debug, Clone)]
@@ -95,7 +95,7 @@ impl FileNode {
     }
 
     /// Simulates a failed sync. The unsynced bytes stay readable, but no later sync writes them (fsync(2), EIO).
-    /// Changes of the length stay, because they are in the journal.
+    /// Changes of the file's length can still become durable, because a real file system journals them.
     pub(super) fn fail_sync(&mut self) {
         self.unsynced.retain(|change| matches!(change, FileChange::SetLen(_)));
     }
@@ -112,7 +112,7 @@ impl FileNode {
         }
     }
 
-    /// Simulates a power cut. Keeps the durable content and a prefix of the other changes. The first lost write may
+    /// Simulates a power cut. Keeps the synced content and a prefix of the unsynced changes. The first lost write may
     /// leave some bytes, followed by zeroes, as if the file's length had reached the disk before its content.
     pub(super) fn power_cut(&mut self, random: &mut SeededRandom) {
         let changes = std::mem::take(&mut self.unsynced);
@@ -189,8 +189,8 @@ impl DirectoryNode {
         }
     }
 
-    /// Simulates a power cut. Keeps the durable names and a prefix of the other changes, because a journal writes names
-    /// in order.
+    /// Simulates a power cut. Keeps the synced directory entries and a prefix of the unsynced changes, because a real
+    /// file system journals these changes in order.
     pub(super) fn power_cut(&mut self, random: &mut SeededRandom) {
         let changes = std::mem::take(&mut self.unsynced);
         let kept = random.up_to(changes.len());
@@ -223,7 +223,7 @@ impl DirectoryNode {
         }
     }
 
-    /// Bytes of all files, also in subdirectories.
+    /// The total size of all files, including those in subdirectories.
     pub(super) fn size_bytes(&self) -> u64 {
         let sizes = self.current.values().map(|node| match node {
             Node::File(file) => file.lock().len(),

@@ -1,4 +1,4 @@
-//! An open file of the disk in memory.
+//! An open file on the simulated in-memory disk.
 
 use std::io::{self, IoSlice};
 use std::path::PathBuf;

@@ -1,8 +1,8 @@
 //! A file system in memory. Tests can simulate a killed process, a power cut, failing calls and a full disk.
 //!
 //! It is stricter than any real file system, so that a power cut reveals every missing sync. Syncing a file doesn't
-//! make its name durable, and syncing a directory doesn't make its files' content durable. Names in one directory
-//! become durable in their order, as in a journal.
+//! make its name durable, and syncing a directory doesn't make its files' content durable. Changes to one directory's
+//! entries become durable in order, as in a journaling file system.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -54,11 +54,12 @@ impl Operation {
 pub struct Step {
     /// The kind of call.
     pub operation: Operation,
-    /// The call's path contains this text.
+    /// The text that the call's path must contain.
     pub path_part: &'static str,
     /// The number of matching calls that succeed first.
     pub skip: u32,
-    /// Whether the process ends after the call. Otherwise the call has no effect, except that half of a write is done.
+    /// Whether the call completes before the process ends. If false, the call has no effect, except that a write stores
+    /// half of its bytes.
     pub after: bool,
 }
 
@@ -72,9 +73,9 @@ struct Fault {
 #[derive(Debug, Default)]
 pub(super) struct State {
     root: DirectoryNode,
-    /// Counts how often the simulated process has ended. Handles of an earlier process fail.
+    /// Counts how often the simulated process has ended. Calls on the file handles of an earlier process fail.
     pub(super) life: u64,
-    /// The number of calls that may still change the disk. `None` means no limit.
+    /// How many more calls may change the disk before the simulated process ends. `None` means no limit.
     pub(super) calls_left: Option<u64>,
     calls_made: u64,
     files_made: u64,
@@ -85,7 +86,7 @@ pub(super) struct State {
     locks: BTreeSet<PathBuf>,
     pub(super) clock: Option<TimestampMs>,
     pub(super) cached_reads: CachedReads,
-    /// Reads of paths that contain this text hang.
+    /// If set, opening or reading a path that contains this text hangs.
     pub(super) stalled: Option<String>,
     pub(super) stalled_calls: usize,
 }
@@ -134,15 +135,15 @@ impl MemoryFileSystem {
         copy
     }
 
-    /// Simulates that the process ends at the `calls`-th call from now that changes the disk. That call and all later
-    /// ones fail. If that call is a write, half of its bytes are written. Calls work again after
-    /// [`MemoryFileSystem::kill`] or [`MemoryFileSystem::power_cut`].
+    /// Ends the simulated process at the `calls`-th disk change from now. That call and all later ones fail. If that
+    /// call is a write, half of its bytes are written. Calls work again after [`MemoryFileSystem::kill`] or
+    /// [`MemoryFileSystem::power_cut`].
     pub fn stop_after(&self, calls: u64) {
         self.state.lock().calls_left = Some(calls);
     }
 
-    /// Makes all calls fail from this step on, as if the process had ended there. Calls work again after a kill or
-    /// power cut, as with [`MemoryFileSystem::stop_after`]. Replaces an earlier step.
+    /// Makes all calls fail from the one that `step` describes, as if the process had ended there. Calls work again
+    /// after a kill or power cut, as with [`MemoryFileSystem::stop_after`]. Replaces an earlier step.
     pub fn stop_at(&self, step: Option<Step>) {
         self.state.lock().step = step;
     }
@@ -180,7 +181,7 @@ impl MemoryFileSystem {
         self.state.lock().capacity_bytes = bytes;
     }
 
-    /// Bytes of all files.
+    /// The total size of all files.
     #[must_use]
     pub fn size_bytes(&self) -> u64 {
         self.state.lock().root.size_bytes()
