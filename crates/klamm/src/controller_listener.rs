@@ -1,4 +1,4 @@
-//! Accepts the connections of a controller's listener. It serves only other nodes.
+//! Accepts connections on a controller listener. That listener serves only other nodes, not Kafka clients.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -45,7 +45,8 @@ impl ControllerListener {
 
     async fn serve(self: Arc<Self>, tcp: TcpStream, address: SocketAddr, slot: ConnectionSlot) -> Option<()> {
         let peer = match self.security.listener(&self.name) {
-            // The callback for ApiVersions returns nothing, because nodes never send that request.
+            // The last argument of `accept` answers ApiVersions requests during the login. It returns `None` here,
+            // because Klamm nodes never send that request.
             Some(secured) => {
                 secured
                     .accept(tcp, address, &self.images, &|_, _| Box::pin(async { None }))

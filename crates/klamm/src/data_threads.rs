@@ -4,7 +4,7 @@
 //! one active worker instead of four, the brokers needed a fifth less CPU time per GB, and a single record took a fifth
 //! less time. But one worker is too few for a large machine, or while a call to a stalled disk blocks it (promise
 //! DISK). So the runtime starts the full number of workers, and this module suspends those that aren't needed. A
-//! separate thread measures the load every few milliseconds, and suspends or resumes workers.
+//! separate thread, the load monitor, measures the load every few milliseconds, and suspends or resumes workers.
 //! `klamm.suspend.idle.threads.enable=false` turns this off.
 //!
 //! * CREW-1: at least one worker is active.
@@ -36,7 +36,7 @@ const HIGH_LOAD: f64 = 0.75;
 const LOW_LOAD: f64 = 0.4;
 /// The load must be low for this time before a worker is suspended.
 const LOW_LOAD_TIME: Duration = Duration::from_secs(1);
-/// How many times a task tries to suspend its worker after each request from the thread that measures the load.
+/// The maximum number of attempts to suspend a worker thread, each time the load monitor asks for a suspension.
 const ATTEMPTS: u32 = 32;
 
 /// A measurement of the runtime's workers.
@@ -75,8 +75,8 @@ struct Policy {
 impl Policy {
     fn decide(&mut self, sample: Sample) -> Change {
         let cores = sample.cores();
-        // Don't count occupied workers (blocked, or busy throughout) as available, because they may stay blocked for
-        // long.
+        // A worker that was blocked or busy during the whole measurement isn't available, because it may stay blocked
+        // for a long time.
         let available = sample.active.saturating_sub(sample.occupied);
         let is_overloaded = available == 0 || cores > HIGH_LOAD * available as f64;
         self.overloaded = if is_overloaded { self.overloaded + 1 } else { 0 };
@@ -132,7 +132,8 @@ struct Suspended {
 }
 
 impl Workers {
-    /// Suspends the worker that runs this task, each time the thread that measures the load asks for it.
+    /// Waits for a request from the load monitor, and then suspends the worker thread that runs this task. Repeats
+    /// forever.
     async fn suspend_on_request(self: Arc<Self>) {
         loop {
             self.suspend.notified().await;
@@ -233,7 +234,7 @@ fn start(runtime: &Handle) -> io::Result<Arc<Workers>> {
     let thread = thread::Builder::new()
         .name("data-threads".to_owned())
         .spawn(move || observe(&runtime, &observed))?;
-    // The handle of the measuring thread is set only here, so `set` can't fail.
+    // `set` can't fail, because the load monitor's thread handle is stored only here.
     let _ = workers.observer.set(thread.thread().clone());
     Ok(workers)
 }
@@ -256,13 +257,14 @@ fn observe(runtime: &Handle, workers: &Workers) {
             elapsed: now - measured_at,
             cpu: used.saturating_sub(cpu),
             active,
-            // A suspended worker never waits for tasks, so it looks occupied. Subtract the suspended workers.
+            // Subtract the suspended workers. They never wait for tasks, so the count above mistakes them for busy
+            // ones.
             occupied: occupied.saturating_sub(workers.count - active),
         };
         (measured_at, cpu, before) = (now, used, counts);
         if sample.occupied > 0 {
-            // The occupied worker may be the one that polls sockets and timers. This task wakes another one, which
-            // takes over.
+            // A blocked or busy worker may be the one that polls sockets and timers. Spawning an empty task wakes
+            // another worker, which takes over the polling.
             runtime.spawn(async {});
         }
         let change = policy.decide(sample);

@@ -1,4 +1,5 @@
-//! Errors that the operator can fix by changing a configuration key. Errors from the operating system get advice added.
+//! Errors that the operator can fix by changing a configuration key. For errors from the operating system, the message
+//! includes advice.
 
 use std::fmt;
 use std::io;
@@ -43,8 +44,8 @@ pub(crate) fn port_error(key: &'static str, error: &anyhow::Error) -> anyhow::Er
 /// The error for an unusable directory. `key` is the configuration key of the directory.
 pub(crate) fn directory_error(key: &'static str, error: &anyhow::Error) -> anyhow::Error {
     let mut what = explain(error);
-    // Add this process's user to a "Permission denied" message that `explain` has missed. `explain` checks the kind of
-    // the `io::Error`, but the error of an offline directory keeps only the text.
+    // A "Permission denied" message should name the user that this process runs as. `explain` adds the user only if it
+    // finds an `io::Error`, but the error of an offline directory is plain text.
     if io_kind(error) != Some(io::ErrorKind::PermissionDenied) && what.contains(DENIED) {
         add_user(&mut what);
     }

@@ -14,8 +14,8 @@ use config::security::FirstUser;
 
 const NAME: &str = "klamm.bootstrap.scram";
 
-/// Replaces the file. Write `meta.properties` afterwards: that syncs the directory, and marks the format step as
-/// complete.
+/// Writes `users` to the file, replacing its content. The caller must write `meta.properties` afterwards, which syncs
+/// the directory and marks it as formatted.
 pub(crate) fn write(directory: &Path, users: &[FirstUser]) -> Result<()> {
     let path = directory.join(NAME);
     replace(&path, users).with_context(|| format!("can't write {}", path.display()))

@@ -25,7 +25,8 @@ use types::BrokerId;
 
 use crate::metrics::{MetricsFormat, NodeMetrics, ScrapeOptions};
 
-/// How long `/readyz` waits for the broker to apply new metadata, so that a brief lag doesn't make it unready.
+/// How long `/readyz` waits for the broker to apply new metadata. The wait keeps a brief lag from failing the readiness
+/// check.
 const CATCH_UP: Duration = Duration::from_millis(500);
 /// How long an HTTP request waits for the active controller. It is short, so that a missing controller is reported
 /// soon.
@@ -169,8 +170,8 @@ impl NodeHealth {
     }
 }
 
-/// Counts this broker's replicas that aren't in their ISR, and names the first `NAMED` of them. A replica that a
-/// reassignment is still adding doesn't count: otherwise one reassignment could make all brokers unready.
+/// Counts this broker's replicas that aren't in their ISR, and names the first `NAMED` of them. Replicas that a
+/// reassignment is still adding are skipped, so that one reassignment can't make all brokers unready.
 fn out_of_sync(image: &MetadataImage, local: BrokerId) -> Option<String> {
     let mut lagging = image.partitions_of(local).filter_map(|id| {
         let topic = image.topic_by_id(id.topic_id)?;
@@ -204,8 +205,8 @@ fn controller_not_ready(quorum: &MetadataQuorum, reasons: &mut Vec<String>) {
     reasons.extend(quorum.waiting_for());
 }
 
-/// Reports a controller as not ready until it has applied all committed metadata. Until then, it can't take over from
-/// the active controller.
+/// Returns why the controller isn't ready, if it hasn't applied all committed metadata yet. Such a controller can't
+/// take over from the active controller.
 async fn controller_behind(quorum: &MetadataQuorum) -> Option<String> {
     let committed = quorum.committed_elsewhere();
     let caught_up = async {

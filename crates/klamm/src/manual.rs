@@ -159,8 +159,7 @@ fn accepted(page: &mut String) {
     let keys = BROKER_TABLES.iter().copied().chain([TOPIC_KEYS]).flatten();
     let mut gathered: Vec<(&str, Vec<&str>)> = Vec::new();
     for key in keys.filter(|key| key.support == Support::Accepts) {
-        // Pass a made-up value, because `without_effect` returns its advice about an ignored key only for a value that
-        // differs from the default.
+        // `without_effect` returns no advice for a key's default value, so pass a made-up value.
         let Some(advice) = without_effect(key.name, "another value") else {
             continue;
         };

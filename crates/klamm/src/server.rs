@@ -32,8 +32,8 @@ const DEFAULT_LOG: &str = "info,openraft=off,h2=error,hyper_util=error,tonic=err
 /// directory goes offline. With too few threads, the runtime's workers would have to wait, too.
 const THREADS_MAX: usize = 4_096;
 
-/// Stop signals within this time count as one. The `timeout` command signals its child twice: directly, and through the
-/// process group.
+/// Several shutdown signals within this time count as a single signal. The `timeout` command signals its child twice:
+/// directly, and through the process group.
 const ONE_SIGNAL: Duration = Duration::from_secs(1);
 
 /// The arguments of `klamm server`.
@@ -107,8 +107,8 @@ fn serve(arguments: &ServerArguments) -> anyhow::Result<()> {
         config.listeners.broker.push(listener);
     }
     raise_file_limit();
-    // Starts one worker thread per core, plus spare ones. A write to a stalled disk blocks its thread, and must not
-    // stall the whole node (promise DISK).
+    // Start one worker thread per core, plus spare ones. A write to a stalled disk blocks its thread, and the spare
+    // threads keep the node running meanwhile (promise DISK in `docs/glossary.md`).
     let threads = std::thread::available_parallelism().map_or(1, usize::from) + REACTOR_WRITES;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()

@@ -29,8 +29,8 @@ pub(crate) struct SettingsSource<'a> {
     pub(crate) strict: bool,
 }
 
-/// The configuration and its warnings. The warnings are kept after an error, because they can explain it: a required
-/// key may be missing because it is misspelt.
+/// The configuration and its warnings. The warnings are kept even if the configuration is invalid. For example, an
+/// "unknown key" warning may show that a missing key is only misspelt.
 #[derive(Debug)]
 pub(crate) struct Settings {
     pub(crate) config: Result<ServerConfig>,

@@ -115,8 +115,8 @@ impl Ports for Sockets {
     }
 }
 
-/// Logs one line when the broker is unfenced and has applied the metadata that says so. The line has the three phrases
-/// of Kafka's log that Testcontainers' modules and start scripts wait for.
+/// Logs one line when the broker is unfenced and has applied the metadata that says so. The line includes three phrases
+/// from Kafka's startup log, because Testcontainers and start scripts wait for them.
 fn log_when_serving(broker: &BrokerContext) -> impl Future<Output = ()> + use<> {
     let (mut session, mut applied) = (broker.session.clone(), broker.publisher.subscribe());
     let id = broker.shared.local;

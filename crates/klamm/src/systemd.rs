@@ -1,4 +1,4 @@
-//! Reports the start of a node to systemd, for units with `Type=notify`. sd_notify(3) describes the protocol.
+//! Notifies systemd of a node's start, for units with `Type=notify`. sd_notify(3) describes the protocol.
 
 use std::ffi::OsStr;
 use std::io;

@@ -38,7 +38,7 @@ struct User {
     password: String,
 }
 
-/// How nodes log in on the inter-broker listener, or on the controllers' listener.
+/// The SASL login that nodes use on the inter-broker listener or on the controller listener.
 struct NodeLogin {
     /// The name of the environment variable that holds the password.
     variable: String,
@@ -136,8 +136,8 @@ impl NodeVariables {
 
     pub(super) fn translate_bitnami_sasl(&mut self) -> Result<()> {
         let listeners = self.listeners_with(SecurityProtocol::has_sasl);
-        // Skip a node without SASL listeners, unless it is a dedicated controller. That controller still creates the
-        // SCRAM users for the brokers' listeners.
+        // A node without SASL listeners needs no SASL settings. The exception is a dedicated controller, which creates
+        // the SCRAM users for the brokers' listeners.
         if listeners.is_empty() && self.get("process.roles").as_deref() != Some("controller") {
             return Ok(());
         }

@@ -21,7 +21,8 @@ const SECRET_FILES: [(&str, &str); 5] = [
     ("KAFKA_SSL_TRUSTSTORE_CREDENTIALS", "ssl.truststore.password"),
 ];
 
-/// Security options that are read from the environment variables before those are translated to configuration keys.
+/// The security options of Bitnami's image. They are read from the environment before its variables are translated to
+/// configuration keys.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct SecurityWishes {
     has_bitnamis_defaults: bool,
@@ -66,8 +67,8 @@ impl NodeVariables {
     }
 
     fn translate_secret_files(&mut self) -> Result<()> {
-        // The images' scripts read these variables only if an advertised listener contains `SSL://`. In that case, the
-        // variables overwrite keys that are already set.
+        // If an advertised listener contains `SSL://`, the `SECRET_FILES` variables overwrite keys that are already
+        // set, as in the images' scripts. Without such a listener, they only set missing keys.
         let overwrites = self
             .get("advertised.listeners")
             .is_some_and(|list| list.contains("SSL://"));
@@ -87,7 +88,8 @@ impl NodeVariables {
         Ok(())
     }
 
-    /// The lower-case names of the listeners that the node opens or connects to, and whose protocol `fits` accepts.
+    /// The lower-case names of the listeners that the node opens or connects to. `fits` filters them by security
+    /// protocol.
     pub(super) fn listeners_with(&self, fits: fn(SecurityProtocol) -> bool) -> Vec<String> {
         let lower = |key| self.get(key).unwrap_or_default().to_ascii_lowercase();
         let mut names: Vec<String> = ports(&lower("listeners")).map(|(name, _)| name.to_owned()).collect();

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use anyhow::{Result, ensure};
 use config::{Endpoint, Properties, SecurityProtocol, properties_from_environment};
 
-/// The image's volume, and the default of `log.dirs`.
+/// The container image's data volume. It is the default of `log.dirs`.
 pub(super) const DATA_VOLUME: &str = "/var/lib/kafka/data";
 /// `KAFKA_LOG_DIRS` as the Dockerfile sets it. The final dot distinguishes this default from a value that the user set.
 const MARKED_DATA_VOLUME: &str = "/var/lib/kafka/data/.";
@@ -122,14 +122,14 @@ impl NodeVariables {
         }
     }
 
-    /// Renames the variables of Bitnami's image to `KAFKA_*` variables. Returns whether there were any.
+    /// Renames the variables of Bitnami's image to `KAFKA_*` variables. Returns whether it renamed or removed any.
     fn translate_bitnami(&mut self) -> bool {
         let given = self.variables.clone();
         for (name, value) in &given {
             if let Some(rest) = name.strip_prefix("KAFKA_CFG_") {
                 self.variables.remove(name);
-                // In variable names, `_` means a dot and `__` an underscore. Bitnami writes these two listener names
-                // with one `_`.
+                // In variable names, `_` means a dot and `__` an underscore. Bitnami writes `SASL_SSL` and
+                // `SASL_PLAINTEXT` with one `_`, so double it to keep the underscore.
                 let rest = rest
                     .replace("SASL_SSL", "SASL__SSL")
                     .replace("SASL_PLAINTEXT", "SASL__PLAINTEXT");
@@ -208,8 +208,8 @@ impl NodeVariables {
         let zookeeper = zookeeper.or_else(|| self.get("zookeeper.connect"));
         self.replaces_zookeeper = zookeeper.is_some();
         self.set_default(OFFSETS_REPLICAS, "1");
-        // Refuse a node that seems to be one of several brokers. Each would form its own cluster, and clients would see
-        // different data on each.
+        // Refuse a node that seems to be one of several brokers. Without quorum settings, each broker would form a
+        // separate cluster with its own data.
         ensure!(
             ["0", "1"].contains(&id.as_str()) && self.get(OFFSETS_REPLICAS).as_deref() == Some("1"),
             "node {id} seems to be one of several brokers, but has no controllers (ZooKeeper isn't supported). Set \
@@ -226,8 +226,8 @@ impl NodeVariables {
             self.set("listeners", &format!("{listeners},{name}://localhost:{port}"));
         }
         let map_key = "listener.security.protocol.map";
-        // If any listener has TLS or SASL, the protocol map needs an entry for the controller's listener. If this
-        // function added that listener, it accepts connections from localhost only.
+        // If any listener has TLS or SASL, the protocol map needs an entry for the controller listener. PLAINTEXT is
+        // acceptable for the listener that was added above, because it binds only to localhost.
         let is_secured = !self
             .listeners_with(|protocol| protocol != SecurityProtocol::Plaintext)
             .is_empty();

@@ -19,7 +19,8 @@ use super::supervisor::{ANSWER_WITHIN, Supervisor};
 
 /// The first client port, unless the user chooses another one or it is in use.
 const DEFAULT_PORT: u16 = 9092;
-/// The pause between two checks of the nodes. It limits the precision of the reported failover time.
+/// The pause between two checks of whether the nodes are running. It limits the precision of the reported failover
+/// time.
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 const FAILOVER_HELP: &str = "\
@@ -134,7 +135,8 @@ fn security(arguments: &DevArguments, layout: &Layout, data: &Path) -> anyhow::R
         .transpose()
 }
 
-/// Prints a note if the first port isn't the expected one. Clients with a fixed address would miss this cluster.
+/// Prints a note if the first broker's port isn't the requested or default one. Clients that are configured with that
+/// port wouldn't reach this cluster.
 fn note_other_port(arguments: &DevArguments, layout: &Layout, data: &Path) {
     let expected = arguments.port.unwrap_or(DEFAULT_PORT);
     let first = layout.nodes.first().map_or(expected, |node| node.client);

@@ -1,6 +1,6 @@
 //! Watches the nodes of `klamm dev`. It measures the failover after a node's exit, and starts the node again.
 //!
-//! The measurement reads metadata only, so that it adds no topic and no record to the user's cluster. Reports go to
+//! The measurement reads metadata only, so that it adds no topic and no record to the user's cluster. Messages go to
 //! standard error, because programs parse the standard output.
 
 use std::collections::BTreeMap;

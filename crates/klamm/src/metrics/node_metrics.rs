@@ -19,7 +19,7 @@ use super::recent::{Baselines, Totals};
 use super::row::Origin;
 use super::scrape::{ControllerSnapshot, Scrape};
 
-/// The state that is kept between scrapes. Nothing in it grows with topics or groups.
+/// The state that is kept between scrapes. Its size doesn't depend on the number of topics or groups.
 #[derive(Debug)]
 pub(crate) struct NodeMetrics {
     started_unix_seconds: f64,

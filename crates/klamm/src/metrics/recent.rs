@@ -45,8 +45,8 @@ impl Baselines {
         }
     }
 
-    /// Returns the earlier totals to subtract from `now`. They are at least [`WINDOW`] old. If no scrape is that old,
-    /// they are the zero totals from the start of the process.
+    /// Returns the counters of an earlier scrape, which the caller subtracts from `now` to compute rates. That scrape
+    /// is at least [`WINDOW`] old. If there is none, all returned counters are zero.
     pub(super) fn advance(&mut self, now: &Totals) -> Totals {
         if now.at.duration_since(self.newer.at) >= WINDOW {
             self.older = std::mem::replace(&mut self.newer, now.clone());

@@ -26,7 +26,7 @@ const QUANTILES: [(&str, f64); 6] = [
     ("0.99", 0.99),
     ("0.999", 0.999),
 ];
-/// The most labels that a row has.
+/// The maximum number of labels of a metric.
 const LABELS_MAX: usize = 3;
 
 /// The program that defined a metric's name: Klamm, the JMX exporter or kafka_exporter.
@@ -46,8 +46,8 @@ pub(super) enum Kind {
     /// A counter whose JMX name ends in `PerSec`. The query parameter `meters` chooses the ending of its Prometheus
     /// name.
     Meter,
-    /// A metric without a type. It can use what Prometheus reserves for other types: the endings `_count`, `_sum` and
-    /// `_info`, and the label `quantile`.
+    /// A metric without a type. It may use the suffixes `_count`, `_sum` and `_info`, and the label `quantile`.
+    /// Prometheus otherwise reserves these for certain metric types.
     Untyped,
 }
 
@@ -179,8 +179,8 @@ impl Source {
             Self::Replica(value) => replicas().try_for_each(|replica| out.put(&place(replica), value(&replica.gauges))),
             Self::Leader(value) => leaders().try_for_each(|replica| out.put(&place(replica), value(replica))),
             Self::Partition(value) => {
-                // The leader is taken from the metadata image alone, so that no partition is reported both with and
-                // without a leader.
+                // Use only the metadata image to decide which broker leads. With a second source, a partition could be
+                // reported twice: as led by this broker, and as leaderless.
                 let local = broker.map(|broker| broker.local);
                 for replica in replicas().filter(|replica| replica.registration.leader == local) {
                     out.put(&place(replica), value(&replica.registration))?;
@@ -236,7 +236,8 @@ fn place(replica: &ReplicaSnapshot) -> [Label<'_>; 2] {
     [Label::Text(replica.topic.as_str()), Label::Number(replica.index.0)]
 }
 
-/// Kafka's `request` label for an API. Every Fetch counts as a consumer's, because followers don't use Fetch.
+/// Kafka's `request` label for an API. Every Fetch is labeled `FetchConsumer`, because Klamm's followers replicate with
+/// their own protocol.
 fn request_name(api: &str) -> &str {
     if api == "Fetch" { "FetchConsumer" } else { api }
 }

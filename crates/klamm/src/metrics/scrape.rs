@@ -51,7 +51,7 @@ impl ControllerSnapshot {
 #[derive(Debug)]
 pub(super) struct Scrape {
     pub(super) options: ScrapeOptions,
-    /// Whether a metadata image of this node differs from the active controller's.
+    /// Whether this node's metadata differs from the active controller's at the same offset of the metadata log.
     pub(super) image_differs: bool,
     pub(super) broker: Option<BrokerSnapshot>,
     /// Kafka's `BrokerState`.
@@ -76,8 +76,8 @@ impl Scrape {
         amount / (self.now.at - self.earlier.at).as_secs_f64()
     }
 
-    /// The share of CPU time that the process didn't use. It is reported as the idle share of both Kafka's network
-    /// threads and its request threads, because in Klamm the same threads do both jobs.
+    /// The share of CPU time that the process didn't use. It is reported as the idle ratio of both Kafka's network
+    /// threads and its request handler threads. In Klamm, the same threads do both jobs.
     pub(super) fn idle_share(&self) -> Option<f64> {
         let used = self.per_second(self.now.cpu_seconds - self.earlier.cpu_seconds);
         Some((1.0 - used / available_parallelism().ok()?.get() as f64).max(0.0))

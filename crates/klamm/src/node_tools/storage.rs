@@ -94,8 +94,8 @@ impl Format {
         }
         let (cluster, node) = (&self.cluster_id, config.node_id);
         for directory in blank {
-            // The file gets a comment line, which marks it as not written by a node (`MetaProperties::is_foreign`). A
-            // new cluster adopts a cluster id only from a file with this mark.
+            // The comment line in `meta.properties` shows that a tool wrote the file, not a node
+            // (`MetaProperties::is_foreign`). A new cluster adopts a cluster id only from such a file.
             let text = format!(
                 "# kafka-storage format\ncluster.id={cluster}\ndirectory.id={}\nnode.id={node}\nversion=1\n",
                 new_id()
@@ -168,8 +168,8 @@ impl Format {
                 other_cluster = Some(format!("{name} is already formatted with cluster id {cluster}"));
             }
         }
-        // Many start scripts generate a new cluster id at every start. An id that differs from the stored one is
-        // harmless, unless an unformatted directory would get it.
+        // Many start scripts generate a new cluster id at every start. So a mismatch with the stored id is an error
+        // only if an unformatted directory would be formatted with the new id.
         if let Some(text) = other_cluster {
             ensure!(blank.is_empty(), "{text}: use that id to format the other directories");
             note(&text);

@@ -8,7 +8,7 @@ use crate::codes::coded_enum;
 use crate::host::HostPattern;
 use crate::{Operation, Resource, ResourceType};
 
-/// Stands for every resource of a type, every user, or every host.
+/// The wildcard in an ACL. It matches every resource of a type, every user, or every host.
 pub const WILDCARD: &str = "*";
 /// The maximum length of a resource name, principal or host. It bounds the depth of the ACL tree, and the size of a
 /// metadata record.

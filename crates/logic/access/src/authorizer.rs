@@ -87,7 +87,8 @@ impl StandardAuthorizer {
             self.decide(acls, requester, Action { operation, resource })
                 .is_allowed()
         };
-        // Only prefixed ACLs count here. A DENY of one literal name still allows other names with the same prefix.
+        // Whether the client may use names that start with `prefix`. Literal ACLs are ignored, because a DENY of one
+        // name leaves the other names with that prefix allowed.
         let allows_prefix = |prefix| {
             let mut verdict = Verdict::NoMatch;
             acls.tree(resource_type)

@@ -69,7 +69,8 @@ impl Entries {
         }
     }
 
-    /// The ACLs that may name this user. A short list is returned whole, and a long one is narrowed by binary search.
+    /// Returns a slice that includes all ACLs of this user. A short list is returned whole, and a long one is narrowed
+    /// by binary search.
     fn candidates(&self, user: Option<&str>) -> &[Entry] {
         let all = &self.of_principals;
         if all.len() <= SCANNED_MAX {

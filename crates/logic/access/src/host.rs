@@ -9,7 +9,7 @@ use crate::WILDCARD;
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum HostPattern {
     Any,
-    /// The addresses that differ from `network` only in their last `free_bits`.
+    /// A CIDR range: the addresses that differ from `network` only in their last `free_bits` bits.
     Range {
         network: IpAddr,
         free_bits: u32,

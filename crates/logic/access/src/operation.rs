@@ -19,7 +19,7 @@ coded_enum! {
         Alter = 7 "ALTER",
         /// See that a resource exists, and its state.
         Describe = 8 "DESCRIBE",
-        /// Requests between brokers.
+        /// Send inter-broker requests.
         ClusterAction = 9 "CLUSTER_ACTION",
         /// See configurations.
         DescribeConfigs = 10 "DESCRIBE_CONFIGS",

@@ -14,7 +14,7 @@ pub(crate) struct Node {
     label: Vec<u8>,
     /// The children, each with the first byte of its label.
     children: Vec<(u8, Arc<Node>)>,
-    /// The ACLs that have this node's name as their prefix. At the root, these are the ACLs of `*`.
+    /// The PREFIXED ACLs whose resource name equals this node's name. At the root, these are the ACLs of `*`.
     prefixed: Entries,
     literal: Entries,
 }

@@ -1,7 +1,7 @@
 //! A broker's configuration in three layers. It provides the defaults for settings that a topic doesn't override.
 //!
-//! Values set at run time for this broker come first, then those for all brokers. Both are metadata records (KIP-226).
-//! The broker's properties file follows, and finally each key's built-in default.
+//! The order of precedence is: this broker's dynamic values, the cluster-wide dynamic values, the properties file. A
+//! key that none of them sets has its built-in default. Dynamic values are metadata records (KIP-226).
 
 use crate::describe::ConfigSource;
 use crate::dynamic::{BrokerScope, validate_broker_config};

@@ -90,9 +90,9 @@ where
     topic_entries(overrides, |name, chain| places_of(name, chain, broker), broker)
 }
 
-/// Like [`describe_topic`], for the response to CreateTopics. As in Kafka, a broker key in another unit, such as
-/// `log.retention.hours`, is reported as a value's source here. DescribeConfigs may report the built-in default
-/// instead.
+/// Like [`describe_topic`], for the response to CreateTopics. The two differ if a broker key in another unit, such as
+/// `log.retention.hours`, sets a value. As in Kafka, CreateTopics reports where that key is set, while DescribeConfigs
+/// may report the source as "default".
 #[must_use]
 pub fn effective_topic<K, V>(overrides: impl IntoIterator<Item = (K, V)>, broker: &BrokerDefaults) -> Vec<ConfigEntry>
 where
@@ -114,7 +114,7 @@ where
     let own: BTreeMap<String, String> = overrides
         .into_iter()
         .map(|(key, value)| (key.as_ref().to_owned(), value.as_ref().to_owned()))
-        // An earlier release may have stored invalid values. They have no effect.
+        // Skip invalid values, which an earlier release may have stored. They have no effect on the topic.
         .filter(|(key, value)| validate_topic_config(key, value).is_ok())
         .collect();
     TOPIC_KEYS
@@ -155,7 +155,7 @@ pub fn describe_broker(broker: &BrokerDefaults) -> Vec<ConfigEntry> {
     entries
 }
 
-/// The security keys that are set with a listener's prefix.
+/// The entries of the security keys that are set for a single listener, as `listener.name.NAME.KEY`.
 fn listeners_security(broker: &BrokerDefaults) -> Vec<ConfigEntry> {
     let describe = |(key, value): (&str, &str)| {
         let row = broker_key(key).filter(|row| row.name != key && is_security_key(key))?;

@@ -1,4 +1,4 @@
-//! Checks changes of a broker's configuration at run time (KIP-226).
+//! Validates dynamic changes of a broker's configuration (KIP-226).
 //!
 //! The new values are layered over the properties file, and the result must pass the same checks as at startup. In
 //! addition, a change can at most double or halve the size of a thread pool, as in Kafka.

@@ -73,8 +73,8 @@ impl ConfigError {
 }
 
 /// Returns the key for use in a message, or `[hidden]` if it looks like Base64 or a quoted value. Such a key may be
-/// part of a secret. If a line continuation is missing, each further line of a private key or a JAAS entry is read as a
-/// key.
+/// part of a secret. For example, if a multi-line private key lacks its trailing backslashes, its lines are parsed as
+/// configuration keys.
 #[must_use]
 pub fn shown_key(key: &str) -> &str {
     let is_base64 = key

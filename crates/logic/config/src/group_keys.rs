@@ -106,7 +106,8 @@ pub fn validate_group_configs<'a>(
         let (Some((kind, rest)), Ok(number)) = (key.split_once('.'), value.trim().parse::<i64>()) else {
             continue;
         };
-        // The broker key that limits `num.standby.replicas` ends in `max.standby.replicas`, without `num.`.
+        // Strip `num.`, because the broker's limit for `streams.num.standby.replicas` is named
+        // `group.streams.max.standby.replicas`.
         let rest = rest.strip_prefix("num.").unwrap_or(rest);
         let low = broker_value(&format!("group.{kind}.min.{rest}")).unwrap_or(i64::MIN);
         let high = broker_value(&format!("group.{kind}.max.{rest}")).unwrap_or(i64::MAX);

@@ -53,9 +53,9 @@ impl ConfigType {
 pub enum UpdateMode {
     /// A change takes effect only after a restart.
     ReadOnly,
-    /// At run time, for a single broker.
+    /// The value can change at run time, for a single broker.
     PerBroker,
-    /// At run time, for a single broker or for the whole cluster.
+    /// The value can change at run time, for a single broker or for the whole cluster.
     ClusterWide,
 }
 

@@ -95,8 +95,9 @@ impl Endpoint {
         matches!(self.host.as_str(), "0.0.0.0" | "::")
     }
 
-    /// Whether binding this endpoint prevents binding `other`. The ports must be equal, and one of three cases must
-    /// apply: the hosts are equal, `other` is a wildcard, or this host is the wildcard of `other`'s IP family.
+    /// Whether this endpoint and `other` conflict, so that only one can be bound. They conflict if they have the same
+    /// port and overlapping hosts. Hosts overlap if they are equal, if `other` is a wildcard, or if this host is the
+    /// wildcard of `other`'s IP family.
     pub(crate) fn excludes(&self, other: &Self) -> bool {
         let is_v6 = |endpoint: &Self| endpoint.host.contains(':');
         let means_all = |endpoint: &Self| endpoint.host.is_empty() || endpoint.is_unroutable();

@@ -63,8 +63,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Returns `value` if there were no errors, otherwise the errors. Also returns the warnings. A mistake that several
-    /// listeners share is reported once.
+    /// Returns `value` if there were no errors, otherwise the errors. Also returns the warnings. Duplicates are
+    /// removed, because several listeners can cause the same message.
     pub(crate) fn finish<T>(self, value: T) -> (Result<T, ConfigErrors>, Vec<Warning>) {
         let errors = distinct(self.errors);
         let result = if errors.is_empty() {

@@ -123,9 +123,9 @@ pub struct TopicSettings {
     pub file_delete_delay_ms: i64,
     /// Compaction keeps tombstones this long.
     pub delete_retention_ms: i64,
-    /// Records younger than this aren't compacted.
+    /// The minimum age of a record before it may be compacted.
     pub min_compaction_lag_ms: i64,
-    /// Records older than this must be compacted.
+    /// The maximum age of a record before it must be compacted.
     pub max_compaction_lag_ms: i64,
     /// The uncompacted share of a log at which compaction starts, 0 to 1.
     pub min_cleanable_dirty_ratio: f64,

@@ -1,6 +1,6 @@
 //! Parses typed values as Kafka's `ConfigDef` does. Blanks around a value are ignored.
 //!
-//! On an error, each function returns what it expected. The caller adds the key and the value.
+//! On an error, each function returns a description of the expected format. The caller adds the key and the value.
 
 use std::collections::HashSet;
 

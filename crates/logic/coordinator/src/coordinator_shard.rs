@@ -19,7 +19,7 @@ pub trait CoordinatorShard: Debug + Send + 'static {
     type Request: Debug + Send;
     /// The shard's response to a `Request`.
     type Response: CoordinatorResponse + Debug + Send;
-    /// The data with which the shard rolls back its in-memory state if its records can't be appended to the log.
+    /// The data for rolling back the shard's in-memory state if its records can't be appended to the log.
     type Undo: Default + Debug + Send;
     /// The part of the cluster's metadata that the shard needs.
     type Cluster: ?Sized;
@@ -77,8 +77,8 @@ pub trait CoordinatorShard: Debug + Send + 'static {
     /// Called when the high watermark advances. All records below it are committed.
     fn on_committed(&mut self, now: TimestampMs, high_watermark: Offset) -> ShardEffects<Self>;
 
-    /// Called when the records of `failed` couldn't be appended. The runtime executes the returned effects instead of
-    /// `failed`. They contain no records.
+    /// Called when the records in `failed` couldn't be appended. Returns the effects that the broker executes instead.
+    /// These effects contain no records.
     fn on_append_failed(
         &mut self,
         now: TimestampMs,
@@ -87,7 +87,8 @@ pub trait CoordinatorShard: Debug + Send + 'static {
         cluster: &Self::Cluster,
     ) -> ShardEffects<Self>;
 
-    /// The topics that the shard still has records about, but that were deleted while no broker had the shard loaded.
+    /// The topics that the shard has state for, but that no longer exist in the cluster. They may have been deleted
+    /// while no broker had the shard loaded.
     fn missing_topics(&self, cluster: &Self::Cluster) -> Vec<Self::Topic>;
 
     /// The records to append in order to remove the shard's state about these deleted topics.

@@ -5,7 +5,8 @@ use crate::key::ConfigKey;
 use crate::nearest::nearest;
 use crate::table::find;
 
-/// The tables of keys that DescribeConfigs returns, by subject. Each is ordered by name.
+/// The tables of the broker keys that DescribeConfigs returns, one table per area such as logs or security. Each is
+/// ordered by name.
 pub const BROKER_TABLES: &[&[ConfigKey]] = &[
     nodes::KEYS,
     network::KEYS,

@@ -1,8 +1,8 @@
-//! Checks dynamic changes of security settings. Only changes to the keystore and truststore of one broker's listener
+//! Validates dynamic changes of security settings. Only changes to the keystore and truststore of one broker's listener
 //! take effect at run time.
 //!
-//! A change of another security key is refused if the node has a listener with TLS or SASL. Otherwise it is stored with
-//! a warning.
+//! A change of another security key is refused if the node has a listener with TLS or SASL. On a node without such a
+//! listener, the change is stored with a warning.
 
 use super::TlsConfig;
 use super::view::View;

@@ -45,12 +45,14 @@ impl Jaas {
             let parsed = parse_module(given.value).map_err(|error| view.invalid_secret(&given.key, error));
             jaas.modules.push(parsed.ok()?);
         } else if let Some(file) = system_property(view.sources, FILE_PROPERTY) {
-            // Java also accepts a `file:` URL, and a second `=` that makes it ignore its default login files.
+            // Java also accepts a `file:` URL, and the form `-Dproperty==path`, which disables its default login files.
+            // Strip both prefixes.
             let path = file.trim_start_matches('=').trim_start_matches("file:");
             let section = Self::from_file(view, path).map_err(|error| view.reader.invalid(FILE_PROPERTY, path, error));
             jaas = section.ok()?.unwrap_or(jaas);
         }
-        // The Kerberos module is ignored, because a section for several mechanisms may include GSSAPI.
+        // Drop the Kerberos module instead of reporting an error. Klamm doesn't support GSSAPI, but one JAAS section
+        // may configure it alongside other mechanisms.
         jaas.modules
             .retain(|module| !module.class.ends_with(".Krb5LoginModule"));
         let built_in = Mechanism::ALL.map(login_module);

@@ -75,8 +75,8 @@ impl ClientSecurity {
             protocol
         });
         let security = Self::read(view, protocol.unwrap_or_default(), "sasl.mechanism");
-        // The properties files of PLAINTEXT clients often have leftover security keys, which aren't errors. A misspelt
-        // `security.protocol` is still an error if no protocol is set.
+        // Unused security keys aren't errors for a PLAINTEXT client, because properties files often have leftovers. The
+        // exception is an unknown `security.*` key, which may be a misspelt `security.protocol`.
         let is_plaintext = protocol.is_none_or(|it| it == SecurityProtocol::Plaintext);
         for (key, supported) in FIXED.iter().filter(|_| !is_plaintext) {
             if let Some(given) = view
@@ -104,8 +104,8 @@ impl ClientSecurity {
     }
 }
 
-/// Reports the security keys that weren't read. An unknown key is an error, because ignoring it could drop a protection
-/// that the user asked for, such as `ssl.crl.location`.
+/// Adds an error or a warning for each security key that is set but wasn't used. An unknown key is an error, because
+/// ignoring it could drop a protection that the user asked for, such as `ssl.crl.location`.
 fn check_unused(view: &mut View<'_, '_>, is_plaintext: bool) {
     let mut idle = Vec::new();
     for (key, value) in view

@@ -34,8 +34,9 @@ impl OAuthValidation {
         if let Some(url) = url(view, JWKS_URL) {
             return Some(Self::Jwks(Box::new(jwks(view, jaas, url))));
         }
-        // An `unsecuredLoginStringClaim_` option in JAAS doesn't prove that the operator wants unsigned tokens. Setups
-        // with signed tokens often set it, because Kafka's broker must itself log in on each listener.
+        // Refuse unsigned tokens if any setting suggests signed ones, even if JAAS has an `unsecuredLoginStringClaim_`
+        // option. Setups with signed tokens often have that option only because Kafka's broker needs a login of its own
+        // on each listener.
         let wants_signatures = handler.is_some_and(|class| !class.contains("Unsecured"))
             || validator.is_some()
             || view.given(AUDIENCE).or(view.given(ISSUER)).is_some();

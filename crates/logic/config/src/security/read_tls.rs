@@ -126,7 +126,7 @@ fn truststore(view: &mut View<'_, '_>) -> Option<Setting<Store>> {
     store(view, inline, location, "ssl.truststore.password")
 }
 
-/// Reports the options in `KAFKA_OPTS` that restrict Java's TLS, and that Klamm can't apply.
+/// Checks `KAFKA_OPTS` for Java options that restrict TLS, and reports those that Klamm can't apply.
 fn check_java_options(view: &mut View<'_, '_>, config: &TlsConfig) {
     // Without `ssl.truststore.*`, Kafka trusts only the file in this Java property. Klamm would trust the system's CA
     // certificates instead, so the property is refused.

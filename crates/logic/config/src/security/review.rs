@@ -99,8 +99,8 @@ fn warn_of_listener(reader: &mut Reader<'_>, name: &str, listener: &ListenerSecu
     }
 }
 
-/// Warns if any program could pose as a node on the listener `name`. Also warns if other nodes would refuse this node's
-/// connection settings (`client`), assuming that they are configured like this node.
+/// Warns if any program could pose as a node on the listener `name`. Also warns if a node with this same configuration
+/// would refuse this node's outgoing connections. `client` holds the settings of those connections.
 fn warn_of_connection(reader: &mut Reader<'_>, config: &SecurityConfig, name: &str, client: &ClientSecurity) {
     let needs_secret = config.cluster_secret.as_ref().is_some_and(|secret| secret.is_required);
     if client.sasl.is_none() && !needs_secret && client.tls.as_ref().is_none_or(|tls| tls.truststore.is_none()) {

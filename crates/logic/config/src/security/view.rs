@@ -1,4 +1,4 @@
-//! The settings as one listener, one mechanism or a client sees them.
+//! Looks up the settings that apply to one listener, one SASL mechanism or a client.
 //!
 //! `listener.name.NAME.MECHANISM.KEY` overrides `listener.name.NAME.KEY`, which overrides `KEY`. This holds even if the
 //! more specific key has an empty value.

@@ -58,11 +58,11 @@ pub struct NetworkConfig {
     pub listen_backlog: u32,
     /// An idle connection is closed after this time.
     pub connections_max_idle: Duration,
-    /// The most bytes in one fetch response.
+    /// The maximum size of a fetch response, in bytes.
     pub fetch_max_bytes: u32,
     /// The number of cached incremental fetch sessions.
     pub fetch_session_slots: u32,
-    /// The most bytes in one telemetry push of a client. At least 1.
+    /// The maximum size of a client's PushTelemetry payload, in bytes. At least 1.
     pub telemetry_max_bytes: u32,
 }
 
@@ -353,9 +353,9 @@ fn read_node_id(reader: &mut Reader<'_>) -> BrokerId {
 
 /// The upper limit of the heartbeat interval.
 ///
-/// A broker may assume that it isn't fenced for at most a second after a heartbeat response (its lease). With Kafka's
-/// default interval of 2 s, the lease would expire between two heartbeats. A leader without a lease may be stale, so it
-/// can't answer OFFSET_OUT_OF_RANGE to a consumer.
+/// After a heartbeat response, a broker trusts for at most 1 s that it isn't fenced. This time is its lease. Kafka's
+/// default interval of 2 s would let the lease expire between heartbeats. A leader without a lease may have been
+/// replaced, so it must not answer OFFSET_OUT_OF_RANGE to a consumer.
 const LONGEST_HEARTBEAT: Duration = Duration::from_millis(250);
 
 fn read_sessions(reader: &mut Reader<'_>) -> SessionConfig {

@@ -1,4 +1,4 @@
-//! Checks of values that contradict each other, or that ask for a feature which Klamm doesn't have.
+//! Finds configuration values that contradict each other, or that ask for a feature which Klamm doesn't have.
 
 use super::groups::PROTOCOLS;
 use super::server_config::{LEADER_SELECTOR, RACK_AWARE_SELECTOR, ServerConfig};

@@ -122,8 +122,8 @@ enum Unresolved {
     Fails(String),
 }
 
-/// Replaces the variables in a value. Returns the new value, and a warning for each variable that stays unresolved. An
-/// error holds the failing variable and the reason.
+/// Replaces the variables in a value. Returns the new value, and a warning for each variable that stays unresolved. On
+/// failure, returns the variable that couldn't be resolved and the reason.
 ///
 /// The rest of the value may be a secret, so no message contains it.
 fn replace(

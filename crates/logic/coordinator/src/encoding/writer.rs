@@ -118,7 +118,8 @@ impl Writer {
         }
     }
 
-    /// Writes a byte string. Its length fits the length field, because the bytes came in a request.
+    /// Writes a byte string. Its length can't overflow the length field, because the size of the request that carried
+    /// the bytes is limited.
     pub(crate) fn bytes(self, bytes: &[u8]) -> Self {
         let mut writer = self.count(bytes.len());
         writer.bytes.put_slice(bytes);

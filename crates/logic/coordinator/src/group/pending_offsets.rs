@@ -17,8 +17,8 @@ pub(super) type ReadPartition = (TopicName, PartitionIndex);
 #[derive(Debug, PartialEq, Eq)]
 struct PendingOffset {
     producer: ProducerId,
-    /// `None` once a later record has replaced this offset. As in Kafka, OffsetFetch still reports the partition as
-    /// unstable until the transaction ends.
+    /// The offset to commit, or `None` once a later record has replaced it. As in Kafka, OffsetFetch still reports the
+    /// partition as unstable until the transaction ends.
     offset: Option<CommittedOffset>,
 }
 

@@ -19,8 +19,8 @@ pub(crate) struct Member {
     pub(crate) assignment: Bytes,
     pub(crate) awaiting_join: Option<ReplyToken>,
     pub(crate) awaiting_sync: Option<ReplyToken>,
-    /// Whether the member is waiting for its first JoinGroup response. Unlike other waiting members, a new member can
-    /// expire, because its client may be gone.
+    /// Whether the member is waiting for its first JoinGroup response. A member's session normally can't expire while
+    /// it waits for a response. A new member's session can, because its client may be gone.
     pub(crate) is_new: bool,
     /// When the session expires. The deadline is suspended while the member waits for a response.
     pub(crate) session_deadline: TimestampMs,

@@ -39,8 +39,8 @@ impl Turn {
 }
 
 impl ClassicGroup {
-    /// Adds a member that is new, or that repeats JoinGroup with the member id it was given. Its JoinGroup is answered
-    /// when the next generation starts.
+    /// Adds a new member to the group. This includes a client that retries JoinGroup after MEMBER_ID_REQUIRED. The
+    /// JoinGroup is answered when the next generation starts.
     pub(crate) fn add_joining(&mut self, turn: &mut Turn, token: ReplyToken, member_id: String, mut member: Member) {
         if self.state == GroupState::PreparingRebalance && self.previous_state == GroupState::Empty {
             self.new_member_added = true;
@@ -223,8 +223,9 @@ impl ClassicGroup {
                 }
             }
             Due::Commit => {
-                // The assignment's record wasn't committed in time. The waiting SyncGroup requests fail, but no
-                // rebalance starts: the record may still be committed, and members that repeat SyncGroup wait for it.
+                // The assignment's record wasn't committed in time, so the waiting SyncGroup requests fail. No
+                // rebalance starts, because the record may still be committed. Members that retry SyncGroup wait for
+                // that commit.
                 self.commit_deadline = None;
                 self.reply_to_syncs(turn, ErrorCode::CoordinatorNotAvailable);
             }
@@ -304,7 +305,8 @@ impl ClassicGroup {
         found
     }
 
-    /// Notes that the record with the leader's assignment was appended at `offset`. It isn't committed yet.
+    /// Remembers the offset at which the record with the leader's assignment was appended. The record isn't committed
+    /// yet.
     pub(crate) fn on_assignment_appended(&mut self, offset: Offset) {
         if self.state == GroupState::CompletingRebalance {
             self.assignment_at = Some(offset);

@@ -31,7 +31,8 @@ impl ClassicGroup {
         Some(all)
     }
 
-    /// Whether any member subscribes to the topic. Also true for consumers whose subscriptions can't be read.
+    /// Whether any member subscribes to the topic. Also returns true if the members are consumers whose subscriptions
+    /// can't be parsed.
     pub(crate) fn is_subscribed_to(&self, topic: &str) -> bool {
         self.subscribed_topics
             .as_ref()

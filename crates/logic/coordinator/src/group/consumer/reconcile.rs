@@ -44,8 +44,8 @@ pub(crate) fn next_assignment(
 }
 
 impl Reconciliation<'_> {
-    /// Whether the member may still be consuming any of the `pending` partitions. True if the request omits the owned
-    /// partitions.
+    /// Whether the member may still be consuming any of the `pending` partitions. Returns true if the request omits the
+    /// owned partitions.
     fn still_owns(&self, pending: &HeldPartitions) -> bool {
         let Some(owned) = self.owned else { return true };
         pending.iter().any(|(topic, partitions)| {

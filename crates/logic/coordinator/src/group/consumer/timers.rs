@@ -9,8 +9,8 @@ use types::TimestampMs;
 pub(crate) enum ConsumerDue {
     /// The session timeout of this member.
     Session(String),
-    /// The deadline for a member to advance from `epoch`. To advance, it must revoke partitions, or join again if it
-    /// uses the classic protocol.
+    /// The rebalance timeout: the deadline for a member to reach a member epoch after `epoch`. To get there, the member
+    /// must revoke partitions, or join again if it uses the classic protocol.
     Rebalance {
         /// The member id.
         member_id: String,
@@ -45,7 +45,7 @@ impl ConsumerTimers {
         self.queue.insert((until, due));
     }
 
-    /// Starts the rebalance timeout, within which the member must advance from `epoch`.
+    /// Starts the rebalance timeout, within which the member must reach a member epoch after `epoch`.
     pub(crate) fn start_rebalance(&mut self, member_id: &str, epoch: i32, until: TimestampMs) {
         self.stop_rebalance(member_id);
         self.of.entry(member_id.to_owned()).or_default().rebalance = Some((until, epoch));

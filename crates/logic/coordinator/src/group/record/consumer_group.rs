@@ -282,8 +282,8 @@ impl ClassicMember {
     }
 }
 
-// Kafka stores these states as 0 to 2, Klamm as 1 to 3. The codes can't be changed to Kafka's, because Klamm 0.1 writes
-// 1 to 3 under the same record version.
+// Kafka stores these states as 0 to 2, Klamm as 1 to 3. Klamm keeps its own codes, because release 0.1 already wrote
+// them and the record version doesn't tell the two numberings apart.
 impl MemberState {
     fn from_code(code: i8) -> Self {
         match code {

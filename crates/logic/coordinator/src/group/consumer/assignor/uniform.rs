@@ -66,7 +66,8 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// The previous partitions of the member at index `at` that it still subscribes to, and that are still unassigned.
+    /// The partitions that the member at index `at` may keep from its previous assignment. They must still be
+    /// unassigned, and belong to topics that it still subscribes to.
     fn still_valid(&self, at: usize) -> Vec<Key> {
         let subscriber = &self.subscribers[at];
         let has = subscriber.has.into_iter().flatten();

@@ -79,8 +79,8 @@ impl GroupShard {
         }
     }
 
-    /// Renews a member's session without rescheduling the group's timer. So a heartbeat costs two map look-ups,
-    /// whatever the group's size. The group's timer still fires at the old deadline, and is rescheduled then.
+    /// Renews a member's session. To keep heartbeats cheap in large groups, the group's timer isn't rescheduled here.
+    /// That timer fires at the old deadline, and is rescheduled then.
     pub(in crate::group::shard) fn restart_session(&mut self, now: TimestampMs, group_id: &str, member_id: &str) {
         let armed_at = self.armed_at(group_id);
         let member = self

@@ -110,8 +110,8 @@ pub fn new_member_id(client_id: &str, group_instance_id: Option<&str>, random: U
     format!("{}-{}", group_instance_id.unwrap_or(client_id), random.hyphenated())
 }
 
-/// The limit for member ids that a group has assigned and whose clients haven't joined yet. Kafka has no limit. Without
-/// one, a client that repeats JoinGroup could fill the memory.
+/// The maximum number of pending members of a group: clients that got MEMBER_ID_REQUIRED and haven't joined yet. Kafka
+/// has no such limit. The limit keeps a client that repeats JoinGroup from filling the memory.
 const MAX_PENDING_MEMBERS: usize = 10_000;
 
 /// Since this version a new dynamic member must join a second time, with its assigned id (KIP-394).
@@ -300,8 +300,8 @@ fn join_known(group: &mut ClassicGroup, turn: &mut Turn, token: ReplyToken, requ
         // A JoinGroup with unchanged protocols means that the member missed this generation's response. The response is
         // sent again.
         GroupState::CompletingRebalance => unchanged,
-        // A follower with unchanged protocols gets the current generation. A JoinGroup from the leader always starts a
-        // rebalance.
+        // A member other than the group leader, with unchanged protocols, gets the current generation. A JoinGroup from
+        // the leader always starts a rebalance.
         GroupState::Stable => unchanged && !group.is_leader(member_id),
         GroupState::PreparingRebalance | GroupState::Empty | GroupState::Dead => false,
     };

@@ -149,8 +149,8 @@ fn sync(
                 protocol_name: group.protocol.clone(),
                 assignment: member.assignment.clone(),
             };
-            // The response waits until the log is committed. Just after the shard has loaded, the record that made the
-            // group Stable may still be uncommitted.
+            // Delay the response until all records in the log are committed. Just after a coordinator has loaded the
+            // group, the record with this assignment may still be uncommitted.
             turn.effects.reply_committed(token, response);
             Ok(())
         }

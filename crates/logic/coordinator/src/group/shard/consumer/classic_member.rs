@@ -185,10 +185,9 @@ impl GroupShard {
         {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
-        // A member must join again if there is a newer target assignment, or if one is due. A member that must revoke
-        // partitions is exempt, because this response tells it which ones. No new target is due until
-        // `group.consumer.assignment.interval.ms` has passed. Before that, a join would change nothing, and the member
-        // would join in a loop.
+        // A member must join again if a newer target assignment exists or is due. The exception is a member that must
+        // revoke partitions, because it learns which ones from this response. A new target is due only after
+        // `group.consumer.assignment.interval.ms`, so that members don't rejoin in a loop until then.
         let overrides = cluster.overrides(&request.group_id);
         let behind = member.current.epoch < group.target_epoch.epoch || self.is_to_be_assigned(group, now, overrides);
         if behind && member.current.state != MemberState::Unrevoked {
@@ -285,8 +284,8 @@ impl GroupShard {
                 group_instance_id,
             } in request.members
             {
-                // All members are looked up before any is removed. So a member that the request names twice gets no
-                // error.
+                // Look up all members before removing any. A member that the request names twice is then found both
+                // times, and gets no error.
                 let found = leaving(group, &member_id, group_instance_id.as_deref());
                 if let Ok(found) = &found
                     && !gone.contains(found)
@@ -363,7 +362,8 @@ fn is_rebalancing(group: &ConsumerGroup, member_id: &str, member: &ConsumerMembe
         || (member.current.state == MemberState::Unreleased && !waits())
 }
 
-/// The member's subscription, if one of its protocols is supported by all other classic members of the group.
+/// Parses the subscription in a classic member's JoinGroup. `None` if it is invalid, or if the member has no protocol
+/// that all other classic members support.
 fn supported_subscription(
     group: &ConsumerGroup,
     member_id: &str,

@@ -80,8 +80,8 @@ impl<'a> Draft<'a> {
         self.group.to_mut().remove_member(member_id);
     }
 
-    /// Raises the group's epoch after members were removed. The metadata hash is cleared, and the next heartbeat
-    /// computes it for the topics that are still subscribed.
+    /// Raises the group's epoch after members were removed. Also clears the hash of the subscribed topics' metadata,
+    /// which the next heartbeat computes again.
     pub(super) fn end_removal(&mut self) {
         self.forget_patterns();
         self.bump_epoch(0);

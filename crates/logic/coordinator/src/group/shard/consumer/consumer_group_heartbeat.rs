@@ -239,9 +239,8 @@ impl GroupShard {
             if bump {
                 draft.bump_epoch(hash);
             } else if unknown {
-                // The hash of the subscribed topics' metadata was cleared when members were removed or the group was
-                // converted from a classic group. That change already set the group's epoch, so only the new hash is
-                // stored.
+                // The metadata hash is unknown after members were removed, or after a conversion from a classic group.
+                // Both already set the group's epoch, so store the new hash without raising the epoch again.
                 let epoch = draft.group.epoch.epoch;
                 draft.set_epoch(GroupEpoch {
                     epoch,
@@ -256,8 +255,9 @@ impl GroupShard {
         reconcile(draft, member_id, owned, cluster)
     }
 
-    /// Starts a draft of the group that the request names. A joining member may create the group, replace an empty
-    /// classic group, or convert a classic group with members. The flag is true after such a conversion.
+    /// Returns a working copy of the group that the request names. A joining member may create the group, replace an
+    /// empty classic group, or convert a classic group with members. The returned `bool` is true after such a
+    /// conversion.
     fn consumer_draft(
         &self,
         request: &ConsumerGroupHeartbeatRequest,
@@ -304,8 +304,8 @@ impl GroupShard {
             .assignment_interval_ms
             .unwrap_or(self.config.consumer_assignment_interval_ms);
         let made_at = group.target_epoch.made_at;
-        // Waiting for the interval lets one assignment cover all members that join during it (KIP-1263). `made_at` may
-        // be later than `now` if the previous coordinator's clock was ahead.
+        // Waiting for the interval lets one assignment cover all members that join during it (KIP-1263). Don't wait if
+        // `made_at` is in the future, which happens if the previous coordinator's clock was ahead.
         let early = made_at <= now && now.since(made_at) < i64::from(interval);
         group.epoch.epoch > group.target_epoch.epoch && !early
     }
@@ -407,8 +407,8 @@ pub(super) struct Step {
     pub(super) current: CurrentAssignment,
 }
 
-/// Moves the member one step towards its target assignment. The new assignment is only written as a record. Also
-/// applying it to `draft` would copy the whole group.
+/// Moves the member one step towards its target assignment. The new assignment is added to `draft` only as a record.
+/// Updating the draft's group as well would clone the whole group.
 fn reconcile(
     draft: &mut Draft<'_>,
     member_id: &str,

@@ -7,8 +7,8 @@ use crate::group::consumer::{AWAY, ConsumerMember};
 use crate::group::record::{Assignment, CurrentAssignment, HeldPartitions};
 use types::ErrorCode;
 
-/// Finds the heartbeat's member, or prepares the group for its join. If the member replaces a static member, returns
-/// the old member id.
+/// Finds the member that sent the heartbeat. For a joining member, prepares the group to accept it. If the member
+/// replaces a static member, returns the old member id.
 pub(super) fn find_member(
     draft: &mut Draft<'_>,
     request: &ConsumerGroupHeartbeatRequest,
