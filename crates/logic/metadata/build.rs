@@ -4,8 +4,8 @@ use std::error::Error;
 use std::path::Path;
 
 fn main() -> Result<(), Box<dyn Error>> {
-    // `CARGO_MANIFEST_DIR` is read at run time, because checkouts with a common target directory share this compiled
-    // build script.
+    // Read `CARGO_MANIFEST_DIR` at run time, not with `env!`. Checkouts with a common target directory share this
+    // compiled build script.
     let protos = Path::new(&std::env::var_os("CARGO_MANIFEST_DIR").ok_or("CARGO_MANIFEST_DIR isn't set")?)
         .join("../../../proto");
     let files = ["metadata_records.proto", "controller.proto"];

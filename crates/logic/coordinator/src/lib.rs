@@ -15,9 +15,9 @@
 //! 3. **Append.** If `effects.records` isn't empty, the runtime appends them at once, in order, as the leader of the
 //!    partition. It calls `replay` for each with its offset, *before any other call*. The records must go into one
 //!    batch. Only a long list of tombstones may be split into several batches. If the append is refused, no record may
-//!    be replayed and no reply may be sent. The runtime hands the effects to [`on_append_failed`] and executes the
-//!    effects that it returns instead. If only the first of several batches were appended, the runtime replays those
-//!    and still reports the failure. That is safe, because tombstones are idempotent.
+//!    be replayed and no reply may be sent. The runtime passes the effects to [`on_append_failed`], and executes the
+//!    result of that call instead. If only the first of several batches were appended, the runtime replays those and
+//!    still reports the failure. That is safe, because tombstones are idempotent.
 //! 4. **Reply.** [`Wait::Now`] replies are sent at once (after a successful append). [`Wait::Committed`] replies are
 //!    sent when the high watermark is above [`last_offset`], read *after* step 3. So a read never shows an uncommitted
 //!    record, and a commit is acknowledged only when it can't be lost. If the request times out first, [`with_error`]

@@ -12,7 +12,7 @@ pub(crate) fn compile_whole_match(pattern: &str) -> Result<Regex, ErrorCode> {
         let built = RegexBuilder::new(pattern).size_limit(COMPILED_BYTES_MAX).build();
         built.map_err(|_| ErrorCode::InvalidRegularExpression)
     };
-    // The pattern is compiled alone first. Otherwise a stray `)` in it could close the group that is wrapped around it.
+    // Compile the pattern alone first, to reject a stray `)`. It could close the parentheses that are added below.
     compile(pattern)?;
     compile(&format!("^(?:{pattern})$"))
 }

@@ -3,13 +3,14 @@
 /// The outcome of a produced record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Answer {
-    /// No response yet.
+    /// The producer has no response yet.
     None,
     /// The broker acknowledged the record at this offset.
     AckedAt(u64),
-    /// Acknowledged without an offset. The record was a duplicate, and the broker no longer knew its original offset.
+    /// The broker acknowledged the record without an offset. The record was a duplicate, and the broker no longer knew
+    /// its original offset.
     Acked,
-    /// Refused. The record isn't in the log.
+    /// The broker refused the record, so it isn't in the log.
     Refused,
     /// The producer gave up. The record may be in the log.
     Unknown,

@@ -7,7 +7,7 @@ pub(crate) struct Bits {
 }
 
 impl Bits {
-    /// Adds `at`. Returns whether the set already contained it.
+    /// Adds the number `at`. Returns whether the set already contained it.
     pub(crate) fn set(&mut self, at: usize) -> bool {
         let (word, bit) = (at / 64, 1_u64 << (at % 64));
         if word >= self.words.len() {

@@ -35,7 +35,7 @@ pub enum ReaderKind {
 pub enum CommitOutcome {
     /// The coordinator acknowledged the offset commit.
     Acked,
-    /// Not acknowledged. The offset may or may not be committed.
+    /// The commit wasn't acknowledged. The offset may or may not be committed.
     NotAcked,
 }
 
@@ -78,7 +78,7 @@ pub enum Event {
     Acked {
         /// The producer, partition and sequence range of the records.
         records: Records,
-        /// The offset of the first record. It is missing if the broker acknowledged a duplicate.
+        /// The offset of the first record. `None` if the broker acknowledged a duplicate without an offset.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         offset: Option<u64>,
     },

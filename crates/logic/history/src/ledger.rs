@@ -14,7 +14,7 @@ use crate::violations::{Property, Violations};
 
 /// The limit for the number of records in one event, so that a damaged history file can't allocate all memory.
 const RUN_MAX: u32 = 1_000_000;
-/// The limit for the number of partitions multiplied by the number of clients and groups. Like `RUN_MAX`, it bounds
+/// The upper limit for `partitions * (producers + readers + groups)`, so that a damaged history file can't allocate all
 /// memory.
 const LANES_MAX: usize = 10_000_000;
 

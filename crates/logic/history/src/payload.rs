@@ -26,7 +26,7 @@ pub struct Identity {
     pub sequence: u64,
 }
 
-/// Why a record isn't a valid record of a run.
+/// Why a consumed record isn't a valid test record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Damage {
     /// The value doesn't have the format of a test record.

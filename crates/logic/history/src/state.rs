@@ -23,9 +23,10 @@ pub(crate) const SEQUENCE_BITS: u32 = 48;
 /// The records that were produced to one partition and read from it during a test run.
 #[derive(Debug, Default)]
 pub(crate) struct Partition {
-    /// The record at each offset, as a packed [`Seen`]. The first read sets it, and the final reader overwrites it.
+    /// The record at each offset, as a packed [`Seen`]. The first read sets it, and the read at the end of the run
+    /// overwrites it.
     seen: Vec<u64>,
-    /// Offsets that the final reader has read.
+    /// The offsets that were read back at the end of the run.
     pub(crate) confirmed: Bits,
     /// The log end offset after the last record was sent.
     pub(crate) end: Option<u64>,

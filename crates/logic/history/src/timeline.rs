@@ -10,7 +10,8 @@ use crate::latency::Latencies;
 
 /// The initial length of the time intervals (buckets) in which operations are counted.
 const BUCKET_US: u64 = 1_000_000;
-/// The most time intervals (buckets) in a timeline. Above this number, neighbouring buckets are merged in pairs.
+/// The maximum number of time intervals (buckets) in a timeline. Above this number, neighbouring buckets are merged in
+/// pairs.
 const BUCKETS_MAX: usize = 1_200;
 /// The shortest gap between acknowledgements that is stored. Shorter gaps are normal.
 const NOTABLE_US: u64 = 200_000;
@@ -20,19 +21,19 @@ const GAPS_MAX: usize = 100_000;
 /// The record counts and latencies in one time interval of a test run.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Bucket {
-    /// Acknowledged records.
+    /// The number of acknowledged records.
     pub acked: u64,
-    /// Records that the broker refused, or that the producer gave up on.
+    /// The number of records that the broker refused, or that the producer gave up on.
     pub failed: u64,
-    /// Records that consumers without a group have read.
+    /// The number of records that consumers without a group have read.
     pub read: u64,
-    /// Records that members of groups have read.
+    /// The number of records that members of groups have read.
     pub read_in_groups: u64,
     /// The times between sending a record and its acknowledgement.
     pub latencies: Latencies,
 }
 
-/// A period in which a partition acknowledged nothing, although a record was waiting.
+/// A period in which no write to a partition was acknowledged, although a record was waiting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Gap {
     /// The partition.
@@ -75,8 +76,8 @@ pub struct Timeline {
     latencies: Latencies,
     partitions: Vec<Partition>,
     producers: usize,
-    /// By partition and producer: bursts of records that wait for their responses. Each has the sequence after its last
-    /// record, and the time when it was sent.
+    /// The groups of records that were sent together and have no response yet, by partition and producer. Each entry is
+    /// the sequence after the group's last record, and the send time.
     waiting: Vec<VecDeque<(u64, u64)>>,
     readers: Vec<ReaderKind>,
     gaps: Vec<Gap>,

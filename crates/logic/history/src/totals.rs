@@ -10,19 +10,19 @@ const ERRORS_MAX: usize = 100;
 /// The numbers of operations in a history.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Totals {
-    /// Records that were sent.
+    /// The number of records that were sent.
     pub sent: u64,
-    /// Records that were acknowledged.
+    /// The number of records that were acknowledged.
     pub acked: u64,
-    /// Records that were refused.
+    /// The number of records that were refused.
     pub refused: u64,
-    /// Records that the producer gave up on. They may be in the log.
+    /// The number of records that the producer gave up on. They may be in the log.
     pub unknown: u64,
-    /// Records that consumers without a group have read.
+    /// The number of records that consumers without a group have read.
     pub read: u64,
-    /// Records that members of groups have read.
+    /// The number of records that members of groups have read.
     pub read_in_groups: u64,
-    /// Records that were in the log when it was read back at the end of the run.
+    /// The number of records that were in the log when it was read back at the end of the run.
     pub in_the_log: u64,
     /// Offset commits that were acknowledged.
     pub commits: u64,
@@ -47,15 +47,15 @@ pub struct TransactionTotals {
     pub aborted: u64,
     /// Transactions that the client gave up on after an error.
     pub failed: u64,
-    /// Records that a read_committed consumer found in the log at the end of the run.
+    /// The number of records that a read_committed consumer found in the log at the end of the run.
     pub records: u64,
     /// How many of `records` were written by copy jobs (clients that consume, transform and produce).
     pub copies: u64,
-    /// Instances of clients that died in an open transaction.
+    /// The number of client instances that were killed during an open transaction.
     pub client_kills: u64,
     /// Client instances that tried to commit after a newer instance had fenced them.
     pub zombies: u64,
-    /// Kills of a node while a transaction was open.
+    /// How often a node was killed while a transaction was open.
     pub node_kills: u64,
     /// How many of `node_kills` are known to have hit the coordinator of an open transaction.
     pub coordinator_kills: u64,

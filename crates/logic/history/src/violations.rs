@@ -1,5 +1,5 @@
-//! The promises (such as ACK-1) that a recorded run has violated. All violations are counted, and the first few per
-//! promise are described.
+//! The guarantees (such as ACK-1) that a test run has violated. All violations are counted, and the first few per
+//! guarantee are described.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -33,10 +33,10 @@ pub enum Property {
     /// A reader's offsets are consecutive.
     #[serde(rename = "VIS-4")]
     Vis4,
-    /// Committed offsets never go back.
+    /// Committed offsets never decrease.
     #[serde(rename = "GRP-1")]
     Grp1,
-    /// A group has read every record below its commits.
+    /// A group has read every record below its committed offsets.
     #[serde(rename = "GRP-2")]
     Grp2,
     /// The cluster recovers from each fault.
@@ -60,13 +60,13 @@ pub enum Property {
     /// All readers with read_committed get the same records, from any leader.
     #[serde(rename = "TXN-6")]
     Txn6,
-    /// No transactions read from each other in a cycle.
+    /// Transactions never read each other's records in a cycle.
     #[serde(rename = "TXN-7")]
     Txn7,
 }
 
 impl Property {
-    /// All properties, in the order of reports.
+    /// All properties, in the order in which a report lists them.
     pub const ALL: [Self; 17] = [
         Self::Ack1,
         Self::Ack2,

@@ -23,13 +23,13 @@ pub struct AdvertisedAddress {
     /// Whether other brokers use this address. If it refuses connections, the broker is the last choice in leader
     /// elections (META-10).
     pub inter_broker: bool,
-    /// Whether a refused connection is reported. False for a single broker on `localhost`, because the address may be a
+    /// Whether a refused connection is reported. It isn't for a single broker on `localhost`. That address may be a
     /// container's published port, and no other broker needs it.
     pub reported: bool,
 }
 
-/// The addresses of a broker to try, the inter-broker address first. If the broker's registration doesn't name its
-/// inter-broker listener, `assumed_listener` is used.
+/// The broker's addresses that the controller should try to connect to, starting with the inter-broker address. If the
+/// broker's registration doesn't name its inter-broker listener, `assumed_listener` is used.
 #[must_use]
 pub fn addresses_to_try(
     image: &MetadataImage,

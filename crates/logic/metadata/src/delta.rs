@@ -20,14 +20,14 @@ pub struct ImageDelta {
     pub topics_deleted: BTreeMap<TopicId, TopicName>,
     /// New and changed partitions, including those of created topics.
     pub partitions_changed: BTreeSet<TopicIdPartition>,
-    /// Resources with a changed configuration, except for deleted topics.
+    /// The resources whose configuration has changed. Deleted topics aren't included.
     pub configs_changed: BTreeSet<ConfigResource>,
     /// Brokers that were registered, changed or unregistered.
     pub brokers_changed: BTreeSet<BrokerId>,
 }
 
 impl ImageDelta {
-    /// The changes made by `records`, which lead from `older` to `newer`.
+    /// The changes made by `records`. Applying them to `older` must result in `newer`.
     #[must_use]
     pub fn of(older: &MetadataImage, newer: &MetadataImage, records: &[MetadataRecord]) -> Self {
         let mut delta = Self::default();

@@ -19,10 +19,10 @@ pub struct KafkaFeature {
     pub min: u16,
     /// The highest supported level.
     pub max: u16,
-    /// Whether the feature's level can be changed. Otherwise it is always `max`.
+    /// Whether the feature's level can be changed. If not, the level is always `max`.
     pub settable: bool,
-    /// The lowest format level of the cluster that allows this feature. Below it the feature is disabled, because nodes
-    /// of an older release may not support it.
+    /// The lowest format level of the cluster that allows this feature. At lower format levels the feature is disabled,
+    /// because nodes of an older release may not support it.
     pub since: Level,
 }
 

@@ -60,8 +60,8 @@ pub fn check_image(image: &MetadataImage) -> Result<(), Violation> {
     check_indexes(image)
 }
 
-/// Checks META-2, META-4, META-6 and META-9 to META-11 for the step between two images. The step is one decision or one
-/// record.
+/// Checks META-2, META-4, META-6 and META-9 to META-11 for the change from `before` to `after`. That change must be one
+/// decision or one record.
 ///
 /// # Errors
 /// The first violation.

@@ -1,4 +1,4 @@
-//! Releases, and the levels that they support (promise UPGRADE).
+//! Klamm's releases, and the format levels that they support (promise UPGRADE).
 //!
 //! A level names a set of formats: metadata records and their fields, calls between nodes, files on disk. The cluster
 //! has one level. Every node writes only the formats of this level, even if its release knows newer ones.
@@ -13,7 +13,7 @@ use thiserror::Error;
 
 use crate::proto::{self, SupportedFeature};
 
-/// The feature in an UpdateFeatures request that raises the cluster's level.
+/// The feature in an UpdateFeatures request that raises the cluster's format level.
 pub const LEVEL_FEATURE: &str = "klamm.metadata.version";
 
 /// A broker registers its release as a feature with this prefix. Controllers of release 0.1 would drop a new field, but
@@ -51,7 +51,7 @@ impl Level {
         self.row().map(|(_, enables)| enables)
     }
 
-    /// Names the release that introduced this level, for use in messages.
+    /// The name of the release that introduced this level, for use in messages.
     #[must_use]
     pub fn release(self) -> String {
         match self.row() {
@@ -200,7 +200,7 @@ impl Release {
         }
     }
 
-    /// Checks that two releases have a level in common.
+    /// Checks that two releases support a common format level.
     ///
     /// # Errors
     /// The releases have no level in common, because at least one other release is between them.

@@ -8,7 +8,8 @@
 
 use types::BrokerId;
 
-/// A voter counts as caught up only if it has responded and had the whole metadata log within this time.
+/// A voter counts as caught up only if it recently responded and had the whole metadata log. This is the maximum age of
+/// both observations.
 const VOTER_LAG_MAX_MS: i64 = 3_000;
 
 /// The facts about a partition that decide whether a node is safe to stop.
@@ -53,7 +54,7 @@ impl StopVoter {
 pub struct StopRisks {
     /// Partitions that would accept no more writes with `acks=all`.
     pub partitions: Vec<PartitionRisk>,
-    /// Set if the remaining caught-up voters wouldn't be a majority.
+    /// The risk to the metadata quorum. `None` if the remaining caught-up voters would still be a majority.
     pub quorum: Option<QuorumRisk>,
 }
 

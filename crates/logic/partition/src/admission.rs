@@ -99,9 +99,10 @@ pub enum AdmissionRefusal {
     Sequence(#[from] SequenceError),
 }
 
-/// For this long after an election or a refusal, a producer's batches may arrive out of order (ADM-4). A connection may
-/// stall that long between two batches that were sent together. This doesn't cover a batch sent to an unresponsive
-/// leader, which clients retry after 30 s or more. A 30 s window could delay later batches for 30 s.
+/// For this long after an election or a refused batch, a producer's batches may arrive out of order (ADM-4). A
+/// connection may stall that long between two batches that were sent together. The window doesn't cover a batch sent to
+/// an unresponsive leader, which clients retry after 30 s or more. A window that long could delay later batches for 30
+/// s.
 const UNSETTLED_MS: i64 = 5_000;
 
 /// Checks the request's leader epoch (ADM-1) and the size of the ISR (ADM-2).
@@ -153,8 +154,8 @@ pub fn admit(
     let header = attempt.header;
     // If the clock was set back, `since` returns 0, so the election or refusal counts as recent.
     let is_recent = |then: TimestampMs| attempt.now.since(then) < UNSETTLED_MS;
-    // Shortly after a refusal or an election, the retry of an earlier batch may be in flight. If it isn't, refusing
-    // this batch only causes one extra retry.
+    // Shortly after a refusal or an election, the retry of an earlier batch may be in flight. If there is no such
+    // retry, refusing this batch only costs the producer an extra attempt.
     let unsettled = attempt.refused_at.is_some_and(is_recent) || is_recent(leader.led_since());
     let skips = header.has_producer_id() && header.base_sequence > 0;
     if skips

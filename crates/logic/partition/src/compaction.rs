@@ -1,4 +1,4 @@
-//! The records that compaction keeps: the last one of each key (KIP-354, KIP-534).
+//! Decides which records compaction keeps: the last one of each key (KIP-354, KIP-534).
 //!
 //! A pass first collects the last offset of every key in the records that the previous pass didn't reach. It then
 //! compacts all batches below its end offset.
@@ -33,7 +33,7 @@ impl<S: BuildHasher + Clone> LastOffsets<S> {
     /// randomly. Otherwise a producer could choose record keys that collide.
     pub fn new(first: S, second: S, bytes_max: usize) -> Self {
         let buckets = (bytes_max / ENTRY_BYTES).max(4);
-        // The number of buckets is a power of two, and the table grows when seven of eight are used.
+        // The number of buckets is a power of two, and the table grows when it is seven eighths full.
         let buckets = (buckets / 2 + 1).next_power_of_two();
         Self {
             last: HashMap::with_hasher(first.clone()),

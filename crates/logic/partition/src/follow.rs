@@ -1,5 +1,5 @@
-//! The leader's answer to a follow request, and the offset to which a diverged follower truncates (KIP-101, KIP-279,
-//! KIP-595).
+//! The leader's answer to a follower's request to replicate, and the offset to which a diverged follower truncates
+//! (KIP-101, KIP-279, KIP-595).
 //!
 //! ```text
 //!   follower   |--e1--|------e2------|          requests: offset 9, last epoch 2
@@ -23,13 +23,15 @@ pub struct FollowRequest {
     pub replica: BrokerId,
     /// The replica's broker epoch.
     pub broker_epoch: BrokerEpoch,
-    /// The id of this replication session. Every push and acknowledgement of the session carries it.
+    /// The id of this replication session. The leader sends it with its batches, and the follower with its
+    /// acknowledgements.
     pub follow_id: FollowId,
     /// The leader epoch in the replica's metadata.
     pub leader_epoch: LeaderEpoch,
     /// The replica's log end offset.
     pub offset: Offset,
-    /// The end offset that the replica acknowledges: its log end, or the synced end with `flush.messages=1`.
+    /// The end offset that the replica acknowledges: its log end offset. With `flush.messages=1`, it is the end of the
+    /// fsynced records.
     pub acknowledgeable_end: Offset,
     /// The epoch of the replica's last record; [`LeaderEpoch::NONE`] if its log is empty.
     pub last_epoch: LeaderEpoch,
@@ -84,7 +86,7 @@ pub(crate) fn reconcile(log: &dyn EpochLookup, request: &FollowRequest) -> Follo
         return FollowAnswer::RestartAtLogStart(log_start);
     }
     if request.last_epoch == LeaderEpoch::NONE {
-        // An empty log can't diverge, but it may start above the leader's log end.
+        // The replica's log is empty, so it can't diverge. But it may start above the leader's log end.
         return if request.offset > log.log_end_offset() {
             FollowAnswer::RestartAtLogStart(log_start)
         } else {

@@ -24,10 +24,10 @@ pub struct FollowerState {
 /// Why a follower refuses batches that the leader has pushed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum PushRefusal {
-    /// The push belongs to another replication session than the current one.
+    /// The batches belong to a replication session other than the current one.
     #[error("the batches from the leader don't belong to this follower's current replication session")]
     OtherFollow,
-    /// A batch doesn't continue the log. The follower has to send a new follow request.
+    /// A batch doesn't start at the log end offset. The follower must ask the leader for a new replication session.
     #[error("a batch from the leader starts at offset {at}, but this follower's log ends at offset {log_end}")]
     Gap {
         /// Base offset of the batch.

@@ -66,7 +66,7 @@ impl Isr {
         only_proposed.then_some(IsrChange::Shrink)
     }
 
-    /// Whether the high watermark waits for `broker` (ISR-1).
+    /// Whether `broker` is in the maximal ISR, which has the committed and the proposed members (rule ISR-1).
     #[must_use]
     pub fn counts(&self, broker: BrokerId) -> bool {
         #[cfg(feature = "bugs")]

@@ -25,8 +25,8 @@ pub fn is_snapshot_usable(entries: &[ProducerEntry], offset: Offset, high_waterm
 /// Ended transactions whose markers may not be committed yet. Both the leader and the followers track them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct UnreplicatedTransactions {
-    /// The first offset and the marker offset of each transaction, both ascending. A transaction that lies within
-    /// another one is left out, because it can't affect the LSO.
+    /// The first offset and the marker offset of each transaction, both ascending. A transaction whose offset range is
+    /// inside that of another one is left out, because it can't affect the LSO.
     spans: VecDeque<(Offset, Offset)>,
 }
 

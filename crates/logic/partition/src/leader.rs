@@ -27,7 +27,7 @@ use crate::isr::Isr;
 #[must_use]
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LeaderEffects {
-    /// The new high watermark, if it advanced. The broker answers the requests that wait for it, and sends it to the
+    /// The new high watermark, if it advanced. The broker answers the requests that wait for it, and informs the
     /// followers.
     pub high_watermark: Option<Offset>,
     /// An ISR change to send to the controller.
@@ -95,7 +95,7 @@ pub struct ReplicaProgress {
     /// The highest replication session id that the follower has sent in its current broker epoch. A request with a
     /// lower id arrived late and is refused.
     newest_follow: Option<FollowId>,
-    /// Acknowledged end offset; `None` until the replica follows this leader.
+    /// The end offset that the follower has acknowledged. `None` until its log is known to match this leader's.
     pub end: Option<Offset>,
     /// The last time at which the follower had all of the leader's records.
     pub caught_up_at: TimestampMs,
@@ -201,7 +201,7 @@ impl LeaderState {
         self.isr.committed().len() < self.effective_min_isr()
     }
 
-    /// Whether a replica is outside the committed ISR. That includes one that a reassignment adds.
+    /// Whether any replica is outside the committed ISR, including a replica that a reassignment is adding.
     fn lacks_a_replica(&self) -> bool {
         self.isr.committed().len() < self.remotes.len() + 1
     }
@@ -209,8 +209,8 @@ impl LeaderState {
     /// Updates the leader's own offsets after records were appended or synced.
     ///
     /// # Panics
-    /// If the log ends below the high watermark (HW-1). Records that consumers have read would be gone, and the next
-    /// writes would reuse their offsets. No request or disk error can cause this, because only followers truncate.
+    /// If the log ends below the high watermark (rule HW-1). Records that consumers have read would be gone, and the
+    /// next writes would reuse their offsets. No request or disk error can cause this, because only followers truncate.
     pub fn on_local_append(&mut self, log_end: Offset, acknowledgeable_end: Offset) -> LeaderEffects {
         assert!(
             self.high_watermark <= log_end,
@@ -229,7 +229,7 @@ impl LeaderState {
         self.advance()
     }
 
-    /// Answers a replica's follow request.
+    /// Handles a follower's request to start replicating from this leader.
     ///
     /// # Errors
     /// The request has a different leader epoch, is older than one that was already answered, or doesn't come from a
@@ -304,8 +304,8 @@ impl LeaderState {
 
     /// Applies a committed change of replicas or ISR within this leader epoch. An outdated change is ignored.
     ///
-    /// A pending ISR proposal ends only with a new partition epoch (ISR-1). So the controller commits a new partition
-    /// epoch even when it refuses a proposal.
+    /// A pending ISR proposal ends only with a new partition epoch (rule ISR-1). So the controller commits a new
+    /// partition epoch even when it refuses a proposal.
     ///
     /// Replicas that caught up while the proposal was pending are proposed now. On an idle partition, no later
     /// acknowledgement would trigger their proposal. A replica that has just left the ISR is not proposed. Either it
@@ -428,7 +428,7 @@ impl LeaderState {
     }
 
     /// Advances the high watermark to the lowest acknowledged end offset in the maximal ISR, unless the committed ISR
-    /// is below min ISR (HW-1 to HW-4).
+    /// is below min ISR (rules HW-1 to HW-4).
     fn advance(&mut self) -> LeaderEffects {
         let may_rise = !self.is_under_min_isr();
         #[cfg(feature = "bugs")]

@@ -1,4 +1,4 @@
-//! ISR members with full log directories (ISR-5).
+//! ISR members with full log directories (rule ISR-5).
 //!
 //! Such a member stays in the ISR while it has every record, so that an idle partition keeps all its in-sync replicas.
 //! It is removed once the leader has a record that the member can't store. Otherwise every `acks=all` request would
@@ -9,8 +9,8 @@ use types::{BrokerEpoch, BrokerId};
 use super::{LeaderEffects, LeaderState};
 
 impl LeaderState {
-    /// Proposes to remove ISR members that have a full log directory and lack a record. If the leader's own directory
-    /// is full, it accepts no writes and proposes nothing.
+    /// Proposes to remove ISR members that have a full log directory and lack a record. A leader whose own directory is
+    /// full accepts no writes, and proposes nothing.
     pub fn leave_full_behind(
         &mut self,
         is_full: &dyn Fn(BrokerId) -> bool,

@@ -1,4 +1,4 @@
-//! The follower that a consumer should read from, instead of the leader in another rack (KIP-392).
+//! Chooses a follower for a consumer to read from, when the leader is in another rack (KIP-392).
 
 use std::collections::VecDeque;
 
@@ -9,9 +9,9 @@ use crate::visibility::ReadView;
 
 /// Fetch offsets of consumers that the leader recently redirected to a follower.
 ///
-/// If a consumer comes back with the same offset, the follower has refused it, for example because retention deleted
-/// that offset. The leader then serves the consumer itself. Otherwise the consumer would alternate between the two
-/// brokers forever.
+/// If a consumer comes back with the same offset, the follower has refused the fetch, for example because retention
+/// deleted that offset. The leader then serves the consumer itself. Otherwise the consumer would alternate between the
+/// two brokers forever.
 #[derive(Debug, Default)]
 pub struct Redirects(VecDeque<(Offset, TimestampMs)>);
 
@@ -41,7 +41,7 @@ impl Redirects {
         self.may_redirect(fetch_offset, now).then_some(nearest)
     }
 
-    /// Whether a consumer at this offset may be redirected. If so, records the offset, so that the next fetch at the
+    /// Whether a consumer at this offset may be redirected. If so, the offset is stored, so that the next fetch at the
     /// same offset stays on the leader.
     fn may_redirect(&mut self, fetch_offset: Offset, now: TimestampMs) -> bool {
         self.0.retain(|(_, at)| now.since(*at) < Self::KEPT_MS);

@@ -1,4 +1,4 @@
-//! Requests that wait for the high watermark, sorted by offset.
+//! The requests that wait for the high watermark, sorted by offset.
 //!
 //! WAIT-1: every waiter is returned once, when the high watermark reaches its offset or when the leader epoch ends.
 
@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use types::Offset;
 
-/// Once this many requests are waiting, timed-out ones are removed. The removal runs once per this many inserts.
+/// While at least this many requests are waiting, timed-out ones are removed on every `SWEEP_AT`th insert.
 const SWEEP_AT: usize = 1_024;
 
 /// The requests that wait for the high watermark in one leader epoch.
@@ -36,8 +36,8 @@ impl<W> OffsetWaiters<W> {
         self.next += 1;
     }
 
-    /// Removes and returns the waiters whose offset `high_watermark` has reached. The caller wakes them after it has
-    /// released the partition's lock.
+    /// Removes and returns the waiters whose offset `high_watermark` has reached. The caller completes them after it
+    /// has released the partition's lock.
     pub fn take_reached(&mut self, high_watermark: Offset) -> Vec<W> {
         let mut reached = Vec::new();
         while let Some(first) = self.by_offset.first_entry()

@@ -27,7 +27,7 @@ pub struct TransactionCompaction {
     /// Identifies the last batch or marker of each transactional producer by its timestamp. The producer state doesn't
     /// have the offsets of markers.
     last_written: BTreeSet<(ProducerId, ProducerEpoch, TimestampMs)>,
-    /// The producers of which this pass has read a transactional batch since their last marker.
+    /// The producers for which this pass has read a transactional batch, but not yet the marker that follows it.
     with_batches: BTreeSet<ProducerId>,
     all_in_sync: bool,
 }
@@ -69,7 +69,8 @@ impl TransactionCompaction {
         self.with_batches.contains(&producer_id)
     }
 
-    /// As [`CompactionPass::compact`], for any batch. Call it for all batches in order, from the first segment on.
+    /// Like [`CompactionPass::compact`], but also handles transactional batches and markers. Call it for all batches in
+    /// order, from the first segment on.
     ///
     /// # Errors
     /// The batch can't be decoded.

@@ -16,7 +16,8 @@ use types::{ProducerIdAndEpoch, TimestampMs, TransactionMarker, TransactionVersi
 
 use crate::producer_state::{MAX_PRODUCERS, ProducerStates, SequenceError};
 
-/// Shows that a producer's transaction hasn't ended in this partition since the leader asked the coordinator.
+/// A token that proves that a producer's transaction hasn't ended in this partition since the leader asked the
+/// coordinator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct VerificationGuard(u64);
 
@@ -67,8 +68,8 @@ impl TransactionGuards {
             }
         }
         if self.waiting.len() >= MAX_PRODUCERS {
-            // Drop all pending verifications at the limit. Otherwise producers that the coordinator refuses could fill
-            // the memory. Valid producers will retry.
+            // Drop all pending verifications at the limit. Without a limit, producers that the coordinator refuses
+            // could fill the broker's memory. Valid producers will retry.
             self.clear();
         }
         let guard = VerificationGuard(self.next);

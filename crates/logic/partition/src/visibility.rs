@@ -116,7 +116,7 @@ pub enum ReadRefusal {
     /// The client's leader epoch isn't the current one.
     #[error(transparent)]
     Epoch(#[from] EpochMismatch),
-    /// Below the log start offset or above the log end offset.
+    /// The offset is below the log start offset or above the log end offset.
     #[error("offset {0} is out of range")]
     OutOfRange(Offset),
     /// A new leader doesn't know the newest committed offset yet (KIP-207).
@@ -275,7 +275,7 @@ impl ReadView {
     }
 }
 
-/// Refuses the read if this broker's lease is over, because another broker may lead by now (LEASE-1).
+/// Refuses the read if this broker may have been fenced, because another broker may be the leader by now (LEASE-1).
 fn check_lease(standing: &dyn ReplicaStanding) -> Result<(), ReadRefusal> {
     if standing.is_lease_over() {
         return Err(ReadRefusal::NotLeader);

@@ -17,6 +17,6 @@ pub enum Undo {
     },
     /// The timers of these consumer groups must be restored. The rest of their state changes only by replay.
     Consumers(Vec<GroupId>),
-    /// A static member's new id wasn't stored. This is the group as it was before the request.
+    /// A static member's new id wasn't stored. The value is the group as it was before the request.
     Group(Box<ClassicGroup>),
 }

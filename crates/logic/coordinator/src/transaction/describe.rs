@@ -9,8 +9,8 @@ use types::{ErrorCode, ProducerId, TimestampMs};
 use super::{TransactionResponse, TransactionShard, TransactionState};
 use crate::pattern::compile_whole_match;
 
-/// The longest regular expression, in bytes. The limit on the compiled size isn't enough, because character classes are
-/// expanded before that limit is checked.
+/// The maximum length of a regular expression, in bytes. The limit on the compiled size isn't enough, because character
+/// classes are expanded before that limit is checked.
 const PATTERN_TEXT_BYTES: usize = 1_024;
 
 /// The filters of ListTransactions. An empty filter matches every transaction.

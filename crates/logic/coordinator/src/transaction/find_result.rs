@@ -1,5 +1,5 @@
-//! Tells a partition's leader whether an open transaction will still get a marker. An unclean election may have lost
-//! the marker.
+//! Tells a partition's leader whether an open transaction will still get a marker. The marker may have been lost in an
+//! unclean election.
 
 use types::{ErrorCode, ProducerIdAndEpoch, TopicPartition, TransactionVersion};
 
@@ -31,8 +31,8 @@ impl TransactionShard {
         // transaction its own epoch.
         let is_last = present.version == TransactionVersion::V2 && present.follows(producer);
         TransactionResponse::Found(Some(match present.state {
-            // Markers are still being written, so the leader must ask again later. The leader can't rely on getting a
-            // marker, because the previous leader may have acknowledged the marker already.
+            // Markers are still being written, so the leader must ask again later. It may never get a marker: the
+            // previous leader may have acknowledged one, and the coordinator doesn't send that marker again.
             PrepareCommit | PrepareAbort => return TransactionResponse::Refused(ErrorCode::ConcurrentTransactions),
             Ongoing if present.producer == producer && present.partitions.contains(partition) => {
                 TransactionResult::Undecided

@@ -14,7 +14,7 @@ use super::{TransactionMetadata, TransactionState};
 pub struct InitProducerId {
     /// `transaction.timeout.ms`. The caller has checked its range.
     pub timeout_ms: i32,
-    /// The id and epoch of a producer that continues after an error (KIP-360).
+    /// The producer's current id and epoch, if it re-initializes after an error (KIP-360).
     pub expected: Option<ProducerIdAndEpoch>,
 }
 

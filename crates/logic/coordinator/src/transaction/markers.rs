@@ -6,7 +6,8 @@ use types::{Offset, TopicPartition, TransactionMarker};
 
 use super::{TransactionShard, TransactionState};
 
-/// The markers of one transaction. The broker retries each marker until it is written, or the shard's leadership ends.
+/// The markers of one transaction. The broker retries each marker until it is written, or until the broker stops being
+/// this transaction's coordinator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MarkerJob {
     /// The transactional id.
@@ -53,8 +54,8 @@ impl TransactionShard {
         jobs
     }
 
-    /// Notes that a partition has its marker. A report about an earlier transaction, or for an earlier coordinator, has
-    /// no effect (KAFKA-16352).
+    /// Removes `partition` from the partitions that still need a marker. Does nothing if `job` belongs to an earlier
+    /// transaction or coordinator epoch (KAFKA-16352).
     pub(super) fn on_marker_written(&mut self, job: &MarkerJob, partition: &TopicPartition) {
         if job.marker.coordinator_epoch == self.coordinator_epoch.0
             && let Some(entry) = self.entries.get_mut(&job.transactional_id)

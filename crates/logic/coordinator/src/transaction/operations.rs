@@ -15,7 +15,7 @@ use crate::CoordinatorResponse;
 pub enum TransactionRequest {
     /// A request from a producer, or from a partition's leader on the producer's behalf.
     Producer(ProducerRequest),
-    /// Reports that a transaction's marker is committed in one partition.
+    /// A notification that a transaction's marker is committed in one partition.
     MarkerWritten(Arc<MarkerJob>, TopicPartition),
     /// A leader asks about a transaction that is open in its partition after an unclean election.
     FindResult(ProducerIdAndEpoch, TopicPartition),
@@ -34,8 +34,8 @@ pub struct ProducerRequest {
     pub operation: ProducerOperation,
     /// A fresh producer id. The caller sets it when it retries after [`TransactionResponse::NeedsProducerId`].
     pub unused_producer_id: Option<ProducerId>,
-    /// Set if the broker may have lost the leadership without knowing it. The response then waits until a new record is
-    /// committed, which proves the leadership.
+    /// Whether the broker may have lost the leadership of its `__transaction_state` partition without knowing it. The
+    /// response then waits until a new record is committed, which proves the leadership.
     pub confirm_leadership: bool,
 }
 
@@ -44,11 +44,11 @@ pub struct ProducerRequest {
 pub enum ProducerOperation {
     /// InitProducerId.
     Init(InitProducerId),
-    /// Adds partitions for AddPartitionsToTxn and AddOffsetsToTxn. With transaction version 2, a leader requests this
-    /// for a transaction's first batch in its partition.
+    /// Adds partitions for AddPartitionsToTxn and AddOffsetsToTxn. With transaction version 2, a partition leader
+    /// requests this for a transaction's first batch in its partition.
     Add(AddPartitions),
-    /// Checks that the partitions were added. With transaction version 1, a leader requests this before it appends a
-    /// transaction's first batch.
+    /// Verifies that the partitions are in the transaction. With transaction version 1, a partition leader requests
+    /// this before it appends a transaction's first batch.
     Verify(AddPartitions),
     /// EndTxn.
     End(EndTransaction),
@@ -64,7 +64,7 @@ pub enum TransactionResponse {
     /// The operation needs a new producer id, and wasn't applied. The broker allocates an id and repeats the request
     /// with that id in `unused_producer_id`.
     NeedsProducerId,
-    /// The state of a transactional id, with the partitions that lack a marker.
+    /// The state of a transactional id, listing only the partitions that have no marker yet.
     Described(Box<TransactionMetadata>),
     /// The transactional ids that pass the filters.
     Listed(Vec<TransactionListing>),

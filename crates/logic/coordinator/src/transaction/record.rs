@@ -25,7 +25,7 @@ pub fn decode_key(key: &[u8]) -> Result<Option<&str>, RecordError> {
     (reader.i16()? == KEY_VERSION).then(|| reader.string()).transpose()
 }
 
-/// The record of a transactional id. Without a value it removes the id.
+/// Builds the record for a transactional id. Without a value, the record is a tombstone.
 pub(super) fn record(transactional_id: &str, value: Option<Bytes>) -> CoordinatorRecord {
     CoordinatorRecord {
         key: Writer::new(KEY_VERSION).string(transactional_id).finish(),
@@ -42,7 +42,7 @@ impl TransactionMetadata {
         let next = self.next_producer_id;
         #[cfg(feature = "bugs")]
         let next = next.filter(|_| !bugs::is_planted(bugs::Bug::NextProducerIdNotStored));
-        // Kafka stores the current producer id as the previous producer id, too, until the producer id first changes.
+        // Until the producer id first changes, Kafka writes the current id into the field for the previous id.
         let first = (feature_level > 0).then_some(self.producer.id);
         let tags = [
             id(PREVIOUS_PRODUCER_ID, self.previous_producer_id.or(first)),

@@ -33,7 +33,7 @@ pub trait TransactionCluster {
     fn transaction_version(&self) -> u16;
 }
 
-/// The transactional ids of one partition.
+/// The transactional ids of one partition of `__transaction_state`.
 #[derive(Debug, Clone)]
 pub struct TransactionShard {
     pub(super) config: TransactionConfig,
@@ -106,8 +106,8 @@ impl Step {
         TransactionVersion::v2_if(self.feature_level >= 2)
     }
 
-    /// Writes a dummy record that the response must wait for. A deposed coordinator can't commit it, and so can't
-    /// respond. The record is a tombstone for the empty transactional id, which never exists.
+    /// Writes a dummy record that the response must wait for. A coordinator that has been replaced can't commit the
+    /// record, and so can't respond. The record is a tombstone for the empty transactional id, which never exists.
     fn confirm_leadership(&mut self) {
         self.effects.records.push(record("", None));
     }
@@ -208,7 +208,7 @@ impl CoordinatorShard for TransactionShard {
     type Response = TransactionResponse;
     type Undo = ();
     type Cluster = dyn TransactionCluster;
-    /// Deleting a topic needs no record here, because markers for its partitions count as written.
+    /// The shard ignores deleted topics, because a marker for a deleted partition counts as written.
     type Topic = ();
 
     fn replay(&mut self, key: &[u8], value: Option<&[u8]>, offset: Offset) -> Result<(), RecordError> {
@@ -248,8 +248,8 @@ impl CoordinatorShard for TransactionShard {
         if bugs::is_planted(bugs::Bug::PrepareNotResumed) {
             self.unsent.clear();
         }
-        // Start times in the future are set to `now`. If the previous coordinator's clock was ahead, a transaction
-        // would otherwise outlive its timeout.
+        // Set start times in the future to `now`. They come from a previous coordinator whose clock was ahead, and
+        // would delay the transaction timeout.
         let mut corrected = Vec::new();
         for (id, entry) in self
             .entries

@@ -1,4 +1,4 @@
-//! Committed offsets never go back (GRP-1).
+//! Committed offsets never decrease (GRP-1).
 //!
 //! An acknowledged commit is a lower bound for the offsets of all operations that begin later. These operations are
 //! commits, fetches of the committed offset, and the first read of a member after an assignment. A commit that is still
@@ -10,7 +10,7 @@ use crate::state::GroupPartition;
 use crate::violations::Property;
 
 impl GroupPartition {
-    /// The highest offset whose commit was acknowledged at or before `us`.
+    /// The highest offset whose commit was acknowledged at or before the time `us` (in microseconds).
     fn committed_before(&self, us: u64) -> u64 {
         let after = self.commits.partition_point(|(at, _)| *at <= us);
         after
@@ -62,7 +62,7 @@ pub(crate) fn on_committed(
     Ok(())
 }
 
-/// Notes the group's committed offset when a member is assigned a partition. The member must not start below it.
+/// Stores the group's committed offset when a member is assigned a partition. The member must not start below it.
 pub(crate) fn on_assigned(ledger: &mut Ledger, us: u64, reader: u16, partition: u32) -> Result<(), MalformedHistory> {
     let floor = match ledger.reader(reader)?.kind {
         ReaderKind::Member { group } => ledger.group_partition(group, partition)?.committed_before(us),

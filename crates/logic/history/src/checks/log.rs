@@ -1,4 +1,4 @@
-//! Compares the responses to producers with the final log (ACK-1 to ACK-4).
+//! Compares the responses that producers received with the log at the end of the test run (ACK-1 to ACK-4).
 
 use crate::answer::Answer;
 use crate::bits::Bits;

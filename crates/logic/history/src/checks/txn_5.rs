@@ -7,7 +7,8 @@
 use crate::transactions::Transactions;
 use crate::violations::{Property, Violations};
 
-/// Finds read_committed reads beyond an open transaction, and partitions whose end the final reader didn't reach.
+/// Finds records that a read_committed consumer received beyond the start of an open transaction. Also finds partitions
+/// that couldn't be read to their end after the run.
 pub(crate) fn check(state: &Transactions, violations: &mut Violations) {
     for ((partition, offset), record) in &state.committed.records {
         let transaction = state.all.get(&record.transaction);

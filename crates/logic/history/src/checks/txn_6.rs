@@ -1,7 +1,7 @@
 //! All replicas give read_committed the same records (TXN-6).
 //!
-//! Clients read from the leaders during the run, and the final reader reads from the leaders at the end of the run. So
-//! after a failover, comparing their records compares different replicas.
+//! The check compares the reads during the run with a final read at its end. Both go to the leader, so after a failover
+//! they come from different replicas.
 
 use crate::transactions::Transactions;
 use crate::violations::{Property, Violations};

@@ -1,4 +1,4 @@
-//! No transactions read from each other in a cycle (TXN-7).
+//! Transactions never read each other's records in a cycle (TXN-7).
 //!
 //! This is the anomaly G1c (circular information flow) of Adya's isolation model, with write-read dependencies only.
 //! Cycles with write-write edges are normal in Kafka, because the writes of transactions interleave.

@@ -17,7 +17,8 @@ pub(crate) fn on_record(ledger: &mut Ledger, reader: u16, partition: u32, offset
     };
     let before = state.seen(offset);
     if before == Seen::Nothing || is_final {
-        // The final reader's records count as the content of the log, even if other readers received different records.
+        // The last read, at the end of the run, defines the content of the log, even if other readers received
+        // different records.
         state.set_seen(offset, record);
     }
     if before != Seen::Nothing && before != record {
@@ -27,7 +28,7 @@ pub(crate) fn on_record(ledger: &mut Ledger, reader: u16, partition: u32, offset
     }
 }
 
-/// Checks that the final reader has found every record that any reader received below the final end of the log.
+/// Finds records that a reader received below the final log end offset, but that weren't read back after the run.
 pub(crate) fn check(ledger: &Ledger, violations: &mut Violations) {
     for (number, partition) in ledger.partitions.iter().enumerate() {
         let end = partition.end.unwrap_or(u64::MAX).min(partition.seen_end());

@@ -37,7 +37,7 @@ pub(crate) fn on_record(ledger: &mut Ledger, reader: u16, partition: u32, offset
     }
 }
 
-/// Reports a violation when a broker refuses a reader's fetch offset as out of range.
+/// Adds a violation when a broker refuses a reader's fetch offset as out of range.
 pub(crate) fn on_out_of_range(ledger: &mut Ledger, reader: u16, error: &str) {
     ledger.violations.add(Property::Vis4, || {
         format!("the position of reader {reader} was refused: {error}")

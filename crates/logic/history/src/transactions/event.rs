@@ -95,7 +95,7 @@ pub enum TransactionEvent {
     Failed(TransactionId, String),
     /// The test killed the client's current instance while this transaction was open.
     ClientKilled(TransactionId),
-    /// A node is being killed. Both lists are empty if the node's roles are unknown.
+    /// A node is being killed. Both lists are empty if the test doesn't know what the node coordinates and leads.
     NodeKilled {
         /// The clients whose transaction coordinator is on the node.
         coordinates: Vec<u16>,
@@ -113,7 +113,8 @@ pub enum TransactionEvent {
         /// The record.
         record: RecordId,
     },
-    /// A reader received a record that is damaged or not of this run. The text says where the record is.
+    /// A reader received a record that is damaged or doesn't belong to this test run. The text says where the record
+    /// is.
     Foreign(String),
     /// The copy job (consume, transform, produce) with this client number has reached the end of its input.
     CopiedAll(u16),

@@ -18,7 +18,8 @@ pub(crate) struct Transaction {
     pub(crate) acknowledged: Option<Decision>,
     /// Whether a newer instance of the client was initialized before this one requested the commit or abort.
     pub(crate) fenced: bool,
-    /// By partition: the highest offset that any client had read when the commit or abort was requested.
+    /// For each partition, the highest offset that any client had read when this transaction's commit or abort was
+    /// requested.
     pub(crate) read_while_open: BTreeMap<u32, u64>,
 }
 
@@ -176,7 +177,8 @@ impl Transactions {
         checks::txn_7::check(self, violations);
     }
 
-    /// Whether a transaction is committed. The final log decides if the client got no acknowledgement.
+    /// Whether a transaction is committed. Without an acknowledged commit or abort, it counts as committed if the final
+    /// read_committed read found one of its records.
     pub(crate) fn is_committed(&self, transaction: &Transaction) -> bool {
         match transaction.acknowledged {
             Some(decision) => decision == Decision::Commit,

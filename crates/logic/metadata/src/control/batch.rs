@@ -1,4 +1,4 @@
-//! Decides many requests as one batch of records. Each decision sees the records before it.
+//! Turns many controller requests into one batch of metadata records. Each decision sees the records before it.
 //!
 //! A refused or invalid request never affects the others. The controller's metadata writer calls this module. The
 //! writer commits the records as one Raft entry, and then sends the responses.
@@ -33,14 +33,14 @@ pub struct BatchDecision {
     /// The responses, in request order. Requests that didn't fit into this batch have none, and wait for the next
     /// batch. The first request always fits.
     pub responses: Vec<ControlResponse>,
-    /// The changes of leaders and ISRs. The writer logs them when the records are committed.
+    /// The changes of leaders and ISRs. The active controller logs them when the records are committed.
     pub reports: Vec<ChangeReport>,
     /// The image after the replay of the records.
     pub image_after: MetadataImage,
 }
 
 impl BatchDecision {
-    /// The records as Raft entries, to be committed in this order (BATCH-1). Empty without records.
+    /// The records as Raft entries, to be committed in this order (BATCH-1). The list is empty if there are no records.
     #[must_use]
     pub fn entries(&self) -> Vec<&[MetadataRecord]> {
         if self.whole && !self.records.is_empty() {
@@ -84,7 +84,7 @@ fn check_fits(request: &ControlRequest, decision: &Decision<Response>, bytes: us
     ))
 }
 
-/// Refuses records that a node of the previous release wouldn't understand.
+/// Refuses records in a format that the cluster hasn't enabled yet. Nodes of the previous release couldn't read them.
 fn check_level(image: &MetadataImage, records: &[MetadataRecord]) -> Result<(), ApiError> {
     if records.iter().all(|record| record.allowed_at(image.level())) {
         return Ok(());

@@ -7,7 +7,7 @@ use crate::image::{ConfigResource, MIN_INSYNC_REPLICAS, MetadataImage, config_re
 use crate::levels::{LEVEL_FEATURE, Level};
 use crate::proto::{BootstrapRequest, BootstrapResponse, ClusterIdentity, ClusterLevel, FeatureLevel};
 
-/// Decides on the first records of a cluster. If the cluster already has an id, it keeps it.
+/// Decides on the first records of a cluster. An existing cluster id is never replaced.
 ///
 /// The node's `min.insync.replicas` becomes the dynamic default of all brokers, as in Kafka with KIP-966. If each node
 /// used the value from its own properties file, leader and controller could have different values. The leader could
@@ -38,7 +38,7 @@ pub fn bootstrap(
             cluster_id: request.cluster_id.clone(),
         }
         .into(),
-        // Release 0.1 stores the cluster's format level as a feature level, so this record is written, too.
+        // Klamm 0.1 stores the cluster's format level as a feature level, so write that record, too.
         FeatureLevel {
             name: LEVEL_FEATURE.to_owned(),
             level: 1,

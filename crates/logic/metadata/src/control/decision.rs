@@ -94,11 +94,11 @@ impl Default for ControlDefaults {
 pub struct ControlContext<'a> {
     /// The time of the decision.
     pub now: TimestampMs,
-    /// The node's static defaults.
+    /// The defaults from the controller's properties file.
     pub defaults: &'a ControlDefaults,
     /// Random numbers, for ids and placement.
     pub random: &'a mut dyn FnMut() -> u64,
-    /// The rules for configurations.
+    /// Validates configuration changes.
     pub config_rules: &'a dyn ConfigRules,
     /// Charges created and deleted partitions to the clients' quotas (KIP-599).
     pub mutations: &'a mut dyn MutationMeter,

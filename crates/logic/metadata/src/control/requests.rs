@@ -19,7 +19,8 @@ use crate::proto::control_response::Response;
 /// The sender of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Sender {
-    /// A client, through any broker. Its response waits until all brokers have applied the change (promise META).
+    /// A client, through any broker. Its response waits up to 1 s until all brokers have applied the change (the
+    /// guarantee named META).
     Client,
     /// A broker, over the network.
     Broker,

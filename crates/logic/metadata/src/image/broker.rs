@@ -60,8 +60,8 @@ pub struct BrokerRegistration {
     pub rack: Option<String>,
     /// The ids of the broker's log directories.
     pub directories: Vec<DirectoryId>,
-    /// Whether the broker has no session, or hasn't caught up with the metadata. A fenced broker can't lead or join an
-    /// ISR.
+    /// Whether the broker is fenced, because it has no session or hasn't caught up with the metadata. A fenced broker
+    /// can't lead or join an ISR.
     pub fenced: bool,
     /// Whether the broker is handing its partitions' leadership to other brokers before it stops.
     pub in_controlled_shutdown: bool,

@@ -36,7 +36,7 @@ pub struct MetadataImage {
 }
 
 impl fmt::Debug for MetadataImage {
-    /// Prints the image as records, because the `Debug` of records hides secrets.
+    /// Prints the image as a list of metadata records, whose `Debug` output hides secrets.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("MetadataImage")
             .field("offset", &self.offset)
@@ -58,8 +58,8 @@ impl MetadataImage {
         self.offset
     }
 
-    /// Whether two images of one log have the same topics with the same partitions. The check is cheap. It may return
-    /// false although nothing differs, but never true if something does.
+    /// Whether two images of the same metadata log have the same topics with the same partitions. The check is cheap.
+    /// It may return false although nothing differs, but never true if something does.
     #[must_use]
     pub fn has_same_topics(&self, other: &Self) -> bool {
         // A topic never loses partitions, so the same topics with the same total count have the same partitions.
@@ -144,8 +144,8 @@ impl MetadataImage {
         is_eligible.then_some(registration.epoch)
     }
 
-    /// Whether all replicas of the broker are in full log directories. This is an estimate, because a removed replica
-    /// stays marked as full until the broker's next report.
+    /// Whether all replicas of the broker are in full log directories. This is an estimate, because a replica that has
+    /// moved away stays marked as full until the broker's next report.
     #[must_use]
     pub fn is_broker_full(&self, id: BrokerId) -> bool {
         let replicas = self.replicas_of.get(&id).map_or(0, OrdSet::len);
@@ -274,7 +274,7 @@ impl MetadataImage {
     }
 }
 
-/// The name with each `.` replaced by `_`, to detect collisions. `None` if the name has neither character.
+/// The topic name with each `.` replaced by `_`, to detect collisions. `None` if the name has neither character.
 pub(super) fn collision_name(name: &TopicName) -> Option<TopicName> {
     name.as_str()
         .contains(['.', '_'])

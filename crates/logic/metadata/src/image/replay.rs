@@ -1,4 +1,4 @@
-//! Replay is the only way to change an image.
+//! Applies metadata records to an image (replay). Nothing else changes an image.
 //!
 //! Every committed record must apply. If one fails, the node must stop, because its image would differ from those of
 //! other nodes. A record that fails leaves the image unchanged.

@@ -1,4 +1,4 @@
-//! Which records and fields may be written at which level.
+//! Which records and fields may be written at which format level of the cluster.
 //!
 //! A node of an older release stops when it reads an unknown record. It silently drops an unknown field, so its image
 //! would differ from the others. New records and fields are therefore written only once the cluster has reached their
@@ -16,8 +16,8 @@ impl MetadataRecord {
     }
 }
 
-/// The lowest level at which this record may be written. When you add a field in a later level, add a match arm that
-/// checks whether the field is set.
+/// The lowest format level at which this record may be written. When you add a field in a later level, add a match arm
+/// that checks whether the field is set.
 fn since(record: &Record) -> Level {
     match record {
         Record::ClusterLevel(_) => Level(2),

@@ -21,9 +21,10 @@ pub fn encoded_len(record: &MetadataRecord) -> usize {
     1 + prost::length_delimiter_len(len) + len
 }
 
-/// Splits records into runs of at most `max_bytes` encoded bytes. A record above that size gets a run of its own.
+/// Splits records into chunks of at most `max_bytes` encoded bytes. A larger record gets its own chunk.
 ///
-/// The runs can be committed one by one, because any prefix of a decision's records leaves a valid image.
+/// The chunks can be committed one by one. The controller orders its records so that the metadata is valid after each
+/// of them.
 #[must_use]
 pub fn split_records(records: &[MetadataRecord], max_bytes: usize) -> Vec<&[MetadataRecord]> {
     let mut runs = Vec::new();

@@ -60,7 +60,8 @@ pub enum ReplayError {
         /// The partition epoch in the record.
         record: PartitionEpoch,
     },
-    /// META-2: the record's leader epoch doesn't follow from the current one.
+    /// META-2: the record's leader epoch is wrong. It must rise by one if the record sets the leader, and otherwise
+    /// stay the same.
     #[error("the record's leader epoch {record} doesn't follow from the current leader epoch {present}")]
     LeaderEpoch {
         /// The leader epoch in the current metadata image.

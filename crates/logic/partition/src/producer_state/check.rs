@@ -49,7 +49,7 @@ pub enum SequenceError {
         /// Last sequence in the log with the batch's epoch, -1 if there is none.
         last_sequence: i32,
     },
-    /// A newer instance of the producer has written. `INVALID_PRODUCER_EPOCH`.
+    /// The producer is fenced: the log has a newer epoch of its producer id. `INVALID_PRODUCER_EPOCH`.
     #[error("epoch of producer {producer_id} is {epoch}, the last seen epoch is {current}")]
     InvalidProducerEpoch {
         /// The producer.

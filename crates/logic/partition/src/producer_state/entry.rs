@@ -3,8 +3,8 @@
 use records::{BatchHeader, NO_SEQUENCE, NO_TIMESTAMP};
 use types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
 
-/// Batches kept per producer. Idempotent clients have at most five in flight (`max.in.flight.requests.per.connection`),
-/// so a retry is always for one of them.
+/// The number of batches whose metadata is kept per producer. Idempotent clients have at most five in flight
+/// (`max.in.flight.requests.per.connection`), so a retry is always for one of them.
 pub const BATCHES_RETAINED: usize = 5;
 
 /// An appended batch of a producer.
@@ -28,7 +28,7 @@ const NO_BATCH: BatchMetadata = BatchMetadata {
     timestamp: NO_TIMESTAMP,
 };
 
-/// The batches before the last one, oldest first. Only the first `count` are valid.
+/// The producer's retained batches except its last one, oldest first. Only the first `count` are valid.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Earlier {
     count: usize,
@@ -140,7 +140,7 @@ impl ProducerEntry {
         }
     }
 
-    /// Adds a later batch of the same producer from a snapshot, which has one row for each batch.
+    /// Adds the batch in `row`, a later snapshot entry of the same producer. A snapshot has one entry for each batch.
     pub(super) fn push_row(&mut self, row: &Self) {
         if let Some(batch) = row.last_batch() {
             self.push(*batch);

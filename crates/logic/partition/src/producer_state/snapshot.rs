@@ -51,7 +51,7 @@ pub fn encode_snapshot(states: &ProducerStates) -> Vec<u8> {
     out.extend(VERSION.to_be_bytes());
     out.extend([0; 4]);
     out.extend([0; 4]);
-    // `MAX_PRODUCERS` or the open transactions bound the count far below i32::MAX.
+    // The count can't overflow. Only producers with open transactions can exceed `MAX_PRODUCERS`.
     let mut count = 0_i32;
     for entry in states.entries() {
         let mut rows = 0;

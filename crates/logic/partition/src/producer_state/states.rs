@@ -7,9 +7,9 @@ use types::{Offset, ProducerId, TimestampMs};
 
 use super::{BatchMetadata, ProducerEntry};
 
-/// The default limit on producers per partition. That many take about 20 MB. Without a limit, clients that create a
-/// producer for every message would fill the broker's memory. Above the limit, the producer that has been idle for
-/// longest is removed. It can still write, but a retry of one of its last batches would be appended twice.
+/// The default limit on producers per partition. Their state then takes about 20 MB. Without a limit, clients that
+/// create a producer for every message would fill the broker's memory. Above the limit, the producer that has been idle
+/// for longest is removed. It can still write, but a retry of one of its last batches would be appended twice.
 pub const MAX_PRODUCERS: usize = 100_000;
 
 /// A transaction that a marker has ended, for the transaction index and the last stable offset.
@@ -54,13 +54,14 @@ impl Default for ProducerStates {
 }
 
 impl ProducerStates {
-    /// An empty state for at most [`MAX_PRODUCERS`].
+    /// Creates an empty state that holds at most [`MAX_PRODUCERS`] producers.
     #[must_use]
     pub fn new() -> Self {
         Self::with_max_producers(MAX_PRODUCERS)
     }
 
-    /// An empty state for at most `max_producers`. Producers with open transactions may exceed that.
+    /// Creates an empty state that holds at most `max_producers` producers. Those with open transactions may exceed the
+    /// limit.
     #[must_use]
     pub fn with_max_producers(max_producers: usize) -> Self {
         Self {
@@ -178,8 +179,8 @@ impl ProducerStates {
         producer_id < self.forgotten_below
     }
 
-    /// Records that unknown producers with ids below `next` may have written to this partition before. That is possible
-    /// after a restart, or if this replica's log doesn't start at the partition's first record.
+    /// Remembers that unknown producers with ids below `next` may have written to this partition before. That is
+    /// possible after a restart, or if this replica's log doesn't start at the partition's first record.
     pub fn may_have_forgotten_below(&mut self, next: ProducerId) {
         self.forgotten_below = self.forgotten_below.max(next);
     }
@@ -242,7 +243,8 @@ impl ProducerStates {
     fn evict(&mut self, newest: ProducerId) {
         while self.producers.len() > self.max_producers {
             match self.idle.first() {
-                // Never remove the producer that has just written. It can look the oldest if the clock was set back.
+                // Never remove the producer that has just written. It can appear to be the longest idle if the clock
+                // was set back.
                 Some(&(seen, producer_id)) if producer_id != newest => self.forget(seen, producer_id),
                 Some(_) => match self.idle.iter().nth(1).copied() {
                     Some((seen, producer_id)) => self.forget(seen, producer_id),

@@ -9,7 +9,7 @@ use crate::{CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
 /// DescribeGroups (key 15) for one group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DescribeGroupRequest {
-    /// The request's version. Since v6 an unknown group is `GROUP_ID_NOT_FOUND`. Earlier versions report it with the
+    /// The request's version. Since v6, an unknown group gets `GROUP_ID_NOT_FOUND`. Earlier versions report it with the
     /// state `Dead` and no error.
     pub api_version: i16,
     /// The group.
@@ -44,7 +44,7 @@ pub struct DescribeGroupResponse {
     pub state: GroupState,
     /// The protocol type, such as `consumer`. Empty for a group that only stores offsets.
     pub protocol_type: String,
-    /// The protocol's name. Empty unless the group is Stable.
+    /// The name of the chosen protocol, such as the assignor `range`. Empty unless the group is Stable.
     pub protocol_data: String,
     /// The group's members.
     pub members: Vec<DescribedMember>,

@@ -29,8 +29,8 @@ impl CoordinatorResponse for GroupProgressResponse {
 }
 
 impl GroupShard {
-    /// Reports the members and offsets of all groups. It doesn't wait for records to be committed, because metrics are
-    /// needed most while replication stalls.
+    /// Returns the member counts and offsets of all groups. The response doesn't wait for records to be committed,
+    /// because metrics are needed most while replication stalls.
     pub fn group_progress(&self, token: ReplyToken) -> GroupEffects {
         let ids: BTreeSet<_> = self.groups.keys().chain(self.consumer_groups.keys()).collect();
         let groups = ids.into_iter().map(|id| {

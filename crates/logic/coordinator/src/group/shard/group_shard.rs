@@ -25,7 +25,8 @@ use crate::{GroupConfig, GroupEffects};
 /// The committed offsets of a group.
 pub(crate) type GroupOffsets = BTreeMap<TopicName, BTreeMap<PartitionIndex, CommittedOffset>>;
 
-/// All groups whose id hashes to one partition. The crate's documentation describes how the broker calls a shard.
+/// All groups whose id hashes to one partition of `__consumer_offsets`. The crate's documentation describes how the
+/// broker calls a shard.
 #[derive(Debug)]
 pub struct GroupShard {
     pub(super) config: GroupConfig,
@@ -35,10 +36,10 @@ pub struct GroupShard {
     pub(super) pending_offsets: PendingOffsets,
     /// Offset of the last record replayed.
     pub(super) last_offset: Option<Offset>,
-    /// Whether the shard serves requests. True from `on_load_finished` until `on_unload`.
+    /// Whether the shard serves requests. It does so from `on_load_finished` until `on_unload`.
     pub(super) active: bool,
     pub(super) groups: BTreeMap<GroupId, ClassicGroup>,
-    /// Groups of the consumer protocol.
+    /// The groups that use the consumer protocol (KIP-848).
     pub(crate) consumer_groups: BTreeMap<GroupId, ConsumerGroup>,
     pub(super) consumer_timers: BTreeMap<GroupId, ConsumerTimers>,
     /// The classic groups whose assignment record isn't committed yet, ordered by the offset of that record.

@@ -15,7 +15,7 @@ use crate::{
     GroupUndo as Undo, JoinGroupResponse, Reply, ReplyToken, SyncGroupResponse,
 };
 
-/// Pause before the next check for expired offsets, after a refused append.
+/// The delay of the next check for expired offsets, after an append to the log has failed.
 const REFUSED_PAUSE_MS: i64 = 1_000;
 
 impl CoordinatorShard for GroupShard {
@@ -136,8 +136,8 @@ impl CoordinatorShard for GroupShard {
         cluster: &dyn ClusterView,
     ) -> GroupEffects {
         let error = append_error_for_clients(error);
-        // Delays the next check for expired offsets. If the refused records were that check's tombstones, it would
-        // otherwise retry in a busy loop.
+        // Delay the next check for expired offsets. The failed append may have held that check's tombstones, and an
+        // immediate retry would be a busy loop.
         let pause = now.plus_ms(REFUSED_PAUSE_MS);
         self.expiry_at = self.expiry_at.map(|at| at.max(pause));
         let mut effects = GroupEffects {
@@ -201,7 +201,8 @@ impl CoordinatorShard for GroupShard {
         effects.replies
     }
 
-    /// The deleted topics that still have offsets here. A new topic with the same name must not inherit them.
+    /// The deleted topics for which this shard still has offsets. A new topic with the same name must not inherit the
+    /// offsets.
     fn missing_topics(&self, cluster: &dyn ClusterView) -> Vec<TopicName> {
         let pending = self
             .pending_offsets

@@ -1,4 +1,5 @@
-//! A shard of groups: its state, replay, and one file per operation with its request and response.
+//! A group shard holds the groups of one partition of `__consumer_offsets`. Each operation has its own file, with its
+//! request and response.
 //!
 //! The operations of one protocol are in `classic/` and `consumer/`. Those on committed offsets are in `offsets/`.
 

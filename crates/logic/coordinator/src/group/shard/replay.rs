@@ -1,4 +1,4 @@
-//! Replays records, while a log is loaded and after each append.
+//! Applies the records of `__consumer_offsets` to a shard's state, while the log is loaded and after each append.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,7 +13,8 @@ use crate::group::pending_offsets::ReadPartition;
 use crate::group::record::{CommittedOffset, GroupMetadata, RecordKey};
 
 impl GroupShard {
-    /// Applies one record. Only offsets can be part of a transaction. Keys of share and streams groups are skipped.
+    /// Applies one record. Only offset commits can be part of a transaction. The records of share groups and streams
+    /// groups are skipped.
     pub(super) fn replay_record(
         &mut self,
         transaction: Option<ProducerId>,
@@ -105,8 +106,8 @@ impl GroupShard {
         }
     }
 
-    /// Creates an empty classic group for the offsets that a removed consumer group has left. The new group holds the
-    /// offsets until they expire.
+    /// Creates an empty classic group if a removed consumer group still has offsets. The new group holds the offsets
+    /// until they expire.
     pub(super) fn materialize_if_offsets(&mut self, group_id: &str) {
         if self.active && self.has_offsets(group_id) && !self.groups.contains_key(group_id) {
             let id = self.group_id(group_id);

@@ -1,4 +1,4 @@
-//! Records whether the controller can connect to a broker's inter-broker address.
+//! Stores in the metadata whether the controller can connect to a broker's inter-broker address.
 
 use types::{BrokerEpoch, BrokerId};
 

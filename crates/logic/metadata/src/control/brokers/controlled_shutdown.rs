@@ -82,8 +82,8 @@ fn hands_over(image: &MetadataImage, record: &MetadataRecord, leaving: BrokerId)
         .is_some_and(|leader| leader >= 0 && serves_as_well(image, BrokerId(leader), leaving))
 }
 
-/// Whether the successor is at least as reachable as the leader that shuts down. If it isn't, the old leader serves
-/// clients until it stops (META-10).
+/// Whether `successor` can serve clients as well as the broker that shuts down. Returns false if only `successor` is
+/// unreachable. The old leader then keeps the leadership until it stops (META-10).
 fn serves_as_well(image: &MetadataImage, successor: BrokerId, leaving: BrokerId) -> bool {
     image.is_reachable(successor) || !image.is_reachable(leaving)
 }

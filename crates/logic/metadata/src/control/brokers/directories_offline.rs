@@ -15,7 +15,7 @@ use crate::image::{MetadataImage, replica_records};
 use crate::proto::{BrokerChange, DirectoriesOfflineRequest, DirectoriesOfflineResponse, DirectoryIds};
 use crate::record::uuid_bytes;
 
-/// The most offline replicas that one decision handles. The broker reports the remaining ones again.
+/// The maximum number of offline replicas that one decision handles. The broker reports the remaining ones again.
 const REPLICAS_MAX: usize = 2_000;
 
 /// Takes the replicas in a broker's failed log directories offline. A replica that is the last member of its ISR stays

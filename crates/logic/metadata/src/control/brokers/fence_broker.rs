@@ -39,7 +39,7 @@ pub fn fence_broker(
     })
 }
 
-/// Removes the broker from every leadership, and from every ISR in which it isn't the last member.
+/// Moves all leaderships away from the broker, and removes it from every ISR in which it isn't the last member.
 pub(crate) fn leave_in_sync(image: &MetadataImage, id: BrokerId, context: &ControlContext<'_>) -> Vec<MetadataRecord> {
     let liveness = Liveness::without(image, id);
     image

@@ -83,8 +83,8 @@ pub fn register_broker(
         .to_record()
         .into(),
     );
-    // A log copied from another cluster may have producer ids that this cluster hasn't allocated. These ids are
-    // skipped, or a new producer would inherit an old one's sequences, producer epoch and coordinator epoch.
+    // A log copied from another cluster may have producer ids that this cluster hasn't allocated. Skip these ids, so
+    // that no new producer inherits an old one's sequences, producer epoch and coordinator epoch.
     if let Some(highest) = request.highest_producer_id
         && highest >= image.next_producer_id().0
     {
@@ -169,8 +169,8 @@ enum Unclean {
 
 fn unclean_partitions(image: &MetadataImage, request: &RegisterBrokerRequest) -> Result<Unclean, RegisterBrokerError> {
     let registered = image.broker(BrokerId(request.broker_id)).map(|broker| broker.epoch.0);
-    // The log directories should remember the broker epoch of the last registration. If they don't, they were restored,
-    // replaced or wiped, or missed that registration. They may then lack acknowledged records (KIP-966).
+    // The broker's log directories store the broker epoch of its last registration. If the epoch differs, they were
+    // restored, replaced or wiped, or missed that registration. They may then lack acknowledged records (KIP-966).
     let other_epoch = registered.is_some() && request.previous_broker_epoch != registered;
     if request.unclean_shutdown || other_epoch {
         return Ok(Unclean::All);

@@ -14,8 +14,8 @@ use crate::control::{BrokerEpochError, ControlContext, Decision};
 use crate::image::{MetadataImage, replica_records};
 use crate::proto::{BrokerChange, MetadataRecord, PartitionId, ReplicasFullRequest, ReplicasFullResponse};
 
-/// One decision marks at most this many replicas as being in a full log directory, and unmarks at most as many. The
-/// broker reports the rest again.
+/// The maximum number of replicas that one decision marks as full. The same limit applies to removing the mark. The
+/// broker reports the remaining replicas again.
 const REPLICAS_MAX: usize = 2_000;
 
 /// Decides on a broker's report of replicas whose log directory is full, or has free space again.
@@ -40,7 +40,8 @@ pub fn replicas_full(
     let full = named(&request.full, |partition| {
         holds(partition) && !image.is_replica_full(*partition, id)
     });
-    // Clears the "log directory full" mark even of replicas that the broker no longer hosts. Nothing else would.
+    // Clear the "log directory full" mark even for replicas that the broker no longer hosts. Such a mark would
+    // otherwise remain.
     let not_full = named(&request.not_full, |partition| image.is_replica_full(*partition, id));
     let mut records = changes(image, id, &full, true, context);
     records.extend(changes(image, id, &not_full, false, context));

@@ -31,8 +31,8 @@ pub(crate) fn take_over(
 
 /// Decides on unfencing. The broker also becomes leader of partitions that had no other eligible replica.
 ///
-/// The broker must have applied the record of its registration. It then also knows that its former incarnation has lost
-/// all leaderships.
+/// The broker must have applied the record of its registration. The broker then also knows that it has lost all
+/// leaderships from before its restart.
 ///
 /// # Errors
 /// The broker has registered again, with a newer epoch.

@@ -23,12 +23,12 @@ const CLIENT_KEYS: [(&str, Option<f64>); 4] = [
 ];
 /// The quota keys of IP addresses, each with its maximum value.
 const IP_KEYS: [(&str, Option<f64>); 1] = [("connection_creation_rate", Some(INT_MAX))];
-/// `Long.MAX_VALUE`, the default of rates, as a double. Kafka compares doubles, too.
+/// Java's `Long.MAX_VALUE`, the default byte rate. It is a double, because Kafka compares quota values as doubles.
 const LONG_MAX: f64 = 9_223_372_036_854_775_808.0;
 const INT_MAX: f64 = 2_147_483_647.0;
 /// A value this close to a whole number counts as whole, as in Kafka.
 const FRACTION: f64 = 1e-6;
-/// The longest entity name, in bytes. It is the limit for strings in Kafka's records.
+/// The maximum length of an entity name, in bytes. It is the limit for strings in Kafka's records.
 const MAX_NAME_BYTES: usize = 32_767;
 
 /// Why the quotas of an entity can't change. The code is always `INVALID_REQUEST`.

@@ -13,7 +13,7 @@ use crate::proto::{
     MetadataRecord,
 };
 
-/// The longest value, in bytes, as in Kafka's records.
+/// The maximum length of a configuration value, in bytes, as in Kafka's records.
 const MAX_VALUE_BYTES: usize = 32_767;
 
 /// Why the configuration of a resource can't change.
@@ -94,8 +94,8 @@ fn alter(
     Ok(records)
 }
 
-/// The resource, and its configuration after the change. A broker also calls this to check changes of its own
-/// configuration, because the controller doesn't know the broker's properties file.
+/// Validates a change, and returns the resource with its new configuration. A broker also calls this to check changes
+/// of its own configuration, because the controller doesn't know the broker's properties file.
 ///
 /// # Errors
 /// The resource is unknown, or a key, value or operation is invalid.
@@ -213,8 +213,8 @@ fn merge(present: &str, change: &str, append: bool) -> String {
     parts.join(",")
 }
 
-/// With ELR, the leader and the controller must use the same `min.insync.replicas` (KIP-966). As in Kafka, a single
-/// broker can't set it, and the value for all brokers can't be removed.
+/// With ELR, the leader and the controller must use the same `min.insync.replicas` (KIP-966). As in Kafka, it can't be
+/// set for a single broker, and the cluster-wide default can't be removed.
 fn check_min_isr(
     resource: &ConfigResource,
     before: &ConfigMap,

@@ -20,7 +20,7 @@ pub struct KafkaConfigRules {
 }
 
 impl KafkaConfigRules {
-    /// Rules with these broker defaults.
+    /// Creates rules that take their defaults from `broker`.
     #[must_use]
     pub fn new(broker: BrokerDefaults) -> Self {
         Self {
@@ -49,7 +49,8 @@ impl KafkaConfigRules {
     }
 }
 
-/// Why a stored value is ignored, if it is invalid. An earlier release may have accepted such a value.
+/// Returns the error of a stored configuration value that is invalid and therefore ignored. An earlier release may have
+/// accepted such a value.
 #[must_use]
 pub fn stored_value_error(resource: &ConfigResource, key: &str, value: &str) -> Option<ConfigError> {
     let checked = match resource {
@@ -57,8 +58,8 @@ pub fn stored_value_error(resource: &ConfigResource, key: &str, value: &str) -> 
         ConfigResource::Broker(_) => validate_broker_config(key, value, BrokerScope::Broker),
         ConfigResource::DefaultBroker => validate_broker_config(key, value, BrokerScope::Cluster),
         ConfigResource::Group(_) => validate_group_config(key, value),
-        // No value of a stored metrics subscription is ignored. If an invalid `match` were ignored, the subscription
-        // would apply to every client.
+        // Never ignore a value of a metrics subscription. Without its `match` value, even an invalid one, the
+        // subscription would apply to every client.
         ConfigResource::ClientMetrics(_) => Ok(()),
     };
     checked.err()

@@ -56,7 +56,7 @@ pub enum AlterPartitionError {
     /// The request isn't from the leader, or the ISR is invalid.
     #[error("{0}")]
     Invalid(&'static str),
-    /// A proposed member is fenced, shutting down, not registered or restarted, or its log directory is full.
+    /// A proposed member is fenced, shutting down or unregistered, has restarted, or has a full log directory.
     #[error("broker {0} isn't eligible for the ISR")]
     IneligibleReplica(BrokerId),
     /// The ISR change was accepted, but it also moved the leadership to another replica.
@@ -110,7 +110,8 @@ fn decide(image: &MetadataImage, leader: BrokerId, item: &AlterPartitionItem, co
         Ok(record) => return Decided { record, error: None },
         Err(error) => error,
     };
-    // Refusing a member raises the partition epoch (ISR-4).
+    // Raise the partition epoch when a proposed ISR member is refused, so that a delayed copy of the request is
+    // refused, too (rule ISR-4).
     let record = partition_id(item)
         .filter(|_| matches!(error, AlterPartitionError::IneligibleReplica(_)))
         .and_then(|id| {
@@ -213,8 +214,8 @@ fn check_isr(
     Ok(())
 }
 
-/// Whether a proposed member may be in the ISR. A leader in controlled shutdown may stay, so that it can add members
-/// that take over from it.
+/// Whether a proposed member may be in the ISR. A leader in controlled shutdown may stay, so that it can still add a
+/// successor to the ISR.
 fn is_eligible(image: &MetadataImage, leader: BrokerId, member: &IsrMember) -> bool {
     let id = BrokerId(member.broker_id);
     image.broker(id).is_some_and(|broker| {

@@ -98,7 +98,7 @@ fn reassign(
         Some(target) => {
             let target = broker_ids(&target.ids);
             check_replicas(image, &target, None)?;
-            // During a reassignment, the replication factor is that of its target.
+            // During a reassignment, the replication factor is the number of target replicas.
             let from = difference(&partition.replicas, &partition.removing).len();
             if keep_replication_factor && target.len() != from {
                 return Err(ReassignmentError::OtherReplicationFactor { from, to: target.len() });

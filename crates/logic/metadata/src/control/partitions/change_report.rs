@@ -15,8 +15,8 @@ use crate::record::partition_from;
 
 /// The limit for the number of partitions that a report lists by name.
 const NAMED: usize = 5;
-/// The most partitions that a report of unclean elections lists by name. The limit is high, because each of these
-/// partitions may have lost records.
+/// The maximum number of partitions that a report of unclean elections lists by name. The limit is high, because each
+/// of these partitions may have lost records.
 const NAMED_UNCLEAN: usize = 1_000;
 
 /// What has happened to a partition. If several kinds apply, the one listed first here is reported.
@@ -47,7 +47,7 @@ pub struct ChangeReport {
     pub first: Vec<String>,
 }
 
-/// One report for each kind of change. The request's `records` lead from the image `before` to the image `after`.
+/// Builds one report for each kind of change. `before` and `after` are the metadata before and after `records`.
 pub(in crate::control) fn report_changes(
     request: &Request,
     records: &[MetadataRecord],

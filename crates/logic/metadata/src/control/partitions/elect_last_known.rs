@@ -1,4 +1,4 @@
-//! Elects a leader for a partition without eligible replicas: the member of the last known ISR with the longest log.
+//! Elects a leader for a partition without eligible replicas: the member of the last known ELR with the longest log.
 //!
 //! *Every* member must have registered again and reported its log end. A missing member could be the only replica that
 //! holds some acknowledged records. Until then the partition has no leader, unless an operator starts an unclean
@@ -13,7 +13,7 @@ use crate::control::{ControlContext, Decision};
 use crate::image::{MetadataImage, PartitionRegistration};
 use crate::proto::{ElectLastKnownRequest, ElectLastKnownResponse, LastKnownItem, LogEndReport};
 
-/// Whether the partition can only get a leader by comparing the logs of its last known ISR, or by an unclean election.
+/// Whether the partition can only get a leader by comparing the logs of its last known ELR, or by an unclean election.
 #[must_use]
 pub fn is_waiting_for_reports(partition: &PartitionRegistration) -> bool {
     partition.leader.is_none()
@@ -22,7 +22,8 @@ pub fn is_waiting_for_reports(partition: &PartitionRegistration) -> bool {
         && !partition.last_known_elr.is_empty()
 }
 
-/// Elects the replica that has reported the longest log. The response leaves out partitions that lack reports.
+/// Elects the replica that has reported the longest log. A partition is skipped until every member of its last known
+/// ELR has reported its log end.
 pub fn elect_last_known(
     image: &MetadataImage,
     request: &ElectLastKnownRequest,

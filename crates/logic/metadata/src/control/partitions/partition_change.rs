@@ -13,7 +13,7 @@
 //! - META-10: an unreachable broker is only elected if no reachable replica of the ISR or ELR is active.
 //! - META-11: a replica with a full log directory is only elected if no other active and reachable member of the ISR
 //!   has room. It stays in the ISR until it misses a record that the leader has. Then its leader proposes an ISR
-//!   without it (ISR-5 of `partition`).
+//!   without it (rule ISR-5 in the crate `partition`).
 
 use types::{BrokerId, TopicIdPartition};
 
@@ -22,7 +22,8 @@ use crate::image::{LeaderRecovery, MetadataImage, PartitionRegistration, numbers
 use crate::proto::{BrokerIds, MetadataRecord, PartitionChange};
 use crate::record::uuid_bytes;
 
-/// The brokers' states as they will be after a decision: the metadata image, plus the changes that it doesn't have yet.
+/// The brokers' states as they will be after a decision: the current metadata, plus the decision's own change to a
+/// broker.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Liveness<'a> {
     image: &'a MetadataImage,
@@ -130,7 +131,7 @@ pub(crate) enum Election {
     Preferred,
     /// Like `Online`, but elects any active replica if no other is eligible. This can lose acknowledged records.
     Unclean,
-    /// Elects this replica, which has the longest log of the last known ISR. This can lose acknowledged records.
+    /// Elects this replica, which has the longest log in the last known ELR. This can lose acknowledged records.
     LastKnown(BrokerId),
 }
 
@@ -227,7 +228,7 @@ impl<'a> PartitionChangeBuilder<'a> {
     }
 
     /// Raises the partition epoch even if nothing else changes. A delayed copy of a refused AlterPartition request then
-    /// has a stale epoch (ISR-4).
+    /// has a stale epoch (rule ISR-4).
     pub(crate) fn refused(mut self) -> Self {
         self.refused = true;
         self
@@ -363,7 +364,8 @@ impl<'a> PartitionChangeBuilder<'a> {
             .partition
             .leader
             .filter(|leader| self.isr.contains(leader) && self.liveness.may_stay(self.id, *leader));
-        // A reachable leader in controlled shutdown still serves clients, so it wins over an unreachable successor.
+        // A reachable leader in controlled shutdown still serves clients, so it is preferred to an unreachable
+        // successor.
         let clean = self
             .elect_in_sync(|id| self.liveness.takes_writes(self.id, id))
             .or_else(|| self.elect_clean(elr, reachable))

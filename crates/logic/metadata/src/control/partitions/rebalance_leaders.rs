@@ -10,7 +10,7 @@ use crate::control::{ControlContext, Decision, after};
 use crate::image::MetadataImage;
 use crate::proto::{MetadataRecord, RebalanceLeadersRequest, RebalanceLeadersResponse};
 
-/// Changes at most `max_moves` leaders. If the response counts fewer changes, no work is left.
+/// Changes at most `max_moves` leaders. If the response reports fewer changes than that, no election is left to do.
 pub fn rebalance_leaders(
     image: &MetadataImage,
     request: &RebalanceLeadersRequest,

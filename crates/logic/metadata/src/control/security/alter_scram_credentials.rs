@@ -15,9 +15,9 @@ use crate::proto::{
     ScramUserResult, UserScramCredential,
 };
 
-/// The most users with SCRAM credentials. Every node keeps all of them in memory.
+/// The maximum number of users with SCRAM credentials. Every node keeps all of them in memory.
 const USERS_MAX: usize = 250_000;
-/// The longest salt, in bytes. Clients generate at most 64.
+/// The maximum length of a salt, in bytes. Clients generate at most 64 bytes.
 const SALT_BYTES_MAX: usize = 1_024;
 
 pub(crate) fn alter_scram_credentials(

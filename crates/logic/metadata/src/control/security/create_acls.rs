@@ -8,7 +8,8 @@ use crate::control::{ApiError, Decision};
 use crate::image::MetadataImage;
 use crate::proto::{AclResult, CreateAclsRequest, CreateAclsResponse};
 
-/// The most ACLs in a cluster. Every node keeps all of them in memory, and DescribeAcls returns them in one response.
+/// The maximum number of ACLs in a cluster. Every node keeps all of them in memory, and DescribeAcls returns them in
+/// one response.
 const ACLS_MAX: usize = 250_000;
 
 pub(crate) fn create_acls(

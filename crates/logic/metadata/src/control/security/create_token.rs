@@ -8,9 +8,10 @@ use crate::control::{ApiError, Decision};
 use crate::image::MetadataImage;
 use crate::proto::{CreateTokenRequest, DelegationToken, Message};
 
-/// The most delegation tokens, including expired ones that aren't removed yet. Every node keeps them in memory.
+/// The maximum number of delegation tokens, including expired ones that aren't removed yet. Every node keeps them in
+/// memory.
 const TOKENS_MAX: usize = 50_000;
-/// The most tokens that one user may request, so that a single user can't use up `TOKENS_MAX`.
+/// The maximum number of tokens that one user may request, so that a single user can't use up `TOKENS_MAX`.
 const TOKENS_OF_REQUESTER_MAX: usize = 10_000;
 const RENEWERS_MAX: usize = 100;
 const TOKEN_BYTES_MAX: usize = 4_096;

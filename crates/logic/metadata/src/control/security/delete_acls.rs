@@ -1,4 +1,5 @@
-//! Deletes the ACLs that filters match. An ACL is in the result of each filter that matches it, as in Kafka.
+//! Deletes the ACLs that match the request's filters. An ACL is in the result of each filter that matches it, as in
+//! Kafka.
 
 use std::collections::BTreeSet;
 
@@ -10,8 +11,8 @@ use crate::control::{ApiError, Decision};
 use crate::image::MetadataImage;
 use crate::proto::{AclResult, DeleteAclsRequest, DeleteAclsResponse, RemoveAccessControlEntry};
 
-/// The most comparisons of a filter with an ACL in one request. The controller handles one request at a time, so a slow
-/// request would delay leader elections.
+/// The maximum number of filter-to-ACL comparisons in one request. The controller handles one request at a time, so a
+/// slow request would delay leader elections.
 const COMPARISONS_MAX: usize = 10_000_000;
 
 pub(crate) fn delete_acls(

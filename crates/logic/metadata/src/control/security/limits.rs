@@ -6,7 +6,7 @@ use crate::control::ApiError;
 use crate::image::MetadataImage;
 use crate::levels::Level;
 
-/// The most changes in one request, as Kafka's `MAX_RECORDS_PER_USER_OP`.
+/// The maximum number of changes in one request, like Kafka's `MAX_RECORDS_PER_USER_OP`.
 pub(super) const CHANGES_MAX: usize = 10_000;
 
 /// Checks that the cluster's format level allows requests for ACLs, SCRAM credentials and delegation tokens. A broker

@@ -46,7 +46,7 @@ pub enum CreateTopicError {
     /// The replicas can't be placed, for example because too few brokers are registered.
     #[error(transparent)]
     Placement(#[from] PlacementError),
-    /// Too few brokers are registered, and the request asks to wait for them.
+    /// Too few brokers are registered, and the request has `wait_for_replication` set.
     #[error(
         "replication factor {wanted} needs {wanted} broker(s), but the cluster has {registered} registered broker(s)"
     )]
@@ -56,7 +56,7 @@ pub enum CreateTopicError {
         /// The number of registered brokers.
         registered: usize,
     },
-    /// No broker is active yet, and the request asks to wait for one.
+    /// No broker is active yet, and the request has `wait_for_replication` set.
     #[error("no broker is active yet")]
     WaitForActiveBroker,
     /// The new partitions exceed the limit for one request, or the cluster's limit on replicas.
@@ -154,7 +154,7 @@ fn requested_partitions(item: &CreateTopicItem, context: &ControlContext<'_>) ->
     }
 }
 
-/// The partitions and names of the earlier topics in this request.
+/// The partition counts and names of the topics that this request has created so far.
 #[derive(Debug, Default)]
 struct EarlierTopics {
     budget: Budget,

@@ -1,5 +1,5 @@
-//! Deletes topics by name or by id (KIP-516). Brokers delete log directories by topic id, so a new topic with the same
-//! name never inherits old data.
+//! Deletes topics by name or by id (KIP-516). Brokers delete partition directories by topic id, so a new topic with the
+//! same name never inherits old data.
 
 use std::collections::BTreeMap;
 
@@ -82,7 +82,7 @@ fn find<'a>(image: &'a MetadataImage, item: &DeleteTopicItem) -> Result<&'a Topi
             .ok()
             .and_then(|id| image.topic_by_id(TopicId(id)))
             .ok_or(DeleteTopicError::UnknownId)?,
-        // Brokers don't send such entries. They refuse them with Kafka's messages.
+        // A broker refuses such an entry itself, with Kafka's message, and doesn't forward it to the controller.
         _ => return Err(DeleteTopicError::Invalid("give either a topic name or a topic id")),
     };
     Ok(topic)

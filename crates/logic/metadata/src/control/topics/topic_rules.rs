@@ -5,7 +5,8 @@ use thiserror::Error;
 use crate::control::ControlDefaults;
 use crate::image::MetadataImage;
 
-/// The most partitions that one request can create, as in Kafka. A larger request would block the controller.
+/// The maximum number of partitions that one request can create, as in Kafka. A larger request would block the
+/// controller.
 pub(crate) const MAX_PARTITIONS_PER_REQUEST: usize = 10_000;
 
 /// A request exceeds a limit on partitions or replicas.
@@ -24,7 +25,7 @@ pub enum BudgetError {
         wanted: usize,
         /// The number of replicas that the cluster already has.
         present: usize,
-        /// The most replicas that the whole cluster may have.
+        /// The maximum number of replicas that the whole cluster may have.
         limit: usize,
         /// The limit for the average number of replicas per broker.
         per_broker: usize,

@@ -17,7 +17,7 @@ impl CoordinatorResponse for CompleteTransactionResponse {
 }
 
 impl GroupShard {
-    /// Commits or drops the producer's pending offsets.
+    /// Commits or drops the offsets that the producer wrote in its open transaction.
     pub(in crate::group::shard) fn complete_transaction(&mut self, producer: ProducerId, committed: bool) {
         let mut group_ids = Vec::new();
         for (group_id, partition, offset) in self.pending_offsets.complete(producer, committed) {

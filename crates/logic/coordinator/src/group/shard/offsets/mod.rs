@@ -1,4 +1,4 @@
-//! Commits, fetches, deletes and expires the offsets of groups. This includes commits in transactions.
+//! The operations that commit, fetch, delete and expire the offsets of groups. They include commits in transactions.
 
 mod complete_transaction;
 mod offset_commit;

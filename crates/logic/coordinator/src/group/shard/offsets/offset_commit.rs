@@ -1,6 +1,6 @@
 //! OffsetCommit. Members of a classic group must commit with the current generation. Other clients may only commit
-//! while the group is empty. Members of a consumer group may commit in an older epoch for partitions that they have
-//! held since then (KIP-1251).
+//! while the group is empty. Members of a consumer group may commit with an older member epoch, for partitions that
+//! they have held since that epoch (KIP-1251).
 
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicName};
 
@@ -19,7 +19,7 @@ pub struct OffsetToCommit {
     pub partition: PartitionIndex,
     /// The next offset to read.
     pub offset: Offset,
-    /// Epoch of the last record read. `LeaderEpoch::NONE` if unknown (KIP-320).
+    /// The leader epoch of the last record read. `LeaderEpoch::NONE` if unknown (KIP-320).
     pub leader_epoch: LeaderEpoch,
     /// The free-form text that the client stores with the offset.
     pub metadata: Option<String>,
@@ -88,7 +88,7 @@ const FIRST_VERSION_WITH_GROUP_ID_NOT_FOUND: i16 = 9;
 const FIRST_VERSION_WITH_MEMBER_EPOCHS: i16 = 9;
 
 impl GroupShard {
-    /// Commits offsets. The response waits until they are committed in the log.
+    /// Commits offsets. The response waits until the high watermark has passed their records.
     pub fn offset_commit(
         &mut self,
         now: TimestampMs,
@@ -253,7 +253,7 @@ impl GroupShard {
     }
 }
 
-/// Whether the member holds the partition, and got it in `epoch` or earlier.
+/// Whether the member holds the partition of `offset`, and has held it since member epoch `epoch` or earlier.
 fn has_had_since(member: &ConsumerMember, offset: &OffsetToCommit, epoch: i32, cluster: &dyn ClusterView) -> bool {
     let Some(topic) = cluster.topic(&offset.topic) else {
         return false;

@@ -1,4 +1,5 @@
-//! OffsetFetch: a group's committed offsets. The response waits until every offset in it is committed in the log.
+//! OffsetFetch: a group's committed offsets. The response waits until the high watermark has passed the records of
+//! those offsets.
 
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName};
 
@@ -20,7 +21,7 @@ pub struct TopicPartitions {
 pub struct OffsetFetchRequest {
     /// The group.
     pub group_id: String,
-    /// `None` requests every committed offset.
+    /// The partitions whose offsets are requested. `None` means every partition with a committed offset.
     pub topics: Option<Vec<TopicPartitions>>,
     /// The requesting member and its epoch (v9, KIP-848). `None` for administrators and classic members.
     pub member: Option<(String, i32)>,
@@ -33,7 +34,7 @@ pub struct OffsetFetchRequest {
 pub enum Stability {
     /// The last committed offset is returned, even if an open transaction has a newer one.
     NotRequired,
-    /// A partition with a pending offset gets `UNSTABLE_OFFSET_COMMIT` (KIP-447).
+    /// A partition with an offset in an open transaction gets `UNSTABLE_OFFSET_COMMIT` (KIP-447).
     Required,
     /// Like `Required`, on a broker that may have lost the leadership without knowing it. The response waits until a
     /// new record is committed. That proves that no other coordinator has newer offsets.

@@ -1,5 +1,5 @@
-//! TxnOffsetCommit: offsets that count only if the producer's transaction commits. The runtime appends their records in
-//! that transaction.
+//! TxnOffsetCommit: offsets that take effect only if the producer's transaction commits. The broker appends their
+//! records as part of that transaction.
 
 use types::{ErrorCode, TimestampMs};
 
