@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::hash::Hash;
 
-/// The number of entries at which idle entries are first removed.
+/// Idle entries are removed only when the map has at least this many entries.
 const SWEEP_AT: usize = 1_024;
 
 /// A map that removes its idle entries whenever it has doubled in size since the last removal.
@@ -23,8 +23,8 @@ impl<K, V> Default for ClientMap<K, V> {
 }
 
 impl<K: Eq + Hash, V: Default> ClientMap<K, V> {
-    /// The entry of a key, created if it is missing. If the map has grown enough, entries that match `is_idle` are
-    /// removed.
+    /// Returns the entry of a key, and creates it if it is missing. If the map has doubled since the last cleanup, the
+    /// entries that match `is_idle` are removed first.
     pub fn entry(&mut self, key: K, is_idle: impl Fn(&V) -> bool) -> &mut V {
         if self.entries.len() >= self.sweep_at && !self.entries.contains_key(&key) {
             self.entries.retain(|_, entry| !is_idle(entry));

@@ -6,7 +6,7 @@
 //! - [`TokenBucket`] allows a burst, and then throttles until the excess tokens are refilled (KIP-599).
 //! - [`ClientMap`] stores a rate or bucket for each client, and drops idle ones.
 //!
-//! The caller passes the time in.
+//! The caller supplies the current time.
 
 mod applicable;
 mod client_map;

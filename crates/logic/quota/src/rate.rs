@@ -31,7 +31,7 @@ impl Windows {
     }
 }
 
-/// The use of a quota in each of the last windows.
+/// The amount of a quota that a client has used in each of the most recent time windows.
 #[derive(Debug, Clone, Default)]
 pub struct Rate {
     /// The start time of each window and the amount used in it, oldest first.
@@ -57,8 +57,8 @@ impl Rate {
 
     /// The throttle time in milliseconds. It is 0 while the rate is at most `limit` per second.
     ///
-    /// As in Kafka, the throttle time is the measured time multiplied by the relative excess over the limit. It can be
-    /// longer than all windows together.
+    /// As in Kafka, the throttle time is `(rate - limit) / limit` times the measured period. It can be longer than all
+    /// windows together.
     #[must_use]
     pub fn throttle_ms(&mut self, windows: Windows, now: TimestampMs, limit: f64) -> i64 {
         self.forget_old(windows, now);

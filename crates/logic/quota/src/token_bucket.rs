@@ -15,7 +15,7 @@ pub struct TokenBucket {
     tokens: f64,
     /// The last time that tokens were added; `None` for a new bucket, which is full.
     filled: Option<TimestampMs>,
-    /// The time when the bucket is full again, at the rate of its last use.
+    /// The time when the bucket will be full again, if the quota stays as it was at the last use.
     full_at: TimestampMs,
 }
 

@@ -30,8 +30,8 @@ pub fn batches(bytes: &Bytes, tail: Tail) -> Batches {
 }
 
 impl Batches {
-    /// The bytes that haven't been iterated yet. When the iteration has ended, a truncated last batch may remain. After
-    /// an error nothing remains.
+    /// The bytes that the iterator hasn't returned yet. When the iteration has ended, a truncated last batch may
+    /// remain. After an error nothing remains.
     #[must_use]
     pub fn remaining(&self) -> &Bytes {
         &self.left

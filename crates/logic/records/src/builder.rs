@@ -55,7 +55,7 @@ pub struct BatchBuilder {
     /// The timestamp of the first record, or the delete horizon (KIP-534). Once set, it doesn't change.
     base_timestamp: Option<TimestampMs>,
     max_timestamp: TimestampMs,
-    /// The original last offset delta, if an existing batch is rebuilt. Otherwise the last record determines the delta.
+    /// The original last offset delta, if an existing batch is rebuilt. In a new batch, the last record sets the delta.
     fixed_last_offset_delta: Option<i32>,
     next_offset_delta: i64,
     payload: Vec<u8>,

@@ -9,8 +9,9 @@ use bytes::Bytes;
 
 use crate::{BatchError, Compression, snappy};
 
-/// The default limit for a decompressed batch. Kafka needs none, because it decompresses in a stream. The largest
-/// common `max.message.bytes` is 10 MiB and text compresses about tenfold, so ordinary batches stay below the limit.
+/// The default limit for a decompressed batch. Kafka needs no limit, because it decompresses piece by piece. The
+/// largest common `max.message.bytes` is 10 MiB and text compresses about tenfold, so ordinary batches stay below the
+/// limit.
 pub const MAX_DECOMPRESSED_BYTES: usize = 128 << 20;
 
 /// The initial buffer is this multiple of the compressed size, which is the usual compression ratio of text. The size
@@ -21,7 +22,7 @@ const EXPECTED_RATIO: usize = 4;
 /// memory.
 const ZSTD_MAX_WINDOW_LOG: u32 = 27;
 
-/// Decompresses the payload of a batch. An uncompressed payload shares the buffer.
+/// Decompresses the payload of a batch. An uncompressed payload is returned without a copy.
 ///
 /// # Errors
 /// [`BatchError::Decompression`] for an invalid payload, and [`BatchError::DecompressedTooLarge`] above `max_bytes`. An

@@ -34,7 +34,7 @@ pub enum ControlRecordType {
 /// The marker with which the transaction coordinator ends a transaction on a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct EndTransactionMarker {
-    /// Whether the transaction was committed. Otherwise it was aborted.
+    /// True for a commit, false for an abort.
     pub committed: bool,
     /// The leader epoch of the coordinator's partition. It fences former coordinators.
     pub coordinator_epoch: i32,

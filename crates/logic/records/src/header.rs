@@ -37,7 +37,7 @@ const MIN_BATCH_LENGTH: i32 = (BATCH_HEADER_BYTES - LOG_OVERHEAD_BYTES) as i32;
 pub struct BatchHeader {
     /// The offset of the first record. It is 0 in a client's batch.
     pub base_offset: Offset,
-    /// The bytes after this field, at least 49.
+    /// The number of the batch's bytes after this field, at least 49.
     pub batch_length: i32,
     /// The epoch of the leader that appended the batch. The CRC doesn't cover it.
     pub leader_epoch: LeaderEpoch,
@@ -51,7 +51,7 @@ pub struct BatchHeader {
     pub last_offset_delta: i32,
     /// The first record's timestamp, or the delete horizon of a compacted batch.
     pub base_timestamp: TimestampMs,
-    /// The largest timestamp, or the time of the append.
+    /// The largest record timestamp. With log append time, it is the time of the append.
     pub max_timestamp: TimestampMs,
     /// The producer's id, or -1 if the producer isn't idempotent.
     pub producer_id: ProducerId,
@@ -221,8 +221,8 @@ impl BatchHeader {
         }
     }
 
-    /// Whether records may have later timestamps than the header says. Older versions of Sarama don't set MaxTimestamp.
-    /// Kafka's LogValidator corrects it at every append.
+    /// Whether records may have later timestamps than the header says. Older versions of the Go client Sarama don't set
+    /// MaxTimestamp. Kafka's LogValidator corrects that field at every append.
     #[must_use]
     pub fn understates_timestamps(&self) -> bool {
         self.record_count > 0 && (self.max_timestamp.0 < 0 || self.max_timestamp < self.largest_timestamp())

@@ -1,8 +1,8 @@
 //! Parses, checks, compresses and builds record batches of format v2.
 //!
 //! A batch stays as its producer encoded it, from the socket to the disk and to the consumer. The broker only needs the
-//! first 61 bytes ([`BatchHeader`]). It writes the base offset and the leader epoch, which the CRC doesn't cover
-//! ([`stamp()`]). Payloads are only decoded for control records, compaction, some checks, and tools.
+//! first 61 bytes ([`BatchHeader`]). The leader writes the base offset and the leader epoch, which the CRC doesn't
+//! cover ([`stamp()`]). Payloads are only decoded for control records, compaction, some checks, and tools.
 //!
 //! Invariants:
 //! - RECORD-1: no input causes a panic, an overflow, or an allocation beyond its own size or a named limit.

@@ -28,8 +28,8 @@ pub struct Record {
     pub headers: EncodedHeaders,
 }
 
-/// The headers of a record, still encoded as in the batch, with their count first. They are checked, but not decoded.
-/// Decoded headers can take thirty times the memory, so a small batch could use gigabytes (RECORD-1).
+/// The headers of a record, still encoded as in the batch, with their count first. They are validated, but stay
+/// encoded. Decoding can take thirty times the memory, so a small compressed batch could use gigabytes (RECORD-1).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EncodedHeaders(pub(crate) Bytes);
 

@@ -1,7 +1,8 @@
 //! Writes the fields that the leader sets in a batch.
 //!
 //! The CRC doesn't cover base offset and leader epoch, so an append needn't read the payload. The CRC does cover the
-//! timestamps. So a new CRC is needed only with `message.timestamp.type=LogAppendTime`, or for a wrong MaxTimestamp.
+//! timestamps. The leader changes them, and computes a new CRC, only with `message.timestamp.type=LogAppendTime` or to
+//! correct a wrong MaxTimestamp.
 
 use types::{LeaderEpoch, Offset, TimestampMs};
 

@@ -1,5 +1,5 @@
-//! OAUTHBEARER (RFC 7628): the client sends a token. The server accepts it with an empty message. Otherwise it sends an
-//! error in JSON, the client sends [`ACKNOWLEDGEMENT`], and the login fails.
+//! OAUTHBEARER (RFC 7628): the client sends a token. The server accepts the token with an empty message, or refuses it
+//! with an error in JSON. After an error, the client sends [`ACKNOWLEDGEMENT`] and the login fails.
 
 use crate::error::utf8;
 use crate::{SaslError, Secret, gs2};

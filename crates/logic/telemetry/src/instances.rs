@@ -13,8 +13,8 @@ use crate::subscription::{ClientDescription, Subscription};
 const INSTANCES_MAX: usize = 16_384;
 /// The limit on the estimated memory of all clients' metrics, in bytes.
 pub const KEPT_BYTES_MAX: usize = 32 << 20;
-/// When a limit is reached, clients are removed until only 7/8 of the limit is in use. Otherwise every further push
-/// would have to search for the oldest client.
+/// When a limit is reached, clients are removed until only 7/8 of the limit is in use. Without this margin, every
+/// further push would have to search for the oldest client.
 const EIGHTHS_KEPT: usize = 7;
 /// The estimated memory of one metric sample, not counting its name and labels.
 const SAMPLE_BYTES: usize = 128;
@@ -46,7 +46,7 @@ pub struct Push {
 struct Instance {
     client: ClientDescription,
     subscription: Subscription,
-    /// The version of [`ClientInstances::subscriptions`] from which this client's `subscription` was computed.
+    /// The change counter of [`ClientInstances::subscriptions`] when this client's `subscription` was computed.
     version: u64,
     last_seen: TimestampMs,
     last_request: Option<TimestampMs>,
@@ -108,7 +108,8 @@ impl ClientInstances {
         Ok(instance.subscription.clone())
     }
 
-    /// Checks PushTelemetry. If the push is accepted, the caller stores its metrics with [`ClientInstances::keep`].
+    /// Validates a PushTelemetry request. If the push is accepted, the caller stores its metrics with
+    /// [`ClientInstances::keep`].
     ///
     /// # Errors
     /// INVALID_REQUEST after a terminating push or without a client instance id, THROTTLING_QUOTA_EXCEEDED,

@@ -7,7 +7,7 @@
 //! the least recently seen clients are dropped.
 //! TEL-2: a client that sends no request for three push intervals is removed, with its metrics.
 //!
-//! The caller passes times and ids in, and decompresses the payload.
+//! The caller supplies the current time and the client instance ids, and decompresses the payload.
 
 mod instances;
 mod otlp;

@@ -1,4 +1,5 @@
-//! Converts a push to samples for Prometheus: one value for each name and set of labels.
+//! Converts the payload of a PushTelemetry request to samples for Prometheus: one value for each name and set of
+//! labels.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +7,7 @@ use prost::{DecodeError, Message};
 
 use crate::otlp::{Data, KeyValue, MetricsData, Number, Value};
 
-/// The limit of data points in one push. A Java client with a hundred partitions sends a few hundred.
+/// The most data points in one PushTelemetry request. A Java client with a hundred partitions sends a few hundred.
 const POINTS_MAX: usize = 5_000;
 const LABELS_MAX: usize = 16;
 /// The most attributes of one data point, or of the OpenTelemetry resource that describes the client.

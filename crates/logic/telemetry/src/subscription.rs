@@ -23,7 +23,7 @@ pub struct ClientDescription {
     pub source_port: String,
 }
 
-/// The metrics that a client pushes, and the interval.
+/// The metrics that a client must push, and how often.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Subscription {
     /// The subscription's id. It is the same on every broker, because a client may fetch its subscription from one

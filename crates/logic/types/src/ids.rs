@@ -1,4 +1,5 @@
-//! Ids and epochs. Messages between nodes carry epochs, so that the receiver can reject a stale sender (promise LEAD).
+//! Ids and epochs. Messages between nodes carry epochs, so that the receiver can reject a stale sender (guarantee LEAD
+//! in docs/reliability.md).
 
 use std::fmt;
 
@@ -37,8 +38,8 @@ number! {
     LeaderEpoch(i32)
 }
 number! {
-    /// The number of a partition's committed changes. An ISR change is only accepted with the current partition epoch
-    /// (KIP-497).
+    /// A counter that rises with each committed change of a partition's metadata. An ISR change is only accepted with
+    /// the current partition epoch (KIP-497).
     PartitionEpoch(i32)
 }
 number! {

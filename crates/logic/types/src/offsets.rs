@@ -32,7 +32,7 @@ impl fmt::Display for Offset {
     }
 }
 
-/// Milliseconds since 1970. The caller reads the clock and passes the time in; `logic` never reads a clock.
+/// Milliseconds since 1970. The crates in `logic` never read a clock, so their callers supply the current time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct TimestampMs(pub i64);
 

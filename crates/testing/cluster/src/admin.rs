@@ -1,4 +1,4 @@
-//! Topics, leaders and the active controller, from librdkafka or from `klamm cluster describe`.
+//! Creates topics, and looks up leaders and the active controller with librdkafka or `klamm cluster describe`.
 
 use std::time::Duration;
 

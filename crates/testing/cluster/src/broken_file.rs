@@ -1,4 +1,4 @@
-//! Makes the system calls of a running node on one file fail or hang. An attached strace replaces their results.
+//! Makes a running node's writes or syncs of one file fail or hang. strace attaches to the node and injects the fault.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -9,7 +9,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::node::Node;
 
-/// The effect on the system calls.
+/// The fault that is injected into the node's system calls on the file.
 #[derive(Debug, Clone, Copy)]
 pub enum Breakage {
     /// Writes fail with EIO.
@@ -30,8 +30,8 @@ impl Breakage {
     }
 }
 
-/// The calls fail or hang until this is dropped. A process with a hanging call can't exit, so drop this before you
-/// kill the node.
+/// An injected fault. The system calls on the file fail or hang until this value is dropped. A process with a hanging
+/// call can't exit, so drop this before you kill the node.
 #[derive(Debug)]
 pub struct BrokenFile {
     strace: Child,

@@ -11,9 +11,10 @@ use crate::disk::Disk;
 use crate::members::{Cluster, ClusterLock};
 use crate::node::{Node, Ports};
 
-/// The time limit in seconds until all brokers are registered.
+/// The number of seconds within which all brokers must register.
 const READY_SECONDS: u64 = 60;
-/// The number of attempts to start, each with new ports. Another process may have taken a port in the meantime.
+/// The number of attempts to start the cluster, each with new ports. Another process may take a port before the node
+/// binds it.
 const STARTS: usize = 3;
 /// The number of nodes that are both broker and controller. Further nodes have only the broker role.
 const COMBINED_VOTERS: usize = 3;
@@ -71,7 +72,7 @@ impl ClusterBuilder {
     }
 
     /// Uses `controller.quorum.bootstrap.servers` instead of `controller.quorum.voters`. Listeners are as in Kafka's
-    /// sample file.
+    /// sample `server.properties`.
     #[must_use]
     pub fn bootstrap_servers(mut self) -> Self {
         self.by_bootstrap_servers = true;
@@ -137,7 +138,7 @@ impl ClusterBuilder {
         mounted.collect()
     }
 
-    /// The value of `log.dirs`: `data` and the directories on further disks.
+    /// The value of `log.dirs`: the directory `data`, and one directory for each additional disk of the node.
     fn log_dirs(&self, node: i32, place: &Path) -> String {
         let further = self
             .disks
@@ -235,7 +236,7 @@ impl ClusterBuilder {
     fn roles(&self, place: Place) -> Vec<(String, String)> {
         let clients = format!("PLAINTEXT://127.0.0.1:{}", place.ports.client);
         let controller = format!("CONTROLLER://127.0.0.1:{}", place.ports.controller);
-        // Kafka's sample file also advertises the controller's listener.
+        // Kafka's sample `server.properties` also advertises the controller's listener.
         let advertised = |brokers: &str| match (self.by_bootstrap_servers, place.is_controller) {
             (true, true) if brokers.is_empty() => controller.clone(),
             (true, true) => format!("{brokers},{controller}"),

@@ -11,7 +11,7 @@ use anyhow::{Context, bail, ensure};
 const PIECES: [usize; 3] = [1 << 20, 4096, 1];
 
 /// Whether this machine can break a node's disk, which needs root and strace. If it can't, a message on stderr says
-/// that `test` is skipped. With `KLAMM_REQUIRE_FAULTS`, as in CI, the test isn't skipped, and fails on such a machine.
+/// that `test` is skipped. If `KLAMM_REQUIRE_FAULTS` is set, as in CI, the test fails instead.
 #[must_use]
 pub fn can_break_disks(test: &str) -> bool {
     can_do_with("strace", test)
@@ -30,7 +30,8 @@ fn can_do_with(tool: &str, test: &str) -> bool {
     if can || std::env::var_os("KLAMM_REQUIRE_FAULTS").is_some() {
         return true;
     }
-    // `stderr()` isn't captured by the test runner, unlike `eprintln!`. A failed write loses only this notice.
+    // `stderr()` isn't captured by the test runner, unlike `eprintln!`. A write error is ignored, because only this
+    // notice is lost.
     let _ = writeln!(std::io::stderr(), "skipped, because it needs root and {tool}: {test}");
     false
 }

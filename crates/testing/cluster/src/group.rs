@@ -33,7 +33,7 @@ pub struct Group {
 
 #[derive(Debug, Default)]
 struct Progress {
-    /// The last successful commit, by partition.
+    /// The offset of the last successful commit, by partition.
     committed: BTreeMap<i32, i64>,
     /// All records that any member has read.
     read: BTreeSet<(i32, i64)>,
@@ -142,7 +142,8 @@ impl Group {
     }
 }
 
-/// Notes each rebalance. The next owner of a partition continues at the last committed offset.
+/// The consumer's librdkafka context. It sets a flag at each rebalance, so that the member drops its uncommitted
+/// offsets.
 #[derive(Debug, Default)]
 struct Member {
     rebalanced: AtomicBool,
@@ -216,8 +217,8 @@ fn commit(
     let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
     progress.commits += 1;
     for (partition, (_, end)) in ends {
-        // Stores the latest commit, not the highest. A member resumes at the committed offset after a rebalance, so a
-        // correct cluster never leads to a lower commit.
+        // After a rebalance, a member resumes at the committed offset. So in a correct cluster, no commit is lower than
+        // the previous one.
         let before = progress.committed.insert(*partition, *end);
         ensure!(
             before.is_none_or(|before| before <= *end),

@@ -1,6 +1,6 @@
 //! The delivery reports of the producers, and the check against the records that a consumer has read.
 //!
-//! The promises ACK-1 to ACK-4 and their check are in the crate `history`, which `klamm verify` also uses.
+//! The guarantees ACK-1 to ACK-4 and their check are in the crate `history`, which `klamm verify` also uses.
 
 use ::history::{Entry, Event, Ledger, ReaderKind, Records};
 use anyhow::{Context, ensure};
@@ -22,9 +22,9 @@ pub enum Outcome {
 /// A sent record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sent {
-    /// The number of its producer.
+    /// The index of the producer that sent the record.
     pub producer: u16,
-    /// The number of the producer's earlier records in this partition.
+    /// How many records the producer had sent to this partition before this one.
     pub sequence: u64,
     /// The partition.
     pub partition: i32,
@@ -59,7 +59,7 @@ impl History {
     /// Checks ACK-1 to ACK-4 against all records in the log.
     ///
     /// # Errors
-    /// The number of violations of each promise, and the first ones.
+    /// A guarantee is violated. The message has the number of violations of each guarantee, and the first examples.
     pub fn check(&self, read: &[ReadRecord]) -> anyhow::Result<()> {
         let mut ledger = Ledger::new();
         for event in self.events(read)? {

@@ -7,9 +7,9 @@
 //! * [`Cluster`]: nodes on free loopback ports with a temporary folder. A test process runs one cluster at a time.
 //! * [`Disk`]: a small disk for a node, which a test can fill.
 //! * [`Workload`]: idempotent producers with `acks=all` that keep sending during faults, and their [`History`].
-//! * [`History::check`]: ACK-1 an acknowledged record is readable once, ACK-2 at the acknowledged offset, ACK-3 in
-//!   order, ACK-4 no record was refused or never sent.
-//! * [`replicas`]: VIS-1 replicas are identical below the high watermark, byte for byte.
+//! * [`History::check`]: each acknowledged record is in the log once (ACK-1), at the acknowledged offset (ACK-2) and in
+//!   order (ACK-3). The log has no record that was refused or never sent (ACK-4).
+//! * [`replicas`]: replicas are identical below the high watermark, byte for byte (VIS-1).
 //! * [`Group`]: consumers of a group, whose committed offsets never decrease (GRP-1).
 
 mod admin;

@@ -250,7 +250,7 @@ impl Cluster {
         config
     }
 
-    /// Requests the metadata of one topic or all topics.
+    /// Fetches the metadata of one topic or all topics.
     ///
     /// # Errors
     /// No broker responded within 5 s.
@@ -259,7 +259,7 @@ impl Cluster {
         Ok(consumer.fetch_metadata(topic, Duration::from_secs(5))?)
     }
 
-    /// The ends of all nodes' logs, for a failure message.
+    /// The last lines of each node's log output, for a failure message.
     pub fn log_tails(&self) -> String {
         let tails = self
             .nodes
@@ -268,8 +268,8 @@ impl Cluster {
         tails.collect()
     }
 
-    /// The lines with level ERROR that don't contain any of the `allowed` words. An operator would treat them as an
-    /// alert.
+    /// The nodes' ERROR log lines, except those that contain one of the `allowed` words. An operator would treat each
+    /// such line as an alert.
     pub fn error_lines(&self, allowed: &[&str]) -> Vec<String> {
         let lines = self.nodes.iter().flat_map(|node| {
             let id = node.id();

@@ -228,7 +228,7 @@ impl Node {
         self.process.pid()
     }
 
-    /// Whether the process was started, and its exit hasn't been handled yet.
+    /// Whether the process was started, and no call has returned its exit status or killed it since.
     pub fn is_started(&self) -> bool {
         self.process.is_started()
     }
@@ -278,7 +278,7 @@ impl Node {
         self.process.signal(Signal::CONT)
     }
 
-    /// The exit status, if the process has exited. Returns it once.
+    /// The exit status, if the process has exited. Only the first call after the exit returns it.
     ///
     /// # Errors
     /// The process wasn't started, or its exit status was already returned.

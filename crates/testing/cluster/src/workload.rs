@@ -2,8 +2,8 @@
 //!
 //! A record's value is a [`::history::Identity`], which contains the producer, the partition and the sequence.
 //!
-//! The producers of `klamm verify` send one request at a time, to be safe with any cluster. These keep librdkafka's
-//! five requests in flight, so that the tests also cover retries of several batches at once.
+//! The producers of `klamm verify` send one request at a time, to be safe with any cluster. The producers in this
+//! module keep librdkafka's five requests in flight, so that the tests also cover retries of several batches at once.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
@@ -23,7 +23,7 @@ use crate::deadline::wait_until;
 use crate::history::{History, Outcome, Sent};
 use crate::members::Cluster;
 
-/// A producer pauses while this number of records waits for acknowledgements.
+/// A producer pauses while this many records are unacknowledged.
 const IN_FLIGHT: usize = 2_000;
 /// The pause between two bursts.
 const BURST_PAUSE: Duration = Duration::from_millis(5);
@@ -206,8 +206,8 @@ impl ProducerContext for Context {
 }
 
 /// Classifies a failed delivery. Only an error before the append proves that a record isn't in the log.
-/// NOT_ENOUGH_REPLICAS is such an error, unless an earlier attempt was written and its response was lost. But
-/// librdkafka reports this error as final only if the workload has turned retries off, so there is no earlier attempt.
+/// NOT_ENOUGH_REPLICAS counts as such an error. librdkafka reports it only if retries are off, so no earlier attempt
+/// can have written the record.
 fn failure(error: &KafkaError) -> Outcome {
     let code = error.rdkafka_error_code().unwrap_or(RDKafkaErrorCode::Unknown);
     match code {

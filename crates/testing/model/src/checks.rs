@@ -1,4 +1,4 @@
-//! Properties of every state.
+//! The properties that must hold in every state of the model.
 //!
 //! - HW-1 to HW-3 of `partition::leader`, for the high watermark.
 //! - VIS-1 to VIS-4 of docs/reliability.md. Every replica has the visible records below its high watermark. A consumer reads only
@@ -22,9 +22,9 @@ use crate::world::World;
 /// A property that doesn't hold.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
-    /// The property's id.
+    /// The id of the violated property, such as `VIS-3`.
     pub id: &'static str,
-    /// The evidence.
+    /// A description of the state that violates the property.
     pub why: String,
 }
 
@@ -35,7 +35,7 @@ impl Violation {
 }
 
 impl World {
-    /// The node's high watermark rose, so the records below it are visible.
+    /// Called when the node's high watermark has risen. Marks the records below it as visible to consumers.
     pub(crate) fn on_visible(&mut self, at: usize) -> Result<(), Violation> {
         let node = &self.nodes[at];
         let end = index(node.high_watermark());
@@ -68,7 +68,7 @@ impl World {
         self.check_reads()?;
         self.check_electable()?;
         self.check_leaders()?;
-        // Runs last, because a lost record also breaks look-ups, and ACK names that cause.
+        // This check runs last. A lost record also fails it, but the checks above name the real cause.
         self.check_lookups()
     }
 

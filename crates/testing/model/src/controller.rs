@@ -62,8 +62,8 @@ impl View {
     }
 }
 
-/// The state of a replica in the metadata that its broker has applied. Leases never expire in the model, so a fenced
-/// broker keeps answering until it learns that it is fenced.
+/// The state of a replica in the metadata that its broker has applied. A real broker trusts that it isn't fenced only
+/// for a limited time (its lease). In the model, a broker keeps answering until it learns that it is fenced.
 pub(crate) struct Standing<'a> {
     view: &'a View,
     broker: BrokerId,
@@ -84,7 +84,7 @@ impl ReplicaStanding for Standing<'_> {
 /// The result of a controller request: the metadata after each of its records, and the response.
 pub(crate) type Decided = (Vec<Arc<View>>, ControlResponse);
 
-/// Decides a request, replays its records, and checks the image after each.
+/// Lets the controller decide a request. Applies the resulting records, and checks the metadata after each one.
 pub(crate) fn decide(view: &View, request: Request, min_isr: usize) -> Result<Decided, Violation> {
     let defaults = ControlDefaults {
         min_insync_replicas: min_isr,

@@ -1,17 +1,16 @@
 //! Checks every order of events for a few steps on three replicas of one partition. The rules are the real ones: `partition`
 //! (leader, follower, ISR, high watermark, truncation) and `metadata::control` (fence, register, alter partition, elect).
 //!
-//! The simulation runs some orders of many events; this model runs all orders of a few. A [`Scenario`] reaches a state by a
-//! script and then allows a number of appends, crashes, fencings and broken streams. [`explore`] takes every order of these
-//! steps, breadth first, so the first violation is one with the fewest steps. A message may arrive at any time, or
-//! never.
-//! `checks` lists what must hold in every state. `lookup_checks` adds the offset for a time, the end of an epoch and
-//! the nearest replica.
+//! The simulation (`sim`) tries some orders of many events. This model tries all orders of a few events. A [`Scenario`]
+//! reaches a state by a script and then allows a number of appends, crashes, fencings and broken replication
+//! connections. [`explore`] takes every order of these steps, breadth first, so the first violation is one with the
+//! fewest steps. A message may arrive at any time, or never. `checks` lists what must hold in every state.
+//! `lookup_checks` adds the offset for a time, the end of an epoch and the nearest replica.
 //!
 //! The model uses no clock, no randomness and no tasks. It has only a simplified form of the broker's and controller's
 //! code around the rules. The simulation tests the real code.
 //!
-//! [`transactions`] is a second model, which draws its orders of events from seeds.
+//! [`transactions`] is a second model, which tries random orders of events.
 
 mod checks;
 mod controller;

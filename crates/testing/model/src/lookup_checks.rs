@@ -38,7 +38,8 @@ impl World {
         Ok(())
     }
 
-    /// A record's value serves as its timestamp, because the values count the appends.
+    /// Checks the offset that ListOffsets returns for each timestamp. A record's value serves as its timestamp, because
+    /// the values rise with each append.
     fn check_offsets_for_times(&self, node: &Node, view: &ReadView, is_current: bool) -> Result<(), Violation> {
         for time in 1..=self.appended {
             let first_in = |records: &[Record]| records.iter().position(|record| record.value >= time).map(offset);
@@ -57,7 +58,7 @@ impl World {
         Ok(())
     }
 
-    /// For each epoch, a consumer that has read all its visible records sends OffsetForLeaderEpoch and Fetch.
+    /// Checks the answers to OffsetForLeaderEpoch and Fetch, for a consumer at the end of each epoch's visible records.
     fn check_epoch_ends(&self, node: &Node, view: &ReadView, metadata: &View) -> Result<(), Violation> {
         let standing = metadata.standing_of(node.id);
         for (at, record) in self.visible.iter().enumerate() {
@@ -71,7 +72,7 @@ impl World {
                 last_fetched_epoch: Some(record.epoch),
                 from_follower: false,
             };
-            // The last visible epoch may go on with records that aren't committed yet.
+            // The last visible epoch may end later, because it may also have uncommitted records.
             let highest = next.map_or(node.log.end(), |_| position.offset);
             let end = view.epoch_end(record.epoch, &node.log, &standing);
             let fetched = view.fetch(&position, &node.log, &standing);
@@ -85,7 +86,8 @@ impl World {
         Ok(())
     }
 
-    /// For each follower, a consumer in its rack fetches at every offset of the leader's log.
+    /// Checks the leader's choice of the preferred read replica (KIP-392). For each follower, a consumer in that
+    /// follower's rack fetches at every offset.
     fn check_nearest_replicas(
         &self,
         node: &Node,

@@ -11,7 +11,7 @@ pub(crate) struct Follow {
     pub(crate) request: FollowRequest,
 }
 
-/// A follower's acknowledgement. It is addressed to one process of the leader, because a restart ends the stream.
+/// A follower's acknowledgement. It is lost if the leader restarts, because a restart ends the replication connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Ack {
     pub(crate) from: usize,
@@ -41,7 +41,8 @@ pub(crate) struct InFlight {
 }
 
 impl InFlight {
-    /// Sends a follower's acknowledgement. It replaces older ones of the same stream, because it covers their offsets.
+    /// Sends a follower's acknowledgement. It replaces older ones on the same replication connection, because it covers
+    /// their offsets.
     pub(crate) fn ack(&mut self, ack: Ack) {
         self.acks
             .retain(|sent| (sent.from, sent.to, sent.follow_id) != (ack.from, ack.to, ack.follow_id));

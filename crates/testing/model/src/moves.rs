@@ -41,7 +41,7 @@ pub enum Step {
     Learn(usize),
     /// A node applies one metadata record.
     LearnOne(usize),
-    /// A follower's stream breaks, and the follower opens a new one.
+    /// A follower's replication connection breaks, and the follower opens a new one.
     Refollow(usize),
     /// The controller fences a broker. If the flag is set, only the first of the resulting metadata records is
     /// committed.
@@ -154,8 +154,8 @@ impl World {
                 let loses = synced < node.log.records.len();
                 node.log.truncate_to(crate::log::offset(synced));
                 node.die();
-                // If the topic syncs before it acknowledges, the lost records were never acknowledged. `restart`
-                // handles that case.
+                // Mark the node as having lost records. `restart` ignores the flag if the topic syncs before it
+                // acknowledges, because the lost records were never acknowledged then.
                 node.dirty |= loses;
                 self.lost |= loses;
                 Ok(true)
@@ -237,8 +237,8 @@ impl World {
         self.flight_mut().ack(ack);
     }
 
-    /// Replicates from leader to follower in one step. A network delay needn't be modelled: it equals taking this step
-    /// later, and a follower ignores messages of a stream that it has left.
+    /// Replicates from leader to follower in one step. A network delay needn't be modelled, because it equals taking
+    /// this step later. A follower ignores late messages from an earlier replication connection.
     fn push(&mut self, from: usize, to: usize) -> bool {
         let leader = Arc::clone(&self.nodes[from]);
         let Some(at) = leader.slots.iter().position(|slot| slot.replica == to) else {

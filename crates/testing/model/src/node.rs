@@ -1,4 +1,5 @@
-//! One broker in the model: its replica, and the state that a real broker keeps beside the `partition` crate's.
+//! One broker in the model: its replica, and the replication state that a real broker keeps outside the `partition`
+//! crate.
 
 use metadata::PartitionRegistration;
 use partition::{FollowRequest, FollowerState, IsrProposal, LeaderEffects, LeaderState, LeadershipStart, ReadView};
@@ -16,7 +17,7 @@ pub(crate) enum Role {
     Follower(FollowerState),
 }
 
-/// The leader's record of a follower whose request to replicate it has accepted.
+/// The leader's state for one follower. It is created when the leader accepts the follower's request to replicate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Slot {
     pub(crate) replica: usize,
@@ -37,7 +38,7 @@ pub(crate) struct Node {
     pub(crate) slots: Vec<Slot>,
     pub(crate) proposal: Option<IsrProposal>,
     pub(crate) next_follow: u64,
-    /// Counts the node's processes, to tell a restarted process from the previous one.
+    /// A counter that rises at each restart. It distinguishes the node's current process from earlier ones.
     pub(crate) life: u8,
 }
 
@@ -109,7 +110,7 @@ impl Node {
         }
     }
 
-    /// Ends the node's process. After the restart, its high watermark checkpoint is outdated or missing.
+    /// Ends the node's process. The high watermark is reset to 0, as if its checkpoint were missing after the restart.
     pub(crate) fn die(&mut self) {
         self.alive = false;
         self.role = Role::Follower(FollowerState::new(LeaderEpoch::NONE, None, Offset::ZERO));

@@ -18,7 +18,7 @@ pub struct Scenario {
     pub script: Vec<Step>,
     /// The steps that the search allows.
     pub budget: Budget,
-    /// Depth of the search in the tests.
+    /// The most steps that the tests' search takes from the initial state.
     pub depth: usize,
 }
 
@@ -38,7 +38,7 @@ impl Scenario {
     /// The state after the script.
     ///
     /// # Errors
-    /// When the script breaks a promise, or a step of it can't happen.
+    /// The script violates a checked property, or one of its steps isn't possible.
     pub fn begin(&self) -> Result<World, Violation> {
         let settings = Settings {
             min_isr: self.min_isr,

@@ -1,7 +1,7 @@
 //! Breadth-first search that visits each state once.
 //!
-//! States are compared by a 64-bit hash. A collision would hide a state; with a few million states that happens in one run of a
-//! million.
+//! States are compared by a 64-bit hash. A collision would hide a state. With a few million states, about one run in a
+//! million has a collision.
 
 use std::collections::HashSet;
 use std::hash::BuildHasherDefault;
@@ -14,9 +14,9 @@ use crate::world::World;
 /// The result of a search.
 #[derive(Debug)]
 pub struct Outcome {
-    /// Distinct states.
+    /// The number of distinct states that were visited.
     pub states: usize,
-    /// Steps taken, including those that led to known states.
+    /// The number of steps taken, including those that led to known states.
     pub steps: usize,
     /// The depth up to which all states were visited.
     pub depth: usize,
@@ -26,7 +26,7 @@ pub struct Outcome {
     pub violation: Option<(Violation, Vec<Step>)>,
 }
 
-/// Takes every order of steps from `start`, up to `depth` steps, and stops after `max_states` states.
+/// Tries every order of steps from `start`, up to `depth` steps, and stops after `max_states` states.
 #[must_use]
 pub fn explore(start: World, depth: usize, max_states: usize) -> Outcome {
     let mut outcome = Outcome {

@@ -16,7 +16,7 @@ use crate::node::{Node, Settings};
 /// The number of times that each kind of step may happen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct Budget {
-    /// Records appended by any node that believes it is the leader.
+    /// How many records may be appended, by any node that believes it is the leader.
     pub appends: u8,
     /// How often a process may be killed. Its log survives.
     pub kills: u8,
@@ -24,15 +24,16 @@ pub struct Budget {
     pub power_cuts: u8,
     /// How often the controller may fence a broker.
     pub fences: u8,
-    /// Streams that break. The follower opens a new one while messages of the old one are still in flight.
+    /// How often a replication connection may break. The follower opens a new one while messages of the old one are
+    /// still in flight.
     pub breaks: u8,
-    /// Times that a leader's clock advances, so that lagging followers leave the ISR.
+    /// How often a leader's clock may advance, so that lagging followers leave the ISR.
     pub ticks: u8,
-    /// Requests to the controller that a leader repeats while the first one is still in flight.
+    /// How often a leader may repeat an ISR change request while the first one is still in flight.
     pub resends: u8,
     /// How often the controller may die after committing only the first metadata record of a change.
     pub cuts: u8,
-    /// Elections of the preferred leader.
+    /// How often the preferred leader may be elected.
     pub elections: u8,
 }
 
@@ -154,7 +155,8 @@ impl World {
         });
     }
 
-    /// Removes messages that can't change anything any more, so that states which differ only by them count as one.
+    /// Removes the messages that can no longer have an effect. States that differ only in such messages then count as
+    /// one.
     pub(crate) fn tidy(&mut self) {
         let nodes = &self.nodes;
         let views = &self.views;

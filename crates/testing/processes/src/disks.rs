@@ -64,7 +64,7 @@ impl Disk {
         }
         trail.note(&Resource::Mount(folder.join(name)))?;
         let file = fs::File::create_new(&image).with_context(|| format!("can't make {}", image.display()))?;
-        // The value is created before the steps that can fail, so that its `Drop` deletes an in-memory image after an
+        // Create the `Disk` before the steps that can fail, so that its `Drop` deletes the file in `/dev/shm` after an
         // error.
         let mut disk = Self {
             image,
@@ -112,8 +112,8 @@ impl Disk {
                 &["-o", "loop,noatime,discard", &text(&self.image), &text(&self.place)],
             )?;
             self.mounted = true;
-            // Checks that the file system accepts writes. While another process uses the old mount, for example in a
-            // new mount namespace, the kernel returns the shut-down file system again.
+            // Test with a write that the mount works. If another process still uses the old mount, for example in a
+            // mount namespace, the kernel reuses the shut-down file system.
             let probe = self.place.join("probe");
             let Err(error) = fs::File::create(&probe).and_then(|_| fs::remove_file(&probe)) else {
                 return Ok(());
@@ -173,7 +173,7 @@ impl Drop for Disk {
             let _ = run_tool("umount", &["-l", &text(&self.place)]);
         }
         if self.image.starts_with(MEMORY) {
-            // An image in `/dev/shm` would otherwise use memory until the next boot.
+            // If it isn't deleted, a disk image in `/dev/shm` uses memory until the next boot.
             let _ = fs::remove_file(&self.image);
         }
     }
@@ -235,8 +235,8 @@ impl NodeDisks {
         Ok(())
     }
 
-    /// The boot id for the node after a power cut. `None` before the first power cut, when the node uses the machine's
-    /// id.
+    /// A made-up kernel boot id, so that the node sees each power cut as a reboot. `None` before the first power cut,
+    /// when the node uses the machine's real boot id.
     pub fn boot_id(&self) -> Option<String> {
         (self.cuts > 0).then(|| format!("power-cut-{}", self.cuts))
     }

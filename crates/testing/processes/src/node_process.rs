@@ -32,11 +32,11 @@ pub struct NodeOptions {
     pub metadata_disks: bool,
     /// Whether each node has its own clock.
     pub clocks: bool,
-    /// The binary with which the nodes start, if it isn't this program.
+    /// The binary with which the nodes start. With `None`, they run the current process's executable.
     pub other_binary: Option<PathBuf>,
     /// A file of properties that secure the listeners `SASL_SSL` and `CONTROLLER`. Without it, the nodes use PLAINTEXT.
     pub security: Option<PathBuf>,
-    /// Records the mounts, processes and networks of these nodes, so that a later run can remove them after a crash.
+    /// The list of these nodes' mounts, processes and networks. If this run crashes, a later run removes them.
     pub trail: Trail,
 }
 
@@ -52,10 +52,10 @@ pub struct NodeProcess {
     disks: Option<NodeDisks>,
     clock: Option<Clock>,
     process: ServerProcess,
-    /// The binary of the first start, if it isn't this program.
+    /// The binary for the node's first start. With `None`, the node runs the current process's executable.
     other_binary: Option<PathBuf>,
     swaps: u32,
-    /// Records each started process, so that a later run can kill it if this run crashes.
+    /// The list to which each started process is added. If this run crashes, a later run kills the listed processes.
     trail: Trail,
 }
 
@@ -129,8 +129,8 @@ impl NodeProcess {
             Some(_) | None => std::env::current_exe()?,
         };
         let mut command = match &self.place.namespace {
-            // `nsenter` replaces itself by the node, so signals reach the node. `ip netns exec` would copy all mounts
-            // into a new namespace. The disks of other nodes couldn't be unmounted then.
+            // `nsenter` replaces itself by the node, so signals reach the node. `ip netns exec` isn't used, because it
+            // copies all mounts into a new namespace. That would prevent unmounting other nodes' disks.
             Some(namespace) => {
                 let mut command = Command::new("nsenter");
                 command.arg(format!("--net=/run/netns/{namespace}")).arg(binary);
@@ -167,14 +167,15 @@ impl NodeProcess {
     /// Restores the power: mounts the disks and starts the process with a new boot id.
     pub fn restore_power(&mut self) -> anyhow::Result<()> {
         if self.process.is_started() {
-            // The power was never cut. The process was only frozen in preparation, so it just continues.
+            // The process was frozen for a power cut that didn't happen, so it only needs to resume.
             return self.signal(Signal::CONT);
         }
         self.disks_mut()?.restore_power()?;
         self.start()
     }
 
-    /// Switches the node between `other_binary` and this program for its next start. The node must be stopped.
+    /// Switches the node's next start between `other_binary` and the current process's executable. The node must be
+    /// stopped.
     pub fn swap_binary(&mut self) -> anyhow::Result<()> {
         self.process.ensure_stopped()?;
         anyhow::ensure!(self.other_binary.is_some(), "node {} has no other binary", self.id);
@@ -248,7 +249,7 @@ impl NodeProcess {
         self.process.exited()
     }
 
-    /// Whether the process was started and its exit hasn't been noticed.
+    /// Whether the process was started, and no call has returned its exit status or killed it since.
     pub fn is_started(&self) -> bool {
         self.process.is_started()
     }

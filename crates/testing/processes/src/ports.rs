@@ -1,7 +1,7 @@
 //! Free ports for nodes that are restarted with the same ports.
 //!
-//! The ports are below the ephemeral range, which starts at 32768. The kernel could give an ephemeral port to a
-//! client while the node is down, and the node couldn't start again.
+//! The ports are below the ephemeral range, which starts at 32768. The kernel could give a port in that range to a
+//! client while the node is down. The node then couldn't start again.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::sync::atomic::{AtomicU32, Ordering};

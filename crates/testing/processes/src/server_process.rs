@@ -51,7 +51,7 @@ impl ServerProcess {
         Ok(())
     }
 
-    /// Whether the process was started and its exit hasn't been noticed.
+    /// Whether the process was started, and no call has returned its exit status or killed it since.
     pub fn is_started(&self) -> bool {
         self.child.is_some()
     }
@@ -61,7 +61,7 @@ impl ServerProcess {
         self.child.as_ref().map(Child::id)
     }
 
-    /// The exit status, if the process has exited since its start. Returns it once.
+    /// The exit status, if the process has exited since its start. Only the first call after the exit returns it.
     ///
     /// # Errors
     /// The operating system can't report the status of the process.

@@ -55,7 +55,8 @@ struct TrailFile {
 }
 
 impl Trail {
-    /// Removes the remains of killed runs and starts the list of a new run. Without root, the list stores nothing.
+    /// Removes the resources that killed runs left behind, and starts an empty list for this run. Without root, the
+    /// list stores nothing.
     pub fn begin() -> Result<Self> {
         if !geteuid().is_root() {
             return Ok(Self::default());
@@ -162,8 +163,8 @@ fn end(pid: u32, ticks: u64) {
 /// The start time of a process in ticks since the boot. `None` if it has exited.
 fn started(pid: u32) -> Option<u64> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    // The name may contain spaces and parentheses, so the search starts after the last parenthesis. The state
-    // follows, then the start time as the 20th field.
+    // The process name may contain spaces and parentheses, so parsing starts after the last `)`. From there, the first
+    // field is the state and the 20th is the start time.
     let mut fields = stat.rsplit_once(')')?.1.split_whitespace();
     let state = fields.next()?;
     let ticks = fields.nth(18)?.parse().ok()?;

@@ -10,7 +10,7 @@ const KEPT: usize = 60;
 
 /// Runs seeds one after the other, and writes a line for each. Its fields are separated by tabs: seed, virtual
 /// milliseconds, events, acknowledged records, consumed records, commits, aborts, faults (kind=count, separated by
-/// commas), the broken promise or `-`, and the violation.
+/// commas), the violated guarantee or `-`, and the violation.
 ///
 /// # Errors
 /// Writing a line failed.

@@ -10,7 +10,8 @@ use types::{Clock, TimestampMs};
 /// The wall clock's time when a run begins.
 const EPOCH_MS: i64 = 1_700_000_000_000;
 
-/// The clock of one tokio runtime. It may be read only from that runtime's tasks, or inside its `enter`.
+/// The clock of one tokio runtime. It may be read only from that runtime's tasks, or while the runtime is entered
+/// (`Runtime::enter`).
 #[derive(Debug, Clone)]
 pub(crate) struct SimClock {
     base: Instant,

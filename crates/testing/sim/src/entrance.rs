@@ -1,7 +1,7 @@
 //! Connects clients to a broker, and checks that the broker answers every request.
 //!
-//! REPLY-1: a broker that serves clients answers each request within its API's deadline, or closes the connection. The deadline
-//! runs in the broker's own time, so a stopped process isn't late.
+//! REPLY-1: a broker that serves clients answers each request within its API's deadline, or closes the connection. Time
+//! during which the process is frozen (SIGSTOP) doesn't count.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -30,7 +30,8 @@ pub(crate) const OFFSETS_COMMIT_MS: u64 = 2_000;
 /// The time allowed for requests that wait for the controller: FindCoordinator, which may create the offsets topic, and
 /// InitProducerId.
 const CONTROLLER_WAIT_MS: u64 = 5_000;
-/// A transaction coordinator waits for the previous transaction's markers, and then for the commit of its own record.
+/// The time allowed for a transaction coordinator's response. The coordinator waits for the previous transaction's
+/// markers, and then for the commit of its own record.
 const TRANSACTION_WAIT_MS: u64 = 7_000;
 /// The time that a Metadata request may wait while the broker probes whether the leaders are alive (PEER-3).
 const LEADERS_SPEAK_MS: u64 = 3_500;
@@ -58,7 +59,7 @@ pub(crate) struct Entrance {
     clock: SimClock,
     requests: Requests,
     next: AtomicU64,
-    /// False while the disk stalls.
+    /// Whether the broker's disk is responding. It is false during a simulated disk stall.
     disk: watch::Receiver<bool>,
 }
 
@@ -198,7 +199,7 @@ impl Entrance {
         })
     }
 
-    /// Extends all deadlines by the time that the process was stopped.
+    /// Extends all deadlines by `ms`, the time for which the process was frozen (SIGSTOP).
     pub(crate) fn excuse(&self, ms: u64) {
         for waiting in self.requests.lock().values_mut().flatten() {
             waiting.since_ms += ms;

@@ -1,8 +1,10 @@
-//! Seeds the one source of randomness that can't be passed in: std's hash maps take their keys from `getrandom`.
+//! Seeds the one source of randomness that can't be passed in: std's hash maps take their random hash keys from
+//! `getrandom`.
 //!
-//! A map's keys decide the order in which partitions are checkpointed, followed and ticked. Without fixed keys one seed would
-//! give several traces. While a thread simulates, its keys come from the run's seed; the process's other threads still ask the
-//! kernel. Each run needs a new thread, because std takes a thread's keys only once.
+//! These hash keys decide the iteration order, such as the order in which partitions are checkpointed or replicated.
+//! Without fixed keys, one seed would give different runs. While a thread simulates, its keys come from the run's seed;
+//! the process's other threads still ask the kernel. Each run needs a new thread, because std takes a thread's keys
+//! only once.
 
 use std::cell::Cell;
 use std::hash::{BuildHasher, RandomState};

@@ -1,7 +1,8 @@
 //! The simulated network: which nodes reach each other, how long messages take, and which are lost.
 //!
-//! A message takes at least [`SLICE_MS`] (see `scope`). Connections keep their order, as TCP does. A fault loses a whole call or
-//! a whole connection, never a message within one. A cut link stalls its connections until it heals or their keep-alive gives up.
+//! A message takes at least [`SLICE_MS`] (see `scope`). Connections keep their order, as TCP does. A fault loses a
+//! whole call or a whole connection, never a message within one. A cut link stalls its connections until the link is
+//! restored or their keep-alive times out.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
@@ -38,7 +39,7 @@ fn node_of(address: &PeerAddress) -> Option<NodeId> {
     address.host.strip_prefix('n')?.parse().ok()
 }
 
-/// A running process as other nodes reach it.
+/// A running process, with the services that other nodes can call.
 #[derive(Debug, Clone)]
 pub(crate) struct Process {
     pub(crate) handle: Handle,
@@ -96,7 +97,8 @@ type Farewell = Box<dyn FnOnce() + Send>;
 #[derive(Default)]
 struct Farewells {
     next: u64,
-    /// The delayed close notifications, by connection. `None` unless a process is dying, so peers are notified at once.
+    /// The close notifications that are held back while a process is dying, by connection. At other times this is
+    /// `None`, and peers are notified at once.
     waiting: Option<BTreeMap<u64, Farewell>>,
 }
 

@@ -43,7 +43,8 @@ pub(crate) enum Fault {
     Crash(NodeId, Crash),
     /// A node loses its disk, and restarts with an empty one under its old id after these milliseconds.
     Wipe(NodeId, u64),
-    /// A node's disk goes back to the state in which an earlier process left it. The node restarts after these milliseconds.
+    /// A node's disk is restored from a copy that was taken when an earlier process ended. The node restarts after
+    /// these milliseconds.
     Restore(NodeId, u64),
 }
 
@@ -59,7 +60,7 @@ pub(crate) struct Crash {
 }
 
 impl Fault {
-    /// The name under which the fault is counted.
+    /// The fault's name in the run's statistics.
     pub(crate) fn kind(&self) -> &'static str {
         match self {
             Self::Kill(kills) if kills.len() > 1 => "kill of several",
@@ -121,7 +122,7 @@ const STEPS: [&str; 12] = [
     "klamm.incarnation",
 ];
 
-/// The name under which a crash is counted.
+/// The name of a crash at this operation in the run's statistics.
 pub(crate) fn crash_kind(operation: Operation) -> &'static str {
     match operation {
         Operation::Write => "crash at a write",
@@ -148,12 +149,14 @@ pub struct FaultPlan {
     pub power: bool,
     /// Whether disks are full, fail, stall and are lost.
     pub disks: bool,
-    /// Whether processes crash at disk operations. If false, a seed draws the same faults as before this kind existed.
+    /// Whether processes crash at disk operations. The flag is separate, so that older seeds still give the same
+    /// faults.
     pub crashes: bool,
-    /// Whether disks go back to an earlier state. Without it, a seed draws the same faults as before this kind existed.
+    /// Whether disks are restored from an old copy. The flag is separate, so that older seeds still give the same
+    /// faults.
     pub restores: bool,
-    /// Whether brokers advertise addresses that refuse connections. Without it, a seed draws the same faults as before this kind
-    /// existed.
+    /// Whether brokers advertise addresses that refuse connections. The flag is separate, so that older seeds still
+    /// give the same faults.
     pub addresses: bool,
 }
 
@@ -185,7 +188,7 @@ impl FaultPlan {
         dice.random_range(20..=self.every_ms.max(20) * 2)
     }
 
-    /// Draws the next fault. `None` when the plan doesn't allow the kind that was drawn.
+    /// Picks a random fault. Returns `None` if the plan doesn't allow that kind of fault.
     pub(crate) fn draw(&self, nodes: NodeId, dice: &mut StdRng) -> Option<Fault> {
         let node = dice.random_range(1..=nodes);
         let other = 1 + (node + dice.random_range(0..nodes - 1)) % nodes;
@@ -251,7 +254,7 @@ impl FaultPlan {
         allowed.then_some(fault)
     }
 
-    /// Draws the delays and the loss rate for the whole network.
+    /// Picks random delays and a random loss rate for the whole network.
     pub(crate) fn weather(dice: &mut StdRng) -> Weather {
         Weather {
             delay_max_ms: dice.random_range(4..60),

@@ -65,7 +65,7 @@ pub(crate) struct OffsetTold {
     pub(crate) at_least: Offset,
     /// The upper limit: the highest offset that any request had tried to commit.
     pub(crate) at_most: Offset,
-    /// Whether the response is to a commit; otherwise it is to a fetch of the offset.
+    /// True for an OffsetCommit response, false for an OffsetFetch response.
     pub(crate) is_commit: bool,
 }
 
@@ -91,7 +91,7 @@ struct Entries {
 pub(crate) struct History(Arc<Mutex<Entries>>);
 
 impl History {
-    /// Records the fate of a value.
+    /// Stores the outcome of a produced value: acknowledged, failed or unknown.
     pub(crate) fn wrote(&self, partition: i32, value: &str, fate: Fate) {
         let mut entries = self.0.lock();
         if matches!(fate, Fate::Acked(_)) {
@@ -100,17 +100,17 @@ impl History {
         entries.written.insert((partition, value.to_owned()), fate);
     }
 
-    /// Records that a consumer read a record.
+    /// Adds a consumed record to the history.
     pub(crate) fn consumed(&self, record: Consumed) {
         self.0.lock().consumed.push(record);
     }
 
-    /// Records a response that no correct cluster gives.
+    /// Stores a response that a correct cluster never gives. `promise` is the id of the violated guarantee.
     pub(crate) fn odd(&self, promise: &'static str, what: String) {
         self.0.lock().oddity.get_or_insert((promise, what));
     }
 
-    /// Records that a sequence was refused.
+    /// Stores an out-of-order sequence error that a producer received.
     pub(crate) fn refused(&self, refusal: SequenceRefusal) {
         self.0.lock().refusals.push(refusal);
     }
@@ -120,7 +120,7 @@ impl History {
         std::mem::take(&mut self.0.lock().refusals)
     }
 
-    /// Records a new producer id.
+    /// Stores a producer id that InitProducerId returned.
     pub(crate) fn identified(&self, producer_id: i64) {
         let is_new = self.0.lock().producer_ids.insert(producer_id);
         if !is_new {
@@ -128,7 +128,7 @@ impl History {
         }
     }
 
-    /// Records that a broker reported an offset as visible.
+    /// Stores a high watermark or latest offset that a broker returned to a client.
     pub(crate) fn claimed(&self, claim: Claim) {
         self.0.lock().claims.push(claim);
     }
@@ -138,12 +138,12 @@ impl History {
         std::mem::take(&mut self.0.lock().claims)
     }
 
-    /// Records a member's assignment.
+    /// Stores the assignment that a group member received.
     pub(crate) fn owns(&self, ownership: Ownership) {
         self.0.lock().ownerships.push(ownership);
     }
 
-    /// The assignments since the last call.
+    /// Takes the assignments that members have received since the last call.
     pub(crate) fn take_ownerships(&self) -> Vec<Ownership> {
         std::mem::take(&mut self.0.lock().ownerships)
     }
@@ -153,7 +153,7 @@ impl History {
         self.0.lock().offsets_answered.clone()
     }
 
-    /// Records that a commit is about to be sent.
+    /// Stores the offsets of an OffsetCommit request that is about to be sent.
     pub(crate) fn offsets_sent(&self, positions: &[(i32, Offset)]) {
         let sent = &mut self.0.lock().offsets_sent;
         for (partition, offset) in positions {
@@ -162,7 +162,8 @@ impl History {
         }
     }
 
-    /// Records a successful commit. `bounds` has the highest offsets that were answered before the commit was sent.
+    /// Stores a successful offset commit. `bounds` has the highest offsets that the coordinator had confirmed before
+    /// the commit was sent.
     pub(crate) fn offsets_committed(&self, positions: &[(i32, Offset)], bounds: &Committed) {
         let entries = &mut *self.0.lock();
         for (partition, offset) in positions {
@@ -170,14 +171,14 @@ impl History {
         }
     }
 
-    /// Records a fetched committed offset. `bounds` has the highest offsets that were answered before the fetch was
-    /// sent. The fetched offset becomes a lower limit for later responses, like a successful commit. It may come from a
-    /// commit that failed because its leader was deposed, but that is still in the log.
+    /// Stores an offset that OffsetFetch returned. `bounds` has the highest offsets that the coordinator had confirmed
+    /// before the request was sent. Later responses must not return a lower offset. The offset may come from a commit
+    /// that got an error in a coordinator failover, but stayed in the log.
     pub(crate) fn offset_fetched(&self, partition: i32, offset: Offset, bounds: &Committed) {
         self.0.lock().told(partition, offset, bounds, false);
     }
 
-    /// The responses with committed offsets since the last call.
+    /// Takes the offsets that the coordinator has returned or confirmed since the last call.
     pub(crate) fn take_offsets_told(&self) -> Vec<OffsetTold> {
         std::mem::take(&mut self.0.lock().offsets_told)
     }

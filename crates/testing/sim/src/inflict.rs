@@ -1,4 +1,4 @@
-//! Causes and ends faults. A fault is only caused when the cluster promises to survive it.
+//! Injects and ends faults. A fault is injected only if Klamm guarantees that the cluster survives it.
 
 use crate::fabric::NodeId;
 use crate::faults::{Fault, FaultPlan, crash_kind};
@@ -7,7 +7,7 @@ use crate::view::{NodeView, voters};
 use crate::world::{End, Host, World};
 
 impl World {
-    /// Causes a fault, unless the cluster doesn't promise to survive it in its present state.
+    /// Injects a fault, but only if the cluster is guaranteed to survive it in its current state.
     pub(crate) fn inflict(&mut self, fault: Fault) -> Result<(), Violation> {
         let allowed = match &fault {
             Fault::PowerCut(cuts) => self.may_cut_power(cuts.iter().map(|(node, _)| *node).collect()),
@@ -114,8 +114,9 @@ impl World {
             && self.all_in_sync()
     }
 
-    /// Whether a node's disk may go back to its copy now. Unlike a wiped voter, a restored one still votes. With a voter
-    /// that lags since its restart, it could elect a leader that lacks committed entries (docs/differences.md).
+    /// Whether a node's disk may be restored from its old copy now. No voter may lag, because a restored voter still
+    /// votes, unlike a wiped one. A restored and a lagging voter could together elect a leader that lacks committed
+    /// entries (docs/differences.md).
     fn may_restore(&self, node: NodeId) -> bool {
         let views = self.views();
         let applied = |view: &NodeView| view.applied.as_ref().map(|applied| applied.offset);

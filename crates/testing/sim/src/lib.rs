@@ -4,7 +4,7 @@
 //! network delays and loses messages and breaks connections. [`run()`] takes a [`Scenario`] from an empty cluster through its
 //! faults to a verdict; `tests` runs many seeds.
 //!
-//! One seed gives one trace, because every source of randomness is closed:
+//! A seed always gives the same events, because the simulation controls every source of randomness:
 //!
 //! - time: each process has a paused timer (`clock`, `scope`);
 //! - scheduling: tokio's seed;

@@ -1,7 +1,7 @@
 //! `cargo xtask sim`: runs many seeds on all cores, with progress and a summary.
 //!
-//! Each core runs chunks of seeds, each chunk in a process of its own. A simulated process leaves reference cycles behind, and
-//! their memory is freed when the chunk's process ends.
+//! Each core runs chunks of seeds, each chunk in a process of its own. Simulated nodes leak memory through reference
+//! cycles, and only the end of the child process frees it.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, IsTerminal, Write};

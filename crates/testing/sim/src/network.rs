@@ -67,7 +67,7 @@ impl SimNetwork {
         })
     }
 
-    /// Makes one call. `serve` makes the future that runs in the other process when the call arrives.
+    /// Makes one remote call. `serve` creates the future that runs in the other process when the call arrives.
     async fn call<T, S, F>(&self, to: &PeerAddress, deadline: Duration, serve: S) -> Result<T, NetworkError>
     where
         T: Send + 'static,

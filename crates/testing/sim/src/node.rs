@@ -34,7 +34,7 @@ pub(crate) struct Boot {
     pub(crate) boot_id: u64,
     /// Whether every acknowledgement waits for the disk.
     pub(crate) synced: bool,
-    /// Properties that replace the usual ones.
+    /// Broker properties that override the simulation's defaults.
     pub(crate) settings: &'static str,
     pub(crate) release: Release,
     pub(crate) has_broker: bool,
@@ -61,11 +61,11 @@ pub(crate) struct Node {
     stop: Arc<Notify>,
 }
 
-/// The reason that a controlled shutdown leaves in [`Parts::failure`].
+/// The value of [`Parts::failure`] after a controlled shutdown.
 pub(crate) const STOPPED: &str = "stopped";
 
 impl Node {
-    /// Starts the process; its tasks run when the world runs them.
+    /// Starts the process. Its tasks run only when the simulation advances the time.
     pub(crate) fn start(
         boot: Boot,
         disk: MemoryFileSystem,

@@ -1,4 +1,4 @@
-//! Records panics of simulated tasks. tokio catches them; in the binary they would end the process.
+//! Collects the panics of simulated tasks. Here tokio catches them, but in the real server they would end the process.
 
 use std::cell::RefCell;
 use std::sync::Once;
@@ -8,7 +8,7 @@ thread_local! {
     static WATCHING: RefCell<bool> = const { RefCell::new(false) };
 }
 
-/// Records the panics of this thread from now on, for [`taken`].
+/// Collects the panics of this thread from now on, for [`taken`].
 pub(crate) fn watch_this_thread() {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {

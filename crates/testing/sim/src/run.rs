@@ -29,23 +29,23 @@ pub struct Report {
     pub trace: u64,
     /// The number of events in the trace.
     pub events: u64,
-    /// Virtual milliseconds.
+    /// The simulated duration of the run, in milliseconds.
     pub virtual_ms: u64,
-    /// Acknowledged records.
+    /// The number of acknowledged records.
     pub acked: u64,
-    /// Records read by consumers.
+    /// The number of records that consumers read.
     pub consumed: usize,
-    /// Records that compaction removed.
+    /// The number of records that compaction removed.
     pub compacted: usize,
-    /// Committed transactions.
+    /// The number of committed transactions.
     pub commits: usize,
-    /// Aborted transactions.
+    /// The number of aborted transactions.
     pub aborts: usize,
     /// Faults that happened, by kind.
     pub faults: BTreeMap<&'static str, u64>,
-    /// The promise that was broken.
+    /// The guarantee that was violated, if any.
     pub violation: Option<Violation>,
-    /// The last events.
+    /// The run's last events, as text.
     pub tail: Vec<String>,
 }
 
@@ -198,7 +198,7 @@ fn late(what: &str, _world: &World) -> Violation {
     Violation::new("LIVE", what.to_owned())
 }
 
-/// The state of the cluster when a promise was broken.
+/// Describes the state of the cluster after a guarantee was violated.
 fn describe(world: &World) -> String {
     let image = crate::view::newest_image(&world.views());
     let brokers: Vec<String> = image
@@ -237,7 +237,8 @@ fn describe(world: &World) -> String {
     format!("\n  brokers {brokers:?}\n  quorum {leaders:#?}\n  partitions {partitions:#?}\n  replicas {replicas:#?}")
 }
 
-/// The course of every run: a cluster forms, producers write while `middle` runs, then the cluster must recover and settle.
+/// Runs the phases of a simulation. A cluster forms, and producers write while `middle` runs. Then the cluster must
+/// recover, and all replicas must catch up.
 fn live(world: &mut World, middle: fn(&mut World) -> Result<(), Violation>) -> Result<(), Violation> {
     let scenario = world.scenario;
     let (clients, seed) = (world.clients.clone(), world.seed());

@@ -146,7 +146,7 @@ where
     let weak: std::sync::Weak<Connection<A, B>> = Arc::downgrade(&connection);
     fabric.add_connection(near.node, far.node, weak);
     let wire: Arc<dyn Breakable> = Arc::clone(&connection) as _;
-    // A side that is dropped, alone or with its process, closes its direction.
+    // When one end is dropped, or its process dies, the direction in which it sends is closed.
     let (closed, here) = (Arc::clone(&connection), Arc::clone(fabric));
     let near_close = TellOnDrop::new(fabric, move || closed.forth.close(&here));
     let (closed, here) = (Arc::clone(&connection), Arc::clone(fabric));

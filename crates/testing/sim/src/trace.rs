@@ -42,7 +42,7 @@ impl Trace {
         lines.last.push_back(line);
     }
 
-    /// Adds numbers to the hash only. Messages are too many to be kept as text.
+    /// Adds numbers to the hash only. There are too many network messages to keep them as text.
     pub(crate) fn mix(&self, numbers: &[u64]) {
         let mut lines = self.0.lock();
         lines.count += 1;
@@ -56,12 +56,12 @@ impl Trace {
         self.0.lock().hash
     }
 
-    /// Events so far.
+    /// The number of events so far.
     pub(crate) fn count(&self) -> u64 {
         self.0.lock().count
     }
 
-    /// The last lines.
+    /// The most recent events, as text.
     pub(crate) fn tail(&self) -> Vec<String> {
         self.0.lock().last.iter().cloned().collect()
     }

@@ -110,8 +110,8 @@ pub(crate) fn watched_partitions(image: &MetadataImage) -> Vec<TopicIdPartition>
     partitions
 }
 
-/// The nodes whose present directory is a committed voter, as the quorum's leader sees it. The set is empty while a
-/// membership change isn't committed. In that time the previous voters count too, and their directories may be gone.
+/// The nodes that are voters with their current directory id, according to the quorum's leader. The set is empty while
+/// the leader has uncommitted entries. These may be a membership change, during which the previous voters still count.
 pub(crate) fn voters(views: &[NodeView]) -> BTreeSet<NodeId> {
     let statuses: Vec<_> = views
         .iter()

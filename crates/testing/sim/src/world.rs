@@ -29,7 +29,7 @@ use crate::view::{NodeView, event_partitions, newest_image, voters, watched_part
 
 /// The invariants are checked this often, and also before and after every fault.
 const LOOK_EVERY_MS: u64 = 10;
-/// A process that ended because of its disk restarts after this time.
+/// A process that exited because of a disk fault restarts after this time.
 const AGAIN_MS: u64 = 300;
 /// A controlled shutdown that takes longer ends with a kill.
 const STOP_MS: u64 = 5_000;
@@ -43,7 +43,7 @@ pub struct Scenario {
     pub nodes: i32,
     /// Partitions of the producers' topic.
     pub partitions: i32,
-    /// Duration of the faults.
+    /// The length of the phase in which faults are injected.
     pub chaos_ms: u64,
     /// The faults that may happen.
     pub faults: FaultPlan,
@@ -51,7 +51,7 @@ pub struct Scenario {
     pub synced: bool,
     /// Whether other topics are created and deleted during the run.
     pub churn: bool,
-    /// Whether the cluster forms with the first release instead of the current one.
+    /// Whether the nodes start with Klamm's first release instead of the current one.
     pub starts_old: bool,
     /// Whether transactional clients run instead of the ordinary ones.
     pub transactions: bool,
@@ -65,7 +65,7 @@ pub(crate) struct Host {
     pub(crate) disk: MemoryFileSystem,
     /// The Klamm release that the host runs from its next start.
     pub(crate) release: Release,
-    /// Whether the next process has a broker beside its controller.
+    /// Whether the node has the broker role as well as the controller role, from its next start.
     pub(crate) has_broker: bool,
     boot_id: u64,
     lives: u64,
@@ -80,7 +80,7 @@ pub(crate) struct Host {
     pub(crate) dirty: bool,
     /// The host has lost its disk, and hasn't become a voter again yet.
     pub(crate) wiped: bool,
-    /// False while the disk stalls.
+    /// Whether the host's disk is responding. It is false during a simulated disk stall.
     pub(crate) gate: watch::Sender<bool>,
     /// The disk has failed since the process started, so the process may end by itself.
     pub(crate) ailing: bool,
@@ -553,7 +553,7 @@ impl World {
 
 impl Drop for World {
     fn drop(&mut self) {
-        // Hosts are dropped last, because the clients' tasks hold handles of the processes.
+        // Kill the processes first. The hosts are dropped after the clients' tasks, which hold process handles.
         for node in self.hosts.keys().copied().collect::<Vec<_>>() {
             self.end(node, End::Kill, 0);
         }
@@ -567,7 +567,7 @@ pub(crate) enum End {
     PowerCut,
     /// The host loses its disk.
     Wipe,
-    /// The host's disk goes back to an earlier state.
+    /// The host's disk is restored from an old copy.
     Restore,
 }
 

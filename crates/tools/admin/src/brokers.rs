@@ -56,7 +56,7 @@ impl Brokers {
         Ok(metadata)
     }
 
-    /// Adds a broker that a response other than Metadata has named.
+    /// Adds a broker whose address came in a response other than Metadata.
     pub(crate) fn add(&mut self, broker: i32, host: &str, port: i32) {
         self.addresses.insert(broker, host_port(host, port));
     }
@@ -117,8 +117,8 @@ impl Brokers {
         Ok(self.client(broker).await?.version_of::<R>(i16::MAX))
     }
 
-    /// The first broker that is connected or accepts a connection. Only connecting is tried on several brokers, because
-    /// a request that was sent may have taken effect, even without a response.
+    /// The first broker that is connected or accepts a connection. A failed connection attempt moves on to the next
+    /// broker. A failed request doesn't, because it may have taken effect.
     async fn first_reachable(&mut self) -> Result<i32> {
         let connected = self.clients.keys().next().copied();
         let mut failure = None;

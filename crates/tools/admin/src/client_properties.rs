@@ -1,4 +1,4 @@
-//! Client properties. Variables in them are replaced by values from the environment and from files.
+//! Reads client properties, and replaces their placeholders with values from environment variables and files.
 
 use std::path::{Path, PathBuf};
 

@@ -1,4 +1,4 @@
-//! Requests the state of the cluster: leaders, in-sync replicas, the active controller. Also creates and deletes the
+//! Queries the state of the cluster: leaders, in-sync replicas, the active controller. Also creates and deletes the
 //! topics of test runs such as `klamm verify`.
 
 use std::collections::BTreeMap;
@@ -24,7 +24,8 @@ const TRANSACTION_KEY: i8 = 1;
 /// The pause between two requests while waiting for the cluster to reach a state.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Requests the cluster's state. Each request opens a new connection, because nodes stop and restart during a run.
+/// A client that queries the cluster's state. Each request opens a new connection, because nodes stop and restart
+/// during a run.
 #[derive(Debug)]
 pub struct ClusterState {
     connection: Connection,
@@ -299,9 +300,9 @@ fn first_problem(metadata: &MetadataResponse, brokers: usize) -> Option<String> 
     None
 }
 
-/// Names a voter that hasn't been caught up since the first check. `since` is the time of that check on the leader's
-/// clock. This finds a node with a wiped disk: its old directory stays a voter, but never catches up again. The node is
-/// also listed as an observer until its new directory replaces the old one.
+/// Describes a voter that hasn't been caught up since the first check. `since` is the time of that check on the
+/// leader's clock. This finds a node with a wiped disk, because its old directory id stays a voter but never catches
+/// up. Such a node is also listed as an observer, until its new directory id replaces the old one.
 fn lagging_voter(quorum: &QuorumState, since: &mut i64) -> Option<String> {
     let voters = &quorum.current_voters;
     // The leader is always caught up, so the maximum is the leader's current time. That time can go back if the clock

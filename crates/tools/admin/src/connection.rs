@@ -25,7 +25,8 @@ const BOOTSTRAP_VARIABLE: &str = "KLAMM_BOOTSTRAP";
 /// The `client.id` of the tools.
 pub const CLIENT_ID: &str = "klamm-cli";
 
-/// The timeout in a request is this much shorter than the client's own, so that the broker's error arrives in time.
+/// A request's timeout field is this much shorter than the client's timeout. The broker's error then arrives before the
+/// client gives up.
 const ANSWER_MARGIN_MS: u32 = 1_000;
 
 /// The bootstrap servers, the timeout and the security of a command.
@@ -157,8 +158,8 @@ impl Connection {
         while let Some(attempt) = attempts.join_next().await {
             match attempt {
                 Ok(Ok(client)) => {
-                    // Stop the other connection attempts now. An attempt may hold the lock of the OAuth token, and
-                    // couldn't release it while the caller blocks this runtime.
+                    // Stop the other connection attempts now. One of them may hold the lock on the OAuth token. It
+                    // would keep that lock for as long as the caller blocks this runtime.
                     attempts.shutdown().await;
                     return Ok(Cluster { client, timeout });
                 }

@@ -1,4 +1,5 @@
-//! Formats an error and its causes in one line. For a missing permission, it adds the user of this process.
+//! Formats an error and its causes in one line. A "permission denied" error also names the OS user that runs this
+//! process.
 
 use std::io;
 

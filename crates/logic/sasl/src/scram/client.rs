@@ -74,8 +74,8 @@ impl ScramClient {
         format!("{}{}", gs2::HEADER, self.bare)
     }
 
-    /// Answers the server's first message with the client's proof. With a new salt, the key derivation takes a few
-    /// milliseconds.
+    /// Builds the reply to the server's first message, with the client's proof. With a new salt, the key derivation
+    /// takes a few milliseconds.
     ///
     /// # Errors
     /// The message is malformed, or its number of iterations isn't allowed.

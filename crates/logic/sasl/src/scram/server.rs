@@ -55,7 +55,8 @@ impl<'a> ClientFirst<'a> {
         })
     }
 
-    /// Answers with the user's salt. `server_nonce` must be random, printable and without a comma.
+    /// Builds the server's first message, which contains the user's salt. `server_nonce` must be random, printable and
+    /// without a comma.
     #[must_use]
     pub fn challenge(
         &'a self,

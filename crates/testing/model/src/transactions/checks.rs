@@ -1,4 +1,4 @@
-//! Checks the promises TXN-1 to TXN-3, TXN-5 and TXN-6 of docs/reliability.md against the plain lists of records.
+//! Checks the guarantees TXN-1 to TXN-3, TXN-5 and TXN-6 of docs/reliability.md against the plain lists of records.
 
 use coordinator::transaction::TransactionState::{Ongoing, PrepareAbort, PrepareCommit};
 use types::{Offset, ProducerIdAndEpoch};
@@ -38,7 +38,8 @@ impl Run {
     pub(super) fn check(&mut self) -> Result<(), Violation> {
         let (live, mut replayed) = (self.coordinator.live()?, self.coordinator.replayed()?);
         if matches!(live.state, PrepareCommit | PrepareAbort) {
-            // The coordinator's log doesn't record which markers are written, so a replay still has all partitions.
+            // The live state drops a partition once its marker is written. The log doesn't store that, so the replayed
+            // state still lists every partition.
             replayed.partitions.retain(|name| live.partitions.contains(name));
         }
         if live != replayed {

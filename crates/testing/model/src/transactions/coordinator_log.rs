@@ -46,7 +46,7 @@ pub(super) struct CoordinatorLog {
 }
 
 impl CoordinatorLog {
-    /// A log in which the transactional id has the producer id 0, with this epoch.
+    /// Creates a coordinator whose log gives the transactional id the producer id 0 and the epoch `producer_epoch`.
     pub(super) fn new(level: u16, producer_epoch: i16) -> Result<Self, Violation> {
         let (level, epoch) = (Level(level), LeaderEpoch(0));
         let init = ProducerOperation::Init(InitProducerId {
@@ -126,12 +126,12 @@ impl CoordinatorLog {
         self.on_replicated(events)
     }
 
-    /// The live state of the transactional id.
+    /// The state of the transactional id in the running coordinator's memory.
     pub(super) fn live(&mut self) -> Result<TransactionMetadata, Violation> {
         describe(&mut self.shard, &self.level)
     }
 
-    /// The state of the transactional id in a new shard that has loaded the compacted log.
+    /// The state of the transactional id in a new coordinator that has loaded the compacted log.
     pub(super) fn replayed(&self) -> Result<TransactionMetadata, Violation> {
         describe(
             &mut load(&self.records[self.records.len() - 1..], self.epoch)?,

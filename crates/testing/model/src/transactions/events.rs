@@ -16,7 +16,7 @@ pub enum LateCopies {
     None,
     /// Only EndTxn requests may arrive twice.
     EndTxn,
-    /// All requests, responses and markers.
+    /// Any request, response or marker may arrive twice.
     All,
 }
 

@@ -24,7 +24,7 @@ enum Step {
 
 #[derive(Debug)]
 pub(super) struct Instance {
-    /// The request whose response is due.
+    /// The request that is waiting for its response.
     pub(super) call: Call,
     pub(super) producer: ProducerIdAndEpoch,
     version: TransactionVersion,
@@ -48,7 +48,7 @@ impl Instance {
         started
     }
 
-    /// Takes a response and sends the next request. False if the instance has ended.
+    /// Handles a response and sends the next request. Returns false if this producer instance has ended.
     pub(super) fn on_response(
         &mut self,
         result: Result<ProducerIdAndEpoch, ErrorCode>,

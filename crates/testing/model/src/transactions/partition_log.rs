@@ -1,4 +1,5 @@
-//! A partition's leader: the real rules, and a plain list of records for the checks.
+//! A partition's leader in the model. It runs the product's transaction rules, and keeps a plain list of records for
+//! the checks.
 
 use coordinator::transaction::{AddPartitions, ProducerOperation};
 use partition::producer_state::{ProducerStates, SequenceCheck, SequenceError};

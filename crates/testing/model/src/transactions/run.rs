@@ -30,9 +30,9 @@ pub struct Plan {
 /// Statistics of a run without violations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Totals {
-    /// Confirmed commits.
+    /// The number of confirmed commits.
     pub commits: usize,
-    /// Commits that fenced instances requested.
+    /// The number of commits that were requested by fenced producer instances.
     pub fenced_commits: usize,
     /// Whether the producer epochs ran out, so that the coordinator assigned a new producer id.
     pub has_new_producer_id: bool,
@@ -48,10 +48,10 @@ pub(super) struct Run {
     pub(super) history: History,
 }
 
-/// Runs the order of events that the seed draws.
+/// Runs the model once. The seed determines the order of events.
 ///
 /// # Errors
-/// The first broken promise, with the events that led to it.
+/// The first violated guarantee, with the events that led to it.
 pub fn run(plan: Plan, seed: u64) -> Result<Totals, Violation> {
     let mut events = Events::new(seed, plan.copies);
     events.within(1, Event::Start);

@@ -53,7 +53,7 @@ impl Client {
         }
     }
 
-    /// The topic's id, once a Metadata response had it.
+    /// The topic's id, or `None` until a Metadata response has returned it.
     pub(crate) fn topic_id(&self) -> Option<Uuid> {
         self.topic_id
     }
@@ -152,7 +152,7 @@ impl Client {
             self.topic_id = Some(topic.topic_id);
             for partition in &topic.partitions {
                 let known = self.leaders.get(&partition.partition_index).copied();
-                // The response is older than the known leader epoch.
+                // Ignore stale metadata: the client already knows a newer leader epoch.
                 if known.is_some_and(|known| known.epoch > partition.leader_epoch) {
                     continue;
                 }

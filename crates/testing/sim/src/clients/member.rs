@@ -70,7 +70,8 @@ struct Member {
 }
 
 impl Clients {
-    /// Makes the group's first commit without a member id, so that the group exists until the run ends.
+    /// Creates the group by committing offset 0 without a member id. A group with offsets isn't deleted when its
+    /// members leave.
     pub(crate) async fn found_group(self, partitions: i32, seed: u64) {
         let mut member = Member::new(self, 0, seed);
         let positions: Vec<(i32, Offset)> = (0..partitions).map(|partition| (partition, Offset::ZERO)).collect();
@@ -309,7 +310,7 @@ impl Member {
         partitions
     }
 
-    /// The group's committed offsets of these partitions.
+    /// Fetches the group's committed offsets, and returns a cursor at that offset for each of these partitions.
     async fn committed(&mut self, partitions: &[i32]) -> Option<Vec<Cursor>> {
         let topic = OffsetFetchRequestTopics::default()
             .with_name(TopicName(text(TOPIC)))

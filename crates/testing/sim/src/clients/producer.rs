@@ -1,6 +1,6 @@
 //! A producer with acks=all. It sends bursts of batches without waiting in between. An idempotent producer repeats
-//! failed batches in order, with the same sequences, until all are acknowledged. A producer without idempotence gives
-//! failed batches up.
+//! failed batches in order, with the same sequences, until all are acknowledged. A producer without idempotence doesn't
+//! retry failed batches.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -181,7 +181,7 @@ impl Producer {
         })
     }
 
-    /// Sends all batches, then takes their responses. Returns the batches that must be repeated.
+    /// Sends all batches, then waits for their responses. Returns the batches that must be repeated.
     async fn send(&mut self, batches: Vec<Sending>) -> Vec<Sending> {
         let Some(leader) = self.client.find_leader(self.writer.partition).await else {
             return batches;
@@ -192,7 +192,7 @@ impl Producer {
         };
         let mut sent = Vec::new();
         for batch in batches {
-            // An idempotent batch must not overtake an earlier batch that was never sent.
+            // If one batch can't be sent, the later ones can't be sent either. So the batches stay in order.
             let due = match self.request(&batch.bytes) {
                 Some(request) => connection.send(self.version, &request).await,
                 None => Err(Gone),
@@ -216,8 +216,8 @@ impl Producer {
             if let Outcome::OutOfOrder(why) = &outcome
                 && !failed
             {
-                // The out-of-order error is suspicious, because all earlier batches were acknowledged. It is recorded
-                // for the checks.
+                // All earlier batches were acknowledged, so only a deposed leader may answer "out of order". Save the
+                // error for the invariant checks.
                 self.refused(leader, &batch, why);
             }
             failed |= !matches!(outcome, Outcome::Acked(_));

@@ -15,13 +15,13 @@ use crate::history::{History, SequenceRefusal};
 use crate::node::Node;
 use crate::view::NodeView;
 
-/// A promise that was broken.
+/// A violation of one of the cluster's guarantees.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
-    /// The promise's id: ACK, COMPACT, VIS, HW-1 to HW-3, LEAD, META, IDEM, GRP-1, OWNER-1, MEMBER-1, REPLY-1, PID-7, CONN-2,
-    /// LISTEN-1, UPGRADE, TXN-1 to TXN-6, LIVE, FAULT.
+    /// The guarantee's id: ACK, COMPACT, VIS, HW-1 to HW-3, LEAD, META, IDEM, GRP-1, OWNER-1, MEMBER-1, REPLY-1, PID-7,
+    /// CONN-2, LISTEN-1, UPGRADE, TXN-1 to TXN-6, LIVE, FAULT.
     pub id: &'static str,
-    /// The evidence.
+    /// A description of what the check found.
     pub why: String,
 }
 
@@ -31,7 +31,7 @@ impl Violation {
     }
 }
 
-/// The state that the checks keep from one time to the next.
+/// The state that the invariant checks keep between calls.
 #[derive(Debug, Default)]
 pub(crate) struct Invariants {
     committed: CommittedLog,
@@ -96,12 +96,12 @@ impl Invariants {
         self.committed.compare_whole_logs();
     }
 
-    /// The host's power failed, so its logs may be shorter.
+    /// Called when a host loses power. Its logs may have lost unsynced records.
     pub(crate) fn on_power_cut(&mut self, node: NodeId) {
         self.high_watermark.on_power_cut(node);
     }
 
-    /// Notes that a node which lost data is back in all its ISRs.
+    /// Called when a node that lost data has rejoined all its ISRs.
     pub(crate) fn on_cleaned(&mut self, node: NodeId) {
         self.high_watermark.on_cleaned(node);
     }

@@ -1,5 +1,5 @@
-//! VIS, seen by the clients: every offset that a broker reported as visible really was visible. A broker reports this
-//! by returning a high watermark or a partition's latest offset.
+//! Checks the guarantee VIS from the clients' side. When a broker returns a high watermark or a partition's latest
+//! offset, all records below that offset must really be committed.
 
 use std::sync::Arc;
 

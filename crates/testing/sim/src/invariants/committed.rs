@@ -30,7 +30,8 @@ struct Fixed {
     stable: StableOffsets,
 }
 
-/// A compacted log is compared from its start once in this many checks, because old records may have been removed since.
+/// Once in this many checks, a compacted log is compared again from its start. Compaction may have removed records that
+/// were already compared.
 const LOOKS_PER_WHOLE_LOG: u64 = 256;
 
 /// The committed part of each log.

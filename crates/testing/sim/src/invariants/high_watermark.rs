@@ -1,5 +1,5 @@
-//! The high watermark is never above the log end (HW-1) and never goes back within a leadership (HW-2). A record below it is in
-//! the logs of at least `min.insync.replicas` replicas (HW-3, KIP-966).
+//! The high watermark is never above the log end (rule HW-1) and never goes back within a leader epoch (rule HW-2). A
+//! record below it is in the logs of at least `min.insync.replicas` replicas (rule HW-3, KIP-966).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -64,7 +64,7 @@ impl HighWatermarks {
         self.unseen.contains(&(id, node))
     }
 
-    /// Checks that enough replicas have the records below `end`, which have just become visible (HW-3).
+    /// Checks that enough replicas have the records below `end`, which have just become visible (rule HW-3).
     pub(super) fn check_copies(&self, id: TopicIdPartition, end: Offset) -> Result<(), Violation> {
         let mut ends: BTreeMap<NodeId, Offset> = BTreeMap::new();
         for ((_, node), at) in self
@@ -89,7 +89,7 @@ impl HighWatermarks {
         Ok(())
     }
 
-    /// The node's disk may have lost unsynced writes.
+    /// Called when a host loses power. Moves its log end offsets to `before_cut`, because unsynced writes may be lost.
     pub(super) fn on_power_cut(&mut self, node: NodeId) {
         let cut: Vec<_> = self
             .log_ends
@@ -103,7 +103,8 @@ impl HighWatermarks {
         }
     }
 
-    /// Notes that a node which lost data is back in all its ISRs.
+    /// Called when a node that lost data has rejoined all its ISRs. Forgets its log end offsets from before the power
+    /// cut.
     pub(super) fn on_cleaned(&mut self, node: NodeId) {
         self.before_cut.retain(|(_, of), _| *of != node);
     }

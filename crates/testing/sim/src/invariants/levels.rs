@@ -1,5 +1,5 @@
-//! UPGRADE: the metadata has only formats of the cluster's level, and every serving node supports this level. The
-//! digests (checksums) of the nodes' metadata images agree.
+//! UPGRADE: the cluster's level is the set of formats that its nodes write. The metadata uses only formats of that
+//! level, and every serving node supports the level. The digests (checksums) of the nodes' metadata images agree.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,12 +24,13 @@ pub(super) fn check_record(record: &MetadataRecord, image: &MetadataImage) -> Re
     Err(broken(format!("{record:?} isn't allowed at level {}", image.level())))
 }
 
-/// Checks the records of the image's snapshot.
+/// Checks that a snapshot of this metadata image has only record formats that its upgrade level allows.
 pub(super) fn check_image(image: &MetadataImage) -> Result<(), Violation> {
     image.to_records().try_for_each(|record| check_record(&record, image))
 }
 
-/// Checks the nodes that serve. A node serves if its controller is active or its broker is registered.
+/// Checks that every serving node supports the cluster's upgrade level, and that no node reports a differing metadata
+/// image. A node serves if its controller is active or its broker is registered.
 pub(super) fn check(running: &BTreeMap<NodeId, &Node>, newest: Option<&Arc<MetadataImage>>) -> Result<(), Violation> {
     let Some(image) = newest else { return Ok(()) };
     for (id, node) in running {

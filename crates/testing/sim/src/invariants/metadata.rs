@@ -1,4 +1,5 @@
-//! META: the committed metadata is one sequence, which every node applies. Each image keeps `metadata::invariants`.
+//! META: the committed metadata is one sequence, which every node applies. Each metadata image satisfies
+//! `metadata::invariants`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

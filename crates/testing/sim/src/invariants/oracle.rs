@@ -1,5 +1,5 @@
-//! ACK, seen by the clients. An acknowledged record is in the log once, at its offset, in the producer's order. A refused record
-//! isn't in the log. A consumer reads exactly the records in the log.
+//! Checks the guarantee ACK from the clients' side. An acknowledged record is in the log once, at its offset, in the
+//! producer's order. A refused record isn't in the log. A consumer reads exactly the records in the log.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -14,7 +14,7 @@ const COPY_JOB: &str = "copy-job";
 /// The transactional ids.
 pub(super) const IDS: [&str; 3] = ["writer-1", "writer-2", COPY_JOB];
 
-/// Runs one producer instance of this transactional id after the other, until the clients stop.
+/// Runs producer instances with this transactional id, one after another, until the clients stop.
 pub(super) async fn run(router: Router, id: &'static str) {
     let clients = router.client.clients.clone();
     clients.writing.fetch_add(1, Ordering::Relaxed);
@@ -115,7 +115,7 @@ async fn finish(producer: &mut Producer) -> Result<(), ErrorCode> {
     }
 }
 
-/// Continues a transaction while the next instance starts.
+/// Continues a transaction as a zombie, while the next producer instance with the same id starts.
 async fn continue_as_zombie(mut producer: Producer) {
     let writing = producer.router.client.clients.writing.clone();
     writing.fetch_add(1, Ordering::Relaxed);

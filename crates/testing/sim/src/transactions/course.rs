@@ -36,7 +36,7 @@ const WRITES: [&str; 6] = [
 ];
 
 impl Scenario {
-    /// The scenario of a seed with the workload of transactions.
+    /// The scenario for this seed, with transactional clients instead of the ordinary ones.
     #[must_use]
     pub fn with_transactions(seed: u64) -> Self {
         Self {
@@ -84,8 +84,8 @@ fn start_clients(world: &mut World) {
         ("segment.ms", "300".to_owned()),
         ("flush.ms", "300".to_owned()),
     ];
-    // A short `delete.retention.ms` is used only if no disk can go back in time. As in Kafka, a disk that goes back
-    // further than this retention could keep records whose marker all replicas have removed.
+    // Use a short `delete.retention.ms` only if writes are synced and no disk is restored from an old copy. As in
+    // Kafka, a copy older than this retention could have records whose marker all replicas have removed.
     if !(scenario.faults.disks && scenario.faults.restores) && scenario.synced {
         compacted.push(("delete.retention.ms", "200".to_owned()));
     }

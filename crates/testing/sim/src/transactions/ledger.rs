@@ -34,7 +34,8 @@ impl Place {
     }
 }
 
-/// An index into [`Ledger::transactions`]. It is the value of the transaction's records, and the metadata of its offsets.
+/// An index into [`Ledger::transactions`]. The transaction writes this number into its record values, and into the
+/// metadata of its committed offsets.
 pub(super) type Number = usize;
 
 /// How far a client has got in ending a transaction.
@@ -92,7 +93,7 @@ pub(crate) struct Ledger {
     pub(super) newest: BTreeMap<&'static str, ProducerIdAndEpoch>,
     /// The copy job's committed offset. It is set at the end of the run, after all replicas were read.
     pub(super) final_offset: Option<Offset>,
-    /// Faults of the clients, by kind.
+    /// The number of simulated client faults, such as abandoned transactions, by kind.
     pub(crate) faults: BTreeMap<&'static str, u64>,
 }
 
@@ -122,7 +123,7 @@ impl Ledger {
         later.any(|transaction| transaction.id == id && transaction.stage == Stage::Committed)
     }
 
-    /// Committed transactions.
+    /// The number of committed transactions.
     pub(crate) fn commits(&self) -> usize {
         self.seen.len()
     }
@@ -132,12 +133,12 @@ impl Ledger {
         self.transactions.len().saturating_sub(self.commits())
     }
 
-    /// Acknowledged records.
+    /// The number of acknowledged records.
     pub(crate) fn acked(&self) -> u64 {
         self.written.len() as u64
     }
 
-    /// Records that consumers got.
+    /// The number of records that consumers received.
     pub(crate) fn consumed(&self) -> usize {
         self.fetched.iter().map(|fetched| fetched.records.len()).sum()
     }

@@ -1,7 +1,8 @@
 //! One instance of a transactional producer, with the first protocol (KIP-98) or the second (KIP-890).
 //!
-//! In the first protocol, a late copy of a request can become part of the next transaction, as in Kafka. So after a repeated request,
-//! this producer raises its epoch before the next transaction (KIP-360). `crates/testing/model` shows the fault.
+//! In the first protocol, a late copy of a request can become part of the next transaction, as in Kafka. So after a
+//! repeated request, this producer raises its epoch before the next transaction (KIP-360). `crates/testing/model`
+//! demonstrates this flaw of the protocol.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -180,7 +181,7 @@ impl Producer {
         sent.await.map(drop)
     }
 
-    /// Adds the copy job's offset to the transaction.
+    /// Adds the consumed input offset to the transaction, like `sendOffsetsToTransaction`.
     pub(super) async fn send_offset(&mut self, offset: Offset) -> Result<(), ErrorCode> {
         if self.version == V1 {
             let request = AddOffsetsToTxnRequest::default()

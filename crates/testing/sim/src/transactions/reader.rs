@@ -1,4 +1,5 @@
-//! Reads records from any replica (KIP-392), and the copy job's offset. The ledger gets every response.
+//! Reads records from any replica (KIP-392), and the committed offset of the copy job (a consume-transform-produce
+//! client). Every response is stored for the final checks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +20,8 @@ const FETCH_VERSION: i16 = 12;
 const OFFSET_FETCH_VERSION: i16 = 7;
 
 impl Router {
-    /// Follows all partitions until the clients stop. Some fetches begin at an earlier offset, often inside a transaction.
+    /// Consumes all partitions until the clients stop. Some fetches begin at an earlier offset, often inside a
+    /// transaction.
     pub(super) async fn follow(mut self) {
         let mut positions = [Offset::ZERO; 3];
         while !self.client.clients.stopping() {

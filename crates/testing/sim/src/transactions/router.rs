@@ -34,7 +34,7 @@ pub(super) enum Target {
 pub(super) struct Router {
     pub(super) client: Client,
     nodes: BTreeMap<Target, NodeId>,
-    /// A request was repeated, so a broker may still carry out an earlier copy.
+    /// Whether a request was retried. If so, a broker may still carry out an earlier attempt.
     pub(super) has_repeated: bool,
 }
 
@@ -63,7 +63,7 @@ impl Router {
         self.client.dice.random_ratio(1, cases)
     }
 
-    /// Reports a response that no correct cluster gives.
+    /// Fails the run because of a response that a correct cluster never gives.
     pub(super) fn odd(&self, what: String) {
         self.client.clients.history.odd("FAULT", what);
     }

@@ -53,7 +53,8 @@ impl Ledger {
                 &format!("lacks its record {}", at(offset)),
             ));
         }
-        // A client commits only after all its batches are acknowledged.
+        // A client commits only after all its batches are acknowledged. So read_committed must return only acknowledged
+        // records.
         for (offset, number) in fetched.records.iter().filter(|_| fetched.read_committed) {
             if self
                 .written

@@ -12,7 +12,7 @@ use super::unreachable_note::UnreachableNote;
 pub const NO_GROUP: &str = "klamm-consume-without-group";
 
 /// Whether ACLs deny access to the consumer's group. A consumer with [`NO_GROUP`] can get this error too, because
-/// librdkafka looks up its coordinator. That consumer can still read.
+/// librdkafka looks up that placeholder group's coordinator. That consumer can still read.
 pub fn is_group_refused(error: &KafkaError) -> bool {
     error.rdkafka_error_code() == Some(RDKafkaErrorCode::GroupAuthorizationFailed)
 }

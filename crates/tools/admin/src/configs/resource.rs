@@ -2,7 +2,8 @@
 
 use clap::ValueEnum;
 
-/// The type of a config resource. Kafka's broker loggers are missing, because they set log4j levels.
+/// The type of a config resource. Kafka's type for broker loggers is left out, because it sets log4j levels and Klamm
+/// has no log4j.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum ResourceType {
     /// A topic.
@@ -81,7 +82,8 @@ impl ConfigResource {
         }
     }
 
-    /// The DescribeConfigs source of the values that are set on this resource itself.
+    /// The config source that DescribeConfigs reports for values set on this resource itself, such as
+    /// `DYNAMIC_TOPIC_CONFIG`.
     pub fn own_source(&self) -> &'static str {
         match self.kind {
             ResourceType::Topic => "DYNAMIC_TOPIC_CONFIG",
