@@ -120,7 +120,7 @@ impl LocalSecurity {
     }
 }
 
-/// Reads the secret in this file. If the file is missing, it is created with a new secret.
+/// Reads the secret from the file at `path`. Creates the file with a random secret if it is missing.
 fn secret(path: &Path) -> Result<String> {
     if !path.exists() {
         write(path, &format!("{:032x}", rand::random::<u128>()))?;

@@ -164,8 +164,8 @@ pub async fn describe_quorum(cluster: &mut Cluster) -> Result<QuorumDescription>
     })
 }
 
-/// Returns the directory id to use when `node` is added or removed as a voter. If `given` is `None`, the id is looked
-/// up among the voters (if `votes` is true) or the observers. The node must appear there exactly once.
+/// Returns the directory id with which `node` is added or removed as a voter. Without `given`, the node must have
+/// exactly one id in `quorum`. `votes` selects where to look: true for the voters, false for the observers.
 pub fn directory_of(quorum: &QuorumDescription, node: i32, votes: bool, given: Option<&str>) -> Result<DirectoryId> {
     if let Some(text) = given {
         return DirectoryId::parse(text)

@@ -11,7 +11,7 @@ const SIGHUP: u8 = 1;
 const SIGINT: u8 = 2;
 const SIGTERM: u8 = 15;
 
-/// Notes whether this process got a stop signal.
+/// A shared flag that is set when this process receives a stop signal, such as SIGTERM.
 #[derive(Debug, Clone)]
 pub struct StopSignal {
     /// The number of the signal, or 0.

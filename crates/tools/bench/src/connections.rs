@@ -32,7 +32,8 @@ use super::target::{Session, Subject, Target};
 
 /// The last version of Produce with topic names. Newer versions use topic ids.
 const NAMES_UNTIL: i16 = 12;
-/// The number of connections that are opened at the same time. A broker's backlog for new connections is short.
+/// The number of connections that are opened at the same time. It is low, because a broker's TCP listen backlog is
+/// small.
 const OPENING: usize = 32;
 /// The time limit for a connection or a response.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(30);
@@ -125,8 +126,8 @@ impl ConnectionsArgs {
         })
     }
 
-    /// Writes a first record to each partition through librdkafka, because librdkafka retries. Right after a topic's
-    /// creation, an Apache Kafka broker may not know yet that it leads a partition.
+    /// Writes a first record to each partition. Right after a topic's creation, an Apache Kafka broker may not know yet
+    /// that it leads a partition. librdkafka is used here, because it retries in that case.
     fn begin_partitions(&self, session: &Session) -> Result<()> {
         let mut payloads = Payloads::new(self.size as usize);
         Sender::new(session, &[])?.write_to_each(session.partitions()?, payloads.next(), &session.stop, |_| {})

@@ -97,8 +97,8 @@ impl ConsumeArgs {
 
     fn read(&self, session: &mut Session, consumer: &BaseConsumer<Quiet>) -> Result<(u64, Throughput)> {
         let mut ended = vec![false; session.topic.partitions as usize];
-        // `stored` counts offsets, so a topic with gaps has fewer records than `wanted`. The run then ends at the
-        // partitions' end offsets.
+        // `wanted` is computed from offsets, so a topic with offset gaps may have fewer records. The run then ends at
+        // the partitions' end offsets.
         let wanted = stored(consumer, session)?.min(self.count.unwrap_or(u64::MAX));
         let (mut records, mut bytes) = (0, 0);
         let stop = session.stop.clone();

@@ -37,7 +37,7 @@ impl EndConditions {
     }
 }
 
-/// The fraction of `all` that has elapsed. It can exceed 1, and `all` may be zero.
+/// Divides `elapsed` by `all`. The result can exceed 1. A zero `all` is allowed.
 pub(super) fn fraction(elapsed: Duration, all: Duration) -> f64 {
     elapsed.as_secs_f64() / all.as_secs_f64().max(1e-9)
 }

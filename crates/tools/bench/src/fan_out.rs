@@ -25,7 +25,7 @@ use super::target::{Session, Subject, Target};
 
 /// The size of the timestamp at the start of each record.
 const TIME_BYTES: usize = 8;
-/// After the last write, the benchmark fails if no consumer gets a record for this time.
+/// How long to wait after the last write while no consumer receives a record. The benchmark then fails.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(30);
 
 /// `klamm bench fan-out`.

@@ -19,11 +19,11 @@ use super::produce::{PARTITIONS, SIZE};
 use super::sender::Sender;
 use super::target::{Session, Subject, Target};
 
-/// The limit of requests in flight, as in Kafka's own producer. librdkafka has no such limit by default. Without it, a
-/// broker that handles requests one by one would get ever more requests with a single record each.
+/// The limit of requests in flight, as in Kafka's own producer. librdkafka has no such limit by default. Without a
+/// limit, many single-record requests would queue up at a broker that handles requests one by one.
 const IN_FLIGHT: &str = "5";
-/// Records without a key go to the same partition for this time, as with Kafka's own producer. Without it, librdkafka
-/// chooses a random partition for each record, so no two records would share a request.
+/// How long records without a key keep going to the same partition, as with Kafka's own producer. Without this setting,
+/// librdkafka chooses a random partition for each record, so no two records would share a request.
 const STICKY_MS: &str = "10";
 /// Makes the kernel wake this thread within 1 µs of the planned time. The default is up to 50 µs late.
 const TIMER_SLACK: (&str, &str) = ("/proc/self/timerslack_ns", "1000");
@@ -162,7 +162,8 @@ impl LatencyArgs {
     }
 }
 
-/// The planned sending time of a record. With `every`, all records of an interval have the same time.
+/// The planned sending time of record number `sent`. A non-zero `every` rounds it down to a multiple of `every`, so
+/// that records are sent in groups.
 fn due_after(sent: u64, interval: Duration, every: Duration) -> Duration {
     let due = interval.mul_f64(sent as f64);
     if every.is_zero() {

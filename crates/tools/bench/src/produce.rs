@@ -22,8 +22,8 @@ pub(super) const PARTITIONS: u32 = 12;
 pub(super) const SIZE: u32 = 1024;
 /// The number of records between two progress updates.
 const SHOW_EVERY: u64 = 1_024;
-/// The clock is read only once for this many records. Reading it for each record would take a tenth of the client's
-/// time.
+/// The number of records between two reads of the clock. Reading the clock for each record would take a tenth of the
+/// client's time.
 const CLOCK_EVERY: u64 = 16;
 
 /// The compression codec of batches.

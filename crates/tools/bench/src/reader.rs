@@ -20,7 +20,7 @@ const SETTINGS: [(&str, &str); 7] = [
     ("group.id", "klamm-bench-without-group"),
     ("enable.auto.commit", "false"),
     ("enable.partition.eof", "true"),
-    // A short wait, so that the end of a partition is reported soon. It doesn't delay records.
+    // A short wait, so that the end of a partition is reported soon. The wait doesn't delay available records.
     ("fetch.wait.max.ms", "100"),
     ("allow.auto.create.topics", "false"),
     // The same value as in librdkafka's own benchmark, so that the client's queue doesn't limit the throughput.

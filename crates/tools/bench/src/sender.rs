@@ -64,7 +64,7 @@ impl Delivered {
 
 #[derive(Debug)]
 struct State {
-    /// The zero point of the records' timestamps.
+    /// The instant from which the sending time of each record is measured.
     origin: Instant,
     answers: Mutex<Answers>,
     acknowledged: AtomicU64,

@@ -128,7 +128,8 @@ impl Target {
             is_own: true,
             state,
         };
-        // CreateTopics may have created the topic despite an error. Dropping `topic` deletes it in that case, too.
+        // CreateTopics may have created the topic despite an error. On an error, `topic` is dropped here, which deletes
+        // the topic from the cluster.
         created.map(|()| topic)
     }
 }

@@ -71,7 +71,8 @@ impl ConsumeArgs {
         if self.max_messages == Some(0) {
             return Ok(());
         }
-        // Klamm's own client reports a missing cluster or topic at once, librdkafka only after retries.
+        // Connect with Klamm's own client first. It reports an unreachable cluster or a missing topic at once, while
+        // librdkafka would keep retrying.
         let mut cluster = self.connection.connect().await?;
         let topic = describe_topics(&mut cluster, std::slice::from_ref(&self.topic)).await?;
         let topic = topic

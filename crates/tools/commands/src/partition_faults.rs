@@ -30,7 +30,7 @@ pub(super) struct TopicHealth {
 }
 
 impl TopicHealth {
-    /// Requests the topic's state from the cluster, and the log directories from each leader.
+    /// Fetches the topic's state from the cluster, and the log directories from each leader.
     pub(super) async fn ask(connection: &Connection, name: &str) -> Result<Self> {
         let mut cluster = connection.connect().await?;
         let topic = describe_one(&mut cluster, name).await?;

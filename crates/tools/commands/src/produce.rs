@@ -107,8 +107,8 @@ impl ProduceArgs {
             )
         })?;
         sent.map_err(|error| {
-            // If librdkafka refused a record without sending it, as for an unknown partition, look for the cause in the
-            // topic's state.
+            // librdkafka may refuse a record without sending it, for example if its partition is unknown. In that case,
+            // look for the cause in the topic's state.
             let is_refusal = error.chain().any(|cause| cause.is::<KafkaError>());
             let cause = is_refusal.then(|| runtime.block_on(self.explain_failure()));
             anyhow!(
@@ -224,7 +224,7 @@ fn shortened(line: &[u8]) -> String {
     }
 }
 
-/// Splits at the first occurrence of the separator. An empty separator never occurs.
+/// Splits `line` at the first occurrence of `separator`. Returns `None` if the separator is empty or isn't found.
 fn split_once<'a>(line: &'a [u8], separator: &[u8]) -> Option<(&'a [u8], &'a [u8])> {
     if separator.is_empty() {
         return None;

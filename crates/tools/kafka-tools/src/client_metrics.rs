@@ -94,7 +94,7 @@ async fn act(options: &Options, connection: &Connection) -> Result<()> {
 }
 
 async fn change(options: &Options, brokers: &mut Brokers) -> Result<()> {
-    // A generated name has the form of Kafka's other ids.
+    // A generated subscription name is a random UUID, in the same text form as a topic id.
     let generated = TopicId(random_uuid(rand::random)).to_string();
     let name = options.value("name")?.unwrap_or(&generated);
     let deletes = options.has("delete");

@@ -34,7 +34,7 @@ pub(super) const OPTIONS: &[OptionSpec] = &[
     flag("exclude-internal-topics", "Leave out internal topics."),
 ];
 
-/// Selects partitions of topics.
+/// A rule that selects topics and some or all of their partitions.
 #[derive(Debug)]
 struct Rule {
     topics: TopicFilter,

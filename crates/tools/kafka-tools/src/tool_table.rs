@@ -202,7 +202,8 @@ pub(super) const TOOLS: &[Tool] = &[
     },
 ];
 
-/// These tools print their help to standard output and succeed. They also refuse arguments that aren't options.
+/// The tools that behave like Java's argparse4j parser. They print their help to standard output and exit with 0. They
+/// also refuse arguments that aren't options.
 pub(super) const LIKE_ARGPARSE: [&str; 3] = [
     "kafka-producer-perf-test",
     "kafka-verifiable-consumer",

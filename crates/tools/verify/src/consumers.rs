@@ -18,7 +18,7 @@ use super::plan::Plan;
 use super::read_runs::ReadRuns;
 use super::recorder::Recorder;
 
-/// Consumed records are written to the history after this time without a new record.
+/// The poll timeout. When a poll times out, the records consumed so far are written to the run's history.
 const POLL: Duration = Duration::from_millis(50);
 /// The time limit for consumers to stop. librdkafka may wait for an unavailable coordinator.
 const END_WITHIN: Duration = Duration::from_secs(60);
@@ -33,7 +33,8 @@ pub(super) struct Consumers {
 }
 
 impl Consumers {
-    /// Starts `plan.consumers` consumers. Their reader numbers start at `first`.
+    /// Starts `plan.consumers` consumers. The run's history identifies them by consecutive numbers, starting at
+    /// `first`.
     pub(super) fn start(plan: &Plan, recorder: &Recorder, first: u16) -> Result<Self> {
         let stop = Arc::<AtomicBool>::default();
         let (mut threads, mut positions) = (Vec::new(), Vec::new());

@@ -14,7 +14,8 @@ use super::recorder::Recorder;
 
 /// The time limit for one ListOffsets request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
-/// The time limit for all attempts. Right after a failover, a leader doesn't know its high watermark yet (KIP-207).
+/// The time limit for getting the end offsets, including retries. Right after a failover, a leader doesn't know its
+/// high watermark yet (KIP-207).
 const ENDS_WITHIN: Duration = Duration::from_secs(60);
 /// The reader gives up after this time without a record.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(30);
@@ -57,8 +58,8 @@ pub(super) fn read_back(plan: &Plan, recorder: &Recorder, reader: u16, ends: &[u
                 let Some((left, end)) = left.get_mut(at).zip(ends.get(at)) else {
                     continue;
                 };
-                // No producer is running, so no record should follow the end offset. If one does, the check must see
-                // it.
+                // Add the record even if it is beyond the end offset. No producer is running, so the history check must
+                // see such an unexpected record.
                 runs.add(&message);
                 *left = *left && next_offset(&message) < *end;
             }

@@ -23,7 +23,7 @@ use super::plan::Plan;
 use super::read_runs::ReadRuns;
 use super::recorder::Recorder;
 
-/// Consumed records are written to the history after this time without a new record.
+/// The poll timeout. When a poll times out, the records consumed so far are written to the run's history.
 const POLL: Duration = Duration::from_millis(50);
 /// The interval of a member's commits.
 const COMMIT_EVERY: Duration = Duration::from_millis(500);
@@ -45,7 +45,8 @@ pub(super) struct GroupMembers {
 }
 
 impl GroupMembers {
-    /// Starts the members of all groups, group by group. Their reader numbers start at `first`.
+    /// Starts the members of all groups, group by group. The run's history identifies them by consecutive numbers,
+    /// starting at `first`.
     pub(super) fn start(plan: &Plan, recorder: &Recorder, first: u16) -> Result<Self> {
         commit_beginnings(plan)?;
         let (stop, stay) = (Arc::<AtomicBool>::default(), Arc::<AtomicBool>::default());
@@ -105,9 +106,9 @@ impl GroupMembers {
     }
 }
 
-/// Commits offset 0 of every partition before the groups have members. Otherwise members would look up the earliest
-/// offset, where librdkafka 2.12 has a bug: a late response from a paused former leader resets the position to the
-/// start. With these commits, the check can also treat every position reset as a violation.
+/// Commits offset 0 of every partition before the groups have members, so that members never look up the earliest
+/// offset. That lookup has a bug in librdkafka 2.12: a late response from a paused former leader resets the position to
+/// the start. With these commits, the check can also treat every position reset as a violation.
 fn commit_beginnings(plan: &Plan) -> Result<()> {
     for group in 0..plan.groups {
         let consumer: BaseConsumer<Quiet> = plan.connection.create(&plan.consumer(&plan.group(group)), Quiet)?;
@@ -156,7 +157,8 @@ pub(super) fn note_committed(plan: &Plan, recorder: &Recorder) -> Result<()> {
     Ok(())
 }
 
-/// The librdkafka context of a group member. It records assignments and revocations in order with the member's reads.
+/// The librdkafka context of a group member. On a rebalance, it writes the member's pending reads to the history,
+/// followed by any newly assigned partitions.
 struct Member {
     recorder: Recorder,
     reader: u16,
@@ -275,7 +277,8 @@ impl Consuming {
                 None => context.runs().flush(),
             }
             if last.elapsed() >= COMMIT_EVERY {
-                // The history must contain the reads before their commit.
+                // Write the consumed records to the history first, so that they appear before the commit of their
+                // offsets.
                 context.runs().flush();
                 for (partition, offset) in std::mem::take(&mut read) {
                     if self.commit(partition, offset)? == CommitOutcome::NotAcked {

@@ -10,7 +10,7 @@ use rdkafka::config::RDKafkaLogLevel;
 
 /// The producers' delivery timeout, longer than any fault. A record that times out has an unknown outcome.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(120);
-/// After this time without a response, a client uses another broker.
+/// The clients' request timeout. After it expires, a client tries another broker.
 const REQUEST_TIMEOUT_MS: u32 = 10_000;
 /// The session timeout of group members.
 const SESSION_TIMEOUT_MS: u32 = 10_000;
@@ -74,8 +74,9 @@ impl Plan {
     }
 
     /// The properties of an idempotent producer. Producers differ in codec and batch size. Each sends one request at a
-    /// time, because of a bug in librdkafka 2.12 (issue 4953). With several requests in flight, a refused one starts a
-    /// new producer epoch for all partitions. Records that other partitions have already written are then sent again.
+    /// time, because of a bug in librdkafka 2.12 (issue 4953). If one of several in-flight requests is refused,
+    /// librdkafka bumps the producer epoch for all partitions. It then resends records that other partitions have
+    /// already written.
     pub(super) fn producer(&self, number: u16) -> ClientConfig {
         const CODECS: [&str; 5] = ["none", "lz4", "zstd", "snappy", "gzip"];
         const LINGERS_MS: [&str; 4] = ["5", "0", "20", "1"];
@@ -139,7 +140,7 @@ impl Plan {
         format!("klamm-verify-{:x}-transactions", self.run)
     }
 
-    /// Waits until the replicas of the run's topics and of the `more` topics are in sync.
+    /// Waits until all replicas are in sync, for the run's topics and for the topics in `more`.
     pub(super) fn wait_until_whole(
         &self,
         state: &ClusterState,

@@ -30,9 +30,10 @@ const PAUSE: Duration = Duration::from_millis(4);
 const BACKLOG: Duration = Duration::from_millis(100);
 /// The most records in a burst, which goes to one partition.
 const BURST_MAX: u32 = 50;
-/// The records per round if there is no rate limit. A partition with too many unacknowledged records skips its burst.
+/// The number of records in each round of the send loop if there is no rate limit. Records for a partition with too
+/// many unacknowledged records are skipped.
 const UNLIMITED: f64 = 2_000.0;
-/// Acknowledgements within this time are combined into one event.
+/// Acknowledgements that arrive within this many microseconds are combined into one event of the run's history.
 const ONE_EVENT_US: u64 = 200;
 /// How long to wait for the remaining delivery reports of a client that had a fatal error.
 const GIVE_UP_WITHIN: Duration = Duration::from_secs(10);
@@ -150,8 +151,8 @@ impl Answers {
         self.write(before);
     }
 
-    /// Records a failed write. If `is_refusal` is true, the record is certainly not in the log. Otherwise its outcome
-    /// is unknown.
+    /// Adds a failed write to the history. If `is_refusal` is true, the record is certainly not in the log. Otherwise
+    /// its outcome is unknown.
     fn on_failed(&self, partition: u32, sequence: u64, error: &KafkaError, is_refusal: bool) {
         self.flush();
         let records = Records {
@@ -295,7 +296,7 @@ impl Sending {
         };
         let first = *next;
         *next += u64::from(count);
-        // Record the `Sent` event first, so that it is in the history before any consumer can read the records.
+        // Add the `Sent` event first, so that it is in the history before any consumer can read the records.
         self.recorder.record(Event::Sent(Records {
             producer: self.number,
             partition,

@@ -1,4 +1,4 @@
-//! Combines consumed records with consecutive offsets into runs, so that the history has one line per batch, not per
+//! Combines consumed records with consecutive offsets into one event. The history then has one line per batch, not per
 //! record.
 
 use history::{Event, Identity, Records};
@@ -27,7 +27,7 @@ struct Open {
 }
 
 impl ReadRuns {
-    /// `run_id` is the id of this run of `klamm verify`.
+    /// Creates the state for consumer number `reader`. `run_id` identifies this run of `klamm verify`.
     pub(super) fn new(recorder: Recorder, reader: u16, run_id: u64) -> Self {
         Self {
             recorder,

@@ -117,19 +117,19 @@ impl Recorder {
         u64::try_from(self.began.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    /// Records an event at the current time.
+    /// Adds an event to the history, with the current time.
     pub(super) fn record(&self, event: Event) {
         self.record_at(self.us(), event);
     }
 
-    /// Records an operation of a transactional client.
+    /// Adds an operation of a transactional client to the history.
     pub(super) fn transaction(&self, event: TransactionEvent) {
         self.record(Event::Transaction(event));
     }
 
-    /// Records an event at an earlier time.
+    /// Adds an event to the history, with an earlier time. `us` is in microseconds since the start of the run.
     pub(super) fn record_at(&self, us: u64, event: Event) {
-        // The thread only ends early because of an error, which [`Recording::finish`] returns.
+        // Sending fails if the recorder's thread has ended. [`Recording::finish`] returns that thread's error, if any.
         let _ = self.sender.send(Some(Entry { us, event }));
     }
 }

@@ -167,7 +167,8 @@ impl Run<'_> {
             .map(|duration| part(elapsed.as_secs_f64(), duration.as_secs_f64()));
         let acked = counters.acked.load(Ordering::Relaxed) as f64;
         let by_records = enough.records.map(|records| part(acked, records as f64));
-        // The fraction of completed faults is capped at 99 %, because the injector ends the run after the last fault.
+        // Cap the progress by faults at 99 %, so that it can't end the run. The fault injector ends the run after the
+        // last fault.
         let faults = counters.faults.load(Ordering::Relaxed) as f64;
         let by_faults = enough.faults.map(|all| part(faults, f64::from(all)).min(0.99));
         [by_time, by_records, by_faults]

@@ -33,7 +33,7 @@ pub(super) struct Summary {
     /// The time between sending a record and its acknowledgement.
     pub(super) latency_ms: LatencySummary,
     pub(super) faults: Vec<FaultSummary>,
-    /// The faults by kind. A fault of two kinds counts for both.
+    /// The results for each kind of fault. Two overlapping faults of different kinds count for both kinds.
     pub(super) kinds: Vec<KindSummary>,
     /// The longest time without an acknowledgement while a record was waiting, by partition.
     pub(super) longest_gap_ms: Vec<f64>,

@@ -61,7 +61,7 @@ impl TestCluster {
         runtime()?.block_on(async { create_acls(&mut admin.connect().await?, &acls).await })
     }
 
-    /// Whether any node has changed its binary.
+    /// Whether a `swap` fault has switched any node to the binary of another release.
     pub(super) fn has_swapped(&self) -> bool {
         self.cluster
             .as_ref()

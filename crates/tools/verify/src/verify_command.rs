@@ -189,15 +189,15 @@ impl VerifyArgs {
         let mut progress = Progress::begin();
         let own = self.start_test_cluster(&out, &stop, &mut progress)?;
         let admin = own.connection(&self.connection, ADMIN)?;
-        // A refused login only causes a warning, because exiting during the run would leave injected faults in place.
-        // Wrong credentials have already failed the first request.
+        // A client's refused login only causes a warning, because exiting during the run would leave injected faults in
+        // place. Wrong credentials are caught earlier, by the command's first request.
         let clients = own.connection(&self.connection, APP)?.on_refusal(OnRefusal::Warn);
         let mut plan = self.plan(run, clients);
         check_plan(&plan)?;
         let state = || ClusterState::new(admin.clone());
         if let Some(cluster) = &own.cluster {
-            // A node can be ready before the others know it. If the topic were created now, it could get fewer
-            // replicas than the run needs.
+            // Wait until all nodes are in the metadata, because a node can be ready before the others know of it. A
+            // topic that is created earlier could get fewer replicas than the run needs.
             let nodes = lock(cluster).layout().servers().len();
             state()?.wait_until_whole(&[], nodes, self.chaos.whole_within, || stop.requested())?;
         }
@@ -464,8 +464,8 @@ fn write_files(out: &Path, summary: &Summary, timeline: &Timeline) -> Result<()>
     write_report(&out.join(REPORT_FILE), summary, timeline)
 }
 
-/// Starts recording this run's mounts, processes and networks, so that the next run can remove them if this one is
-/// killed. If recording can't start, the run continues with a warning.
+/// Starts a list of this run's mounts, processes and networks, so that the next run can remove them if this one is
+/// killed. If the list can't be created, the run continues with a warning.
 fn begin_trail() -> Trail {
     Trail::begin().unwrap_or_else(|error| {
         note(&format!(

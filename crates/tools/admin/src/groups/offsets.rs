@@ -87,8 +87,8 @@ async fn fetch_offsets(
     Ok(committed)
 }
 
-/// Requests the leader of each partition. Call this after the group's coordinator has answered. If the previous
-/// coordinator has died, the partitions that its broker led have new leaders by then, too.
+/// Looks up the leader of each partition. Call this after the group's coordinator has answered. If the previous
+/// coordinator's broker has died, its partitions then have new leaders, too.
 pub async fn current_leaders(brokers: &mut Brokers) -> Result<BTreeMap<TopicPartition, i32>> {
     retrying(brokers, async |brokers| Ok(leaders(&brokers.refresh(None).await?))).await
 }

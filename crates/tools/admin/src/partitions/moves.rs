@@ -55,7 +55,8 @@ pub struct Moved {
     pub remaining: BTreeSet<TopicPartition>,
 }
 
-/// Starts the reassignments and waits until they finish or the deadline passes. The deadline cancels none of them.
+/// Starts the reassignments and waits until they finish or the deadline passes. Running reassignments continue after
+/// the deadline.
 pub async fn carry_out(connection: &Connection, brokers: &mut Brokers, moves: Moves<'_>) -> Result<Moved> {
     let targets = moves.targets;
     let mut progress = Progress::begin();

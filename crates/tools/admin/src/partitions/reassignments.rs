@@ -91,7 +91,8 @@ pub async fn reassignments_by_place(connection: &Connection) -> Result<BTreeMap<
     Ok(moving.into_iter().map(|one| (one.place(), one)).collect())
 }
 
-/// Starts reassignments, or cancels one if the new replicas are `None`. Returns the error of each refused partition.
+/// Starts reassignments. A replica list of `None` cancels the partition's reassignment instead. Returns the error of
+/// each refused partition.
 pub async fn alter_reassignments(
     brokers: &mut Brokers,
     wanted: &BTreeMap<TopicPartition, Option<Vec<i32>>>,

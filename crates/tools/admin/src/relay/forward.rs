@@ -36,7 +36,8 @@ pub(super) async fn forward_bytes(
     let responses = async {
         let mut buffer = Vec::with_capacity(BUFFER_BYTES);
         while from_broker.read_buf(&mut buffer).await? > 0 {
-            // A write error is ignored, so that the last requests of a closed client still reach the broker.
+            // Ignore a write error. The client may have closed its socket, but its last requests must still reach the
+            // broker.
             let _ = to_client.write_all(&buffer).await;
             buffer.clear();
         }
@@ -48,10 +49,10 @@ pub(super) async fn forward_bytes(
     }
 }
 
-/// Forwards the requests of a connection whose SASL session expires and needs re-authentication (KIP-368).
+/// The state for forwarding requests on a connection whose SASL session expires and needs re-authentication (KIP-368).
 pub(super) struct Requests {
     reader: FrameReader,
-    /// The request that waits for the re-authentication.
+    /// A request that is held back until the connection has re-authenticated.
     held: Option<Bytes>,
     has_acks: bool,
 }
@@ -100,7 +101,8 @@ impl Requests {
         let responses = async {
             let mut reader = FrameReader::new(FRAME_BYTES_MAX);
             while let Some(response) = reader.next(&mut from_broker).await? {
-                // A write error is ignored, so that the last requests of a closed client still reach the broker.
+                // Ignore a write error. The client may have closed its socket, but its last requests must still reach
+                // the broker.
                 let _ = write(&mut to_client, response).await;
                 in_flight.send_modify(|count| *count = count.saturating_sub(1));
             }

@@ -111,7 +111,7 @@ impl OnRefusal {
     }
 }
 
-/// Counts a relay in [`UNACKNOWLEDGED`] until it is dropped.
+/// A guard that adds 1 to [`UNACKNOWLEDGED`], the number of relays for acks=0 producers, until it is dropped.
 struct Unacknowledged;
 
 impl Unacknowledged {

@@ -12,7 +12,8 @@ use crate::message_fields::{str_bytes, topic_name};
 /// From this version of DeleteTopics on, the request lists topics in `topics` instead of `topic_names`.
 const VERSION_WITH_STATES: i16 = 6;
 
-/// A topic for a CreateTopics request. Where a number is `None`, the cluster's default applies.
+/// Builds a topic for a CreateTopics request. If `partitions` or `replication_factor` is `None`, the cluster's default
+/// applies.
 pub fn creatable_topic<'a>(
     name: &str,
     partitions: Option<i32>,

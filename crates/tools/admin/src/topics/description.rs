@@ -22,7 +22,7 @@ use crate::partitions::Reassignment;
 /// The number of partitions in one page. It is the default limit of Kafka's brokers.
 const PAGE_PARTITIONS: i32 = 2000;
 
-/// The DescribeConfigs source code for a configuration that is set on the topic itself.
+/// The `config_source` value in DescribeConfigs for a configuration that is set on the topic itself.
 const DYNAMIC_TOPIC_CONFIG: i8 = 1;
 
 /// The description of a topic, with its partitions and its own configurations.
@@ -146,7 +146,7 @@ async fn by_pages(cluster: &mut Cluster, names: &[String]) -> Result<Vec<TopicDe
         let next = Cursor::default()
             .with_topic_name(next.topic_name)
             .with_partition_index(next.partition_index);
-        // A request with a cursor must not contain earlier topics.
+        // A request with a cursor must not name topics that sort before the cursor's topic.
         sorted.retain(|name| name.as_str() >= next.topic_name.as_str());
         cursor = Some(next);
     }

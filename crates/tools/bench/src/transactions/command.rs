@@ -27,7 +27,7 @@ use crate::produce::PARTITIONS;
 use crate::target::{Session, Subject, Target};
 use crate::throughput::Throughput;
 
-/// The number of producers that start at the same time. A broker's backlog for new connections is short.
+/// The number of producers that start at the same time. It is low, because a broker's TCP listen backlog is small.
 const STARTING: usize = 32;
 
 /// `klamm bench transactions`.
@@ -76,7 +76,7 @@ struct Measured {
     transactions_per_second: f64,
     #[serde(flatten)]
     throughput: Throughput,
-    /// The time from a transaction's first request to the response to its commit.
+    /// The time from a transaction's first request until the response to its EndTxn request.
     latency_ms: Option<Percentiles>,
     /// The latency of the EndTxn request alone.
     commit_ms: Option<Percentiles>,

@@ -3,7 +3,7 @@
 use access::{PatternType, Resource, ResourceType};
 use clap::Args;
 
-/// The options of [`Resources`], for messages.
+/// The names of the command-line options in [`Resources`], for use in error messages.
 pub(super) const OPTIONS: &str = "--topic, --group, --cluster, --transactional-id, --token or --token-owner";
 
 /// The options that name resources.

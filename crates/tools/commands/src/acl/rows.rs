@@ -36,7 +36,7 @@ fn cells(acl: &Acl) -> [String; 6] {
     let name = &acl.resource_name;
     let name = match acl.pattern_type {
         PatternType::Prefixed => format!("{name}*"),
-        // Other tools can create a literal name that ends with `*`. It must not look like a prefix.
+        // Other tools can create a literal name that ends with `*`. Label it, so that it isn't mistaken for a prefix.
         PatternType::Literal if name.len() > 1 && name.ends_with('*') => format!("{name} (literal)"),
         PatternType::Literal => name.clone(),
     };

@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::description::{ClusterDescription, LogDirState, NodeDescription, PartitionHealth, QuorumState};
 
-/// The most partitions that one problem names. The JSON output lists all of them separately.
+/// The maximum number of partitions to list in a problem's text. The JSON output lists all of them separately.
 const NAMED: usize = 5;
 
 /// A problem of the cluster, and what the operator should do about it.
@@ -255,7 +255,8 @@ impl Advisor<'_> {
         if count == 0 || count % 2 == 1 {
             return None;
         }
-        // Choose the voter to remove: one that doesn't answer if possible, and the leader only if there is no other.
+        // Choose the voter to remove. Prefer an unresponsive voter, and choose the leader only if there is no other
+        // voter.
         let spare = voters.iter().max_by_key(|voter| {
             let leads = voter.role == QuorumRole::Leader;
             (!leads, !voter.as_voter().answers, voter.node)

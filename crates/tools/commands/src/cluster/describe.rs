@@ -104,8 +104,8 @@ fn nodes(cluster: &ClusterDescription) -> String {
     table(&header, rows)
 }
 
-/// The broker's state for the table. Without an active controller, a dead broker stays unfenced. Then a broker counts
-/// as alive only if it has answered this command.
+/// The broker's state for the table. Without an active controller, a dead broker stays unfenced. In that case, a broker
+/// is shown as alive only if this command could reach it.
 fn broker_state(node: &NodeDescription, quorum: &QuorumState) -> &'static str {
     match (node.fenced, quorum) {
         (Some(true), _) => "fenced",

@@ -42,7 +42,7 @@ pub(super) struct ClusterDescription {
     pub(super) quorum: QuorumState,
 }
 
-/// The metadata quorum, as far as the cluster describes it.
+/// The state of the metadata quorum, from DescribeQuorum.
 #[derive(Debug, Default)]
 pub(super) enum QuorumState {
     /// The cluster doesn't describe its quorum.

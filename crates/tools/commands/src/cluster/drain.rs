@@ -17,7 +17,7 @@ use clap::Args;
 use serde::Serialize;
 use wire::messages::MetadataResponse;
 
-/// The most partitions that a message names. The JSON output has all of them.
+/// The maximum number of partitions to list in a message. The JSON output has all of them.
 const NAMED: usize = 20;
 /// The maximum number of reassignment rounds. More than one may be needed, because topics created during the drain may
 /// place new replicas on the broker.
@@ -106,8 +106,8 @@ impl DrainArgs {
                 targets: &targets,
                 begun,
                 at_once: self.at_once as usize,
-                // The controller must refuse a change of the replication factor. Another client may have just started a
-                // reassignment. Our target could then include the old and the new replicas of that reassignment.
+                // Make the controller refuse a change of the replication factor. If another client has just started a
+                // reassignment, our target list could wrongly include both its old and its new replicas.
                 factor_may_change: false,
                 deadline,
             };
@@ -167,8 +167,8 @@ impl DrainArgs {
     }
 }
 
-/// All partitions, each with its replicas after the running reassignments. A partition's size is that of its replica on
-/// the drained broker. It is 0 without such a replica, or if the broker doesn't answer.
+/// Returns all partitions, each with the replicas that it will have after the running reassignments. A partition's size
+/// is the size of its replica on `broker`. The size is 0 if `broker` has no such replica or doesn't answer.
 async fn placed(
     brokers: &mut Brokers,
     metadata: &MetadataResponse,

@@ -45,7 +45,7 @@ impl ElectArgs {
         let elections = elect_leaders(&mut brokers, self.kind, places, timeout_ms).await?;
         let results: Vec<ElectedPartition> = elections
             .into_iter()
-            // Without named partitions, those that needed no election are left out.
+            // If the user named no partitions, leave out the partitions that needed no election.
             .filter(|(_, election)| !self.partitions.is_empty() || !matches!(election, Election::NotNeeded))
             .map(|((topic, partition), election)| {
                 let (result, error) = match election {

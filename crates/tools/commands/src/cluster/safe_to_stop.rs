@@ -14,7 +14,7 @@ use metadata::{StopPartition, StopRisks, StopVoter, risks_of_stopping};
 use serde::Serialize;
 use types::BrokerId;
 
-/// The most partitions that the text output names. The JSON output has all of them.
+/// The maximum number of partitions to list in the text output. The JSON output has all of them.
 const NAMED: usize = 20;
 
 /// `klamm cluster safe-to-stop`.
@@ -35,7 +35,7 @@ struct Verdict {
     safe: bool,
     /// Partitions that would fall under their min ISR if the node stopped.
     partitions: Vec<AtRisk>,
-    /// The voters of the metadata quorum. It is set only if stopping the node would leave them without a majority.
+    /// The voters of the metadata quorum. `None` unless stopping the node would leave the quorum without a majority.
     quorum: Option<Majority>,
 }
 

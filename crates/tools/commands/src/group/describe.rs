@@ -44,9 +44,9 @@ struct DescribedPartition {
     /// The offset of the next record that the group reads.
     committed: Option<i64>,
     end: Option<i64>,
-    /// Records between the committed offset and the end.
+    /// The consumer lag: the end offset minus the committed offset.
     lag: Option<i64>,
-    /// Age of the next record in milliseconds, 0 if there is none.
+    /// The age of the group's next unread record in milliseconds, or 0 if there is none.
     lag_ms: Option<u64>,
     member: Option<String>,
     client: Option<String>,

@@ -14,7 +14,8 @@ use wire::protocol::StrBytes;
 
 /// The listener name in the AddRaftVoter request. The quorum ignores the name and uses only the address.
 const LISTENER: &str = "CONTROLLER";
-/// The request's timeout is this much shorter than the command's, so that the cluster's own error arrives in time.
+/// The AddRaftVoter timeout is this much shorter than the command's timeout. The cluster's own error then arrives
+/// before the command gives up.
 const GRACE_MS: i32 = 3_000;
 const WAIT_MIN_MS: i32 = 1_000;
 

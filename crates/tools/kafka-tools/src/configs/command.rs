@@ -143,7 +143,7 @@ fn added(options: &Options) -> Result<BTreeMap<String, String>> {
     Ok(added)
 }
 
-/// `k1=v1,k2=[v1,v2]`: commas and equals signs within brackets belong to the value.
+/// Parses `k1=v1,k2=[v1,v2]`. Commas and equals signs within brackets belong to the value.
 fn parse_assignments(text: &str) -> Result<BTreeMap<String, String>> {
     let mut parts = vec![String::new()];
     let mut brackets = 0_u32;
@@ -154,7 +154,8 @@ fn parse_assignments(text: &str) -> Result<BTreeMap<String, String>> {
             ',' if brackets == 0 => parts.push(String::new()),
             other => {
                 if let Some(part) = parts.last_mut() {
-                    // An equals sign within brackets must not split the value. It is restored below.
+                    // An equals sign within brackets must not split the value, so replace it with a placeholder. The
+                    // sign is restored below.
                     part.push(if other == '=' && brackets > 0 {
                         WITHIN_BRACKETS
                     } else {
@@ -179,7 +180,7 @@ fn parse_assignments(text: &str) -> Result<BTreeMap<String, String>> {
     Ok(assignments)
 }
 
-/// Replaces an equals sign within brackets. No configuration contains this character.
+/// The placeholder for an equals sign within brackets during parsing. No configuration contains this character.
 const WITHIN_BRACKETS: char = '\u{0}';
 
 fn invalid() -> Error {

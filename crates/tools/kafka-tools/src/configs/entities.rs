@@ -65,7 +65,7 @@ impl EntityType {
     }
 }
 
-/// The entities on a command line. An empty name stands for the defaults of its type.
+/// The entity types and names on a command line. An empty name means the default entity, as with `--entity-default`.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Entities {
     pub(super) types: Vec<EntityType>,

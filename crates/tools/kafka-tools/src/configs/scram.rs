@@ -37,7 +37,7 @@ pub(super) async fn alter(
         !name.is_empty(),
         "The use of --entity-default or --user-defaults is not allowed with User SCRAM Credentials using --bootstrap-server."
     );
-    // The error must not show the key. If the user forgot the brackets, the key may be a part of the password.
+    // The error must not show the config key. If the user forgot the brackets, the key may be a part of the password.
     let mechanism = |key: &str| {
         ScramMechanism::named(key).context(
             "Cannot alter both quota and SCRAM credential configs simultaneously for 'users' using --bootstrap-server.",

@@ -292,7 +292,7 @@ async fn assign(
     Ok(true)
 }
 
-/// The topic's partitions. If the topic is missing, this requests its automatic creation and waits for it. Returns
+/// Returns the topic's partitions. If the topic is missing, asks the cluster to auto-create it, and waits. Returns
 /// `None` if the topic is still missing after `patience`.
 pub(crate) async fn partitions_of(
     topic: &str,

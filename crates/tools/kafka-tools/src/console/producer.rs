@@ -127,7 +127,8 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
     options.require(&["bootstrap-server"])?;
     let bootstrap = options.value("bootstrap-server")?.unwrap_or_default();
     let reader = LineReader::new(&line_properties(options, "reader-config", "reader-property")?)?;
-    // Klamm's own client reports an unreachable cluster at once, librdkafka only after retries.
+    // Connect with Klamm's own client first. It reports an unreachable cluster at once, while librdkafka would keep
+    // retrying.
     let patience = options
         .number::<u64>("max-block-ms")?
         .map_or(CONNECT_TIMEOUT, Duration::from_millis);
@@ -137,7 +138,7 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
     let config = config(options, &connection, properties)?;
     let producer: ThreadedProducer<Deliveries> = connection.create(&config, Deliveries::new(false))?;
     let sent = send_all(options, &reader, &producer);
-    // The records before an invalid line are still written.
+    // Flush before checking `sent`, so that the records before an invalid input line are still written.
     let flushed = producer.flush(DELIVERY_TIMEOUT);
     sent?;
     flushed.context("records are still unacknowledged; they may have been written")?;

@@ -150,7 +150,7 @@ fn member(member: ConsumerMember) -> Member {
     }
 }
 
-/// Prints a note about the group's state, and returns whether to print its rows.
+/// Prints a note about the group's state. Returns whether the caller should print the group's table rows.
 pub(super) fn announce(group: &DescribedGroup, rows: usize) -> Result<bool> {
     let name = &group.group;
     match group.state.as_str() {

@@ -58,7 +58,7 @@ fn members_table(group: &DescribedGroup, verbose: bool) -> String {
         let [name, id, instance, host, client, count] = first;
         let mut cells = vec![(name, group_width), (id, id_width)];
         cells.extend(has_instances.then_some((instance, instance_width)));
-        // Kafka's format ends with a space even at the end of a line.
+        // Kafka's tool prints a space after the last column, too. The empty cell adds that space.
         cells.extend([(host, host_width), (client, client_width), (count, 15), ("", 0)]);
         let mut text = padded(cells);
         if verbose {

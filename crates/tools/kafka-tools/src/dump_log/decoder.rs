@@ -15,7 +15,7 @@ pub(super) enum Decoder {
     Internal(DecodeInternal),
 }
 
-/// The decoders in `org.apache.kafka.tools.api`.
+/// The supported decoder classes of Kafka's package `org.apache.kafka.tools.api`.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Class {
     String,

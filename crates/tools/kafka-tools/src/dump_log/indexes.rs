@@ -23,8 +23,7 @@ impl<T> Index<T> {
         let base = base_offset(path)?;
         let bytes = fs::read(path)?;
         let entries = bytes.chunks_exact(entry_bytes).map(decode).enumerate();
-        // Stop at the first zero entry after the start, because Kafka preallocates an active segment's indexes with
-        // zeroes.
+        // Stop at a zero offset, except in the first entry. Kafka preallocates an active segment's indexes with zeroes.
         let entries = entries.take_while(|(at, (relative, _))| *at == 0 || *relative != 0);
         let entries = entries.map(|(_, (relative, value))| (base.saturating_add(relative.into()), value));
         Ok(Self {

@@ -114,7 +114,7 @@ impl std::fmt::Display for Terse {
 
 impl std::error::Error for Terse {}
 
-/// The brokers, and the metadata at the start of the command.
+/// The connections to the brokers, and the Metadata response from the start of the command.
 pub(super) struct ClusterState {
     pub(super) brokers: Brokers,
     pub(super) metadata: MetadataResponse,

@@ -229,7 +229,7 @@ impl Options {
         })
     }
 
-    /// Refuses `used` together with one of the others.
+    /// Fails if the option `used` was given together with any option in `others`.
     pub(crate) fn forbid(&self, used: &str, others: &[&str]) -> Result<()> {
         let other = others.iter().find(|other| self.has(used) && self.has(other));
         other.map_or(Ok(()), |other| {
@@ -251,7 +251,7 @@ impl Options {
         })
     }
 
-    /// Refuses options of Kafka's tool that this one doesn't support.
+    /// Fails if any option in `names` was given. Use it for options that Kafka's tool has but Klamm doesn't support.
     pub(crate) fn refuse(&self, names: &[&str]) -> Result<()> {
         let refused = names.iter().find(|name| self.has(name));
         refused.map_or(Ok(()), |name| {
@@ -260,7 +260,7 @@ impl Options {
     }
 }
 
-/// The option without its dashes. A single dash and negative numbers aren't options.
+/// Strips the leading dashes from an option. Returns `None` for other arguments, such as `-` or a negative number.
 fn option_body(argument: &str) -> Option<&str> {
     if let Some(body) = argument.strip_prefix("--") {
         return Some(body).filter(|body| !body.is_empty());

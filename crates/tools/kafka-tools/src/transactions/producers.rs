@@ -112,8 +112,8 @@ pub(super) async fn abort(brokers: &mut Brokers, options: &Options) -> Result<()
     let marker = WritableTxnMarker::default()
         .with_producer_id(producer.producer_id)
         .with_producer_epoch(i16::try_from(producer.producer_epoch)?)
-        // The coordinator epoch is -1 if the producer has no marker yet. 0 is the lowest real epoch, so it fences no
-        // coordinator.
+        // The coordinator epoch is -1 if the producer has no transaction marker yet. Send 0 in that case. It is the
+        // lowest valid epoch, so it fences no coordinator.
         .with_coordinator_epoch(producer.coordinator_epoch.max(0))
         .with_transaction_result(false)
         .with_topics(vec![topic]);

@@ -136,7 +136,7 @@ fn properties(options: &Options) -> Result<JavaProperties> {
         .with("auto.offset.reset", reset))
 }
 
-/// The time that the consumer has waited for an assignment.
+/// Measures the total time that the consumer spends waiting for a partition assignment.
 struct Joins {
     partitions: usize,
     since: Instant,
@@ -157,7 +157,7 @@ impl Joins {
     }
 }
 
-/// Totals since the start.
+/// The time spent and the data consumed since the start of the test.
 #[derive(Debug, Default, Clone, Copy)]
 struct Progress {
     elapsed: Duration,
@@ -167,7 +167,7 @@ struct Progress {
 }
 
 impl Progress {
-    /// The totals, with the rates and times since an earlier report.
+    /// Formats the columns of a report line: the totals, and the rates and times since the `earlier` report.
     fn columns(&self, earlier: &Self) -> String {
         const MB: f64 = 1024.0 * 1024.0;
         let (elapsed, joining) = (self.elapsed - earlier.elapsed, self.joining - earlier.joining);

@@ -5,7 +5,7 @@ use std::time::SystemTime;
 use anyhow::{Result, bail, ensure};
 use chrono::{DateTime, Utc};
 
-/// A pattern in chrono's syntax.
+/// A `SimpleDateFormat` pattern, translated to the format syntax of the `chrono` crate.
 #[derive(Debug)]
 pub(super) struct DateFormat(String);
 

@@ -1,4 +1,4 @@
-//! A consumer in a group that reports its rebalances to a function.
+//! A group consumer that calls a callback on each rebalance.
 
 use std::time::Duration;
 

@@ -166,7 +166,7 @@ impl Stats {
             period.latencies.add(now - sent.at);
         }
         if now - self.window.began >= self.interval {
-            // A closed standard output must not stop the load.
+            // Write errors are ignored, so that the test keeps producing if standard output is closed.
             if sent.is_steady && !std::mem::replace(&mut self.is_steady_announced, true) {
                 let _ = write_line("In steady state.");
             }
@@ -176,7 +176,7 @@ impl Stats {
     }
 }
 
-/// The acknowledged records since a time.
+/// Statistics of the records that were acknowledged since `began`.
 struct Period {
     began: Instant,
     bytes: u64,

@@ -73,8 +73,8 @@ impl<T: Send + Sync> Sender<T> {
             unreachable: UnreachableNote::default(),
         };
         let sender = Self(connection.create(config, reports)?);
-        // Metadata is requested twice, because librdkafka closes its bootstrap connection after the first response. The
-        // second response makes it request its producer id at once. Otherwise the first records wait up to 500 ms.
+        // Fetch metadata twice, because librdkafka closes its bootstrap connection after the first response. The second
+        // response makes librdkafka request a producer id at once. Without it, the first records wait up to 500 ms.
         for _ in 0..2 {
             sender.0.client().fetch_metadata(Some(topic), PATIENCE)?;
         }

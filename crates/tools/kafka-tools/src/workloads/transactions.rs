@@ -44,7 +44,7 @@ impl Transactions {
                 .map_or(Ok(TIMEOUT_MS), str::parse)
                 .with_context(|| format!("{key} isn't a number"))
         };
-        // Unlike Java, librdkafka refuses a delivery timeout above the transaction's.
+        // Unlike Java, librdkafka refuses a `delivery.timeout.ms` above `transaction.timeout.ms`.
         let delivery = time("delivery.timeout.ms")?.min(time("transaction.timeout.ms")?);
         config.set("delivery.timeout.ms", delivery.to_string());
         config.set("transactional.id", &self.id);

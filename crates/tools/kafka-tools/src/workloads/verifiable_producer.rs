@@ -41,7 +41,7 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
         .map_or_else(String::new, |prefix| format!("{prefix}."));
     let keys: Option<u64> = options.number("repeating-keys")?;
     let first_time = options.number::<i64>("message-create-time")?.filter(|time| *time != -1);
-    // librdkafka replaces the timestamp 0 by the current time.
+    // Refuse the timestamp 0, because librdkafka would replace it with the current time.
     ensure!(
         first_time.is_none_or(|time| time > 0),
         "--message-create-time should be greater than zero."

@@ -49,8 +49,8 @@ impl FaultKind {
             .map_or_else(String::new, |value| value.get_name().to_owned())
     }
 
-    /// The action that starts a fault and the action that ends it, if both only affect processes. Such faults also
-    /// work with commands and Compose.
+    /// The actions that start and end this fault, or `None` if it needs more than process control. Faults with such
+    /// actions also work with the user's shell commands and with Docker Compose.
     pub(super) fn on_processes(self) -> Option<[Action; 2]> {
         match self {
             Self::Kill | Self::KillAgain => Some([Action::Kill, Action::Start]),
@@ -149,7 +149,7 @@ impl Action {
     }
 }
 
-/// The connections that are cut.
+/// Which connections of a node a network fault cuts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Cut {
     /// All connections, also those of clients.

@@ -121,8 +121,8 @@ impl Injector {
                 continue;
             }
             if !step.at.is_zero() {
-                // After the first step, leaders and coordinators may have moved, so treat them as unknown. Requesting
-                // them again could block on a frozen node and delay this step.
+                // After the first step, leaders and coordinators may have moved, so treat them as unknown. Looking them
+                // up again could block on a frozen node and delay this step.
                 placement = Placement::default();
             }
             if self.plan.transactions && matches!(step.action, Action::Kill | Action::PowerOff) {
@@ -157,8 +157,8 @@ impl Injector {
             .wait_until_whole(&self.state, &[OFFSETS_TOPIC], brokers, self.whole_within, asked)
         {
             Ok(()) => self.recorder.record(Event::Whole { fault: number }),
-            // A stop request ended the wait. That is no failure, because the end of the run waits for the replicas
-            // again.
+            // The injector was told to stop during the wait. That isn't a failure, because the run waits for in-sync
+            // replicas again at its end.
             Err(_) if asked() => return true,
             Err(error) => {
                 let what = format!("after fault {number} ({}): {error:#}", fault.name);

@@ -15,7 +15,7 @@ use super::nodes::Nodes;
 
 /// The time limit for a controlled shutdown.
 const STOP_WITHIN: Duration = Duration::from_secs(60);
-/// The time limit for a node to exit after its syncs fail. It syncs its data every five seconds.
+/// The time limit for a node to exit once its disk syncs start to fail. A node syncs its data every five seconds.
 const NOTICED_WITHIN: Duration = Duration::from_secs(30);
 /// The pause between two checks of a process.
 const PAUSE: Duration = Duration::from_millis(20);

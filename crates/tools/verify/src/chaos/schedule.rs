@@ -40,7 +40,7 @@ pub(crate) struct Schedule {
     remaining: Vec<FaultKind>,
     overlap: bool,
     last: Vec<i32>,
-    /// The nodes that a `swap` fault has upgraded to the binary of this process.
+    /// The nodes that a `swap` fault has upgraded from `--other-binary` to the binary that runs this test.
     upgraded: BTreeSet<i32>,
 }
 

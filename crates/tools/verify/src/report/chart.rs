@@ -22,7 +22,7 @@ pub(super) enum Scale {
     Logarithmic,
 }
 
-/// A curve with one value for each bucket. Buckets without data have no value.
+/// A curve with one value for each time interval (bucket). Buckets without data have no value.
 #[derive(Debug)]
 pub(super) struct Curve {
     /// The CSS class of the curve.

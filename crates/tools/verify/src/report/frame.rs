@@ -6,15 +6,15 @@ use history::Phase;
 
 /// The width of a chart.
 pub(super) const WIDTH: f64 = 1000.0;
-/// The left margin, for the numbers.
+/// The left margin, for the labels of the vertical axis.
 pub(super) const LEFT: f64 = 64.0;
 /// The right margin.
 const RIGHT: f64 = 12.0;
 /// The top margin, which shows the number of each fault.
 pub(super) const TOP: f64 = 18.0;
-/// The bottom margin, for the times.
+/// The bottom margin, for the labels of the time axis.
 pub(super) const BOTTOM: f64 = 22.0;
-/// The approximate number of marks on the time axis.
+/// The approximate number of ticks on the time axis.
 const MARKS: f64 = 10.0;
 /// The minimum distance between two fault numbers on a chart. A number that would be closer is left out.
 const NUMBER_WIDTH: f64 = 14.0;
@@ -27,7 +27,7 @@ pub(super) struct Frame {
 }
 
 impl Frame {
-    /// `height` is the height of the plot area.
+    /// Creates a time axis from 0 to `end_us`. `height` is the height of the plot area.
     pub(super) fn new(end_us: u64, height: f64) -> Self {
         Self {
             end_us: end_us.max(1),
@@ -90,7 +90,7 @@ impl Frame {
         let whole = phase.whole_us.unwrap_or(ended).max(ended);
         let (from, to, until) = (self.x(phase.began_us), self.x(ended), self.x(whole));
         let title = escape(&format!("fault {}: {}", phase.fault, phase.name));
-        // A short fault must still be visible.
+        // Give the fault's band a minimum width, so that a short fault is still visible.
         let (width, rest) = ((to - from).max(1.5), (until - to).max(0.0));
         let _ = writeln!(
             svg,

@@ -13,7 +13,7 @@ const ROW_LEAST: f64 = 2.0;
 /// With more partitions than this, the height of each row shrinks.
 const ROWS_FULL: f64 = 40.0;
 
-/// Draws a row for each partition and a bar for each gap.
+/// Draws a row for each partition, with a bar for each period in which it was unavailable for writes.
 pub(super) fn gaps(partitions: usize, gaps: &[Gap], faults: &[Phase], end_us: u64) -> String {
     let count = partitions.max(1) as f64;
     let row = if count <= ROWS_FULL {

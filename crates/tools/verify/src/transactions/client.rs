@@ -26,15 +26,15 @@ const READS_MAX: usize = 1_000;
 const READ_MS_MAX: u64 = 300;
 /// The pause after an error.
 const BACKOFF: Duration = Duration::from_millis(100);
-/// The timeout of the transaction that is left open at the end. It is librdkafka's minimum.
+/// The `transaction.timeout.ms` of the transaction that is left open at the end of the run. It is librdkafka's minimum.
 const ORPHAN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Flags that tell all transactional clients to stop.
 #[derive(Debug, Default)]
 pub(super) struct Signals {
-    /// Writers commit one more transaction. Copy jobs continue to the end of their input.
+    /// When set, writers commit one more transaction, and copy jobs continue to the end of their input.
     pub(super) finish: AtomicBool,
-    /// The run is over, so clients don't try again.
+    /// Set when the run is over. Clients then stop retrying.
     pub(super) give_up: AtomicBool,
 }
 
@@ -48,7 +48,7 @@ enum Exit {
     Frozen(TransactionId),
 }
 
-/// A transactional id and its consumer.
+/// A transactional client: a writer or a copy job, with its own transactional id and its own consumer.
 pub(super) struct Client {
     number: u16,
     plan: Plan,

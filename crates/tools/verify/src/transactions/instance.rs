@@ -1,4 +1,4 @@
-//! One instance of a transactional producer. It records its requests and their responses.
+//! One instance of a transactional producer. It writes its requests and their responses to the run's history.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,12 +18,12 @@ use super::value;
 use crate::plan::Plan;
 use crate::recorder::Recorder;
 
-/// The time limit of each call.
+/// The timeout of each librdkafka transaction call, such as commit.
 const CALL_TIMEOUT: Duration = TRANSACTION_TIMEOUT;
 /// If a call takes longer than this, librdkafka may have sent its request again on another connection.
 const SLOW_CALL: Duration = Duration::from_secs(1);
 
-/// A producer with its own epoch.
+/// One instance of a transactional producer, with its own producer epoch.
 pub(super) struct Instance {
     producer: ThreadedProducer<Deliveries>,
     recorder: Recorder,
@@ -66,8 +66,8 @@ impl Instance {
     }
 
     /// Whether a duplicate of an earlier request may still be in flight. librdkafka keeps its epoch between
-    /// transactions (KIP-98), so a broker would accept the duplicate in the next transaction. Starting a new instance
-    /// fences it.
+    /// transactions (KIP-98), so a broker would accept the duplicate in the next transaction. Starting a new producer
+    /// instance bumps the epoch, which fences the duplicate.
     pub(super) fn may_have_late_requests(&self) -> bool {
         self.was_slow
     }

@@ -16,8 +16,8 @@ use crate::recorder::Recorder;
 
 /// The time limit for fetching the group's offsets, and for a seek.
 const OFFSETS_WITHIN: Duration = Duration::from_secs(5);
-/// How often the reader fetches the group's offsets until it sees its own test commit (see `resume`), and the pause
-/// between the fetches.
+/// How many times `resume` fetches the group's offsets while it waits to see its own test commit. `PAUSE` is the time
+/// between two fetches.
 const PROBE_FETCHES: u32 = 20;
 const PAUSE: Duration = Duration::from_millis(25);
 
@@ -42,7 +42,7 @@ pub(super) struct Reader {
 }
 
 impl Reader {
-    /// Creates a reader at offset 0 of the topic's first partitions. `partitions` is their number.
+    /// Creates a reader of the partitions `0..partitions`. It starts at offset 0 in each.
     pub(super) fn new(
         plan: &Plan,
         recorder: &Recorder,

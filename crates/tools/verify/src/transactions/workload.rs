@@ -71,7 +71,7 @@ impl Workload {
             }
             self.signals.give_up.store(!all_stopped, Ordering::Relaxed);
         }
-        // Both readers exist from the start, so that they connect and fetch at the same time.
+        // Create both readers before reading from either, so that they connect and fetch at the same time.
         let readers = [Isolation::ReadCommitted, Isolation::ReadUncommitted].map(|isolation| {
             (
                 isolation,
