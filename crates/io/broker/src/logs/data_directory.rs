@@ -175,7 +175,9 @@ pub(crate) fn load(
     let logs = on_threads(threads, &places, |place| {
         open_place(directory, place, &checkpoints, last_end, now)
     })?;
-    let present: HashSet<_> = places.iter().map(|place| place.partition.clone()).collect();
+    // A directory without a topic id counts as missing: its files may have been deleted.
+    let with_id = places.iter().filter(|place| place.topic_id.is_some());
+    let present: HashSet<_> = with_id.map(|place| place.partition.clone()).collect();
     let mut recovered = Vec::new();
     for (place, found) in places.into_iter().zip(logs) {
         let Some(OpenedPlace { id, remembered, log }) = found else {
@@ -209,7 +211,7 @@ pub(crate) fn load(
         let lost = if last_end.clean {
             checkpoints.lost_since_clean_shutdown(&recovered)
         } else {
-            checkpoints.lost_since_kill(&present, &directory.retired_partitions()?)
+            directory.without_leftovers(checkpoints.missing_since_kill(&present))?
         };
         loaded.synced_only = unmark_after_loss(directory, &lost)?;
     }
@@ -323,21 +325,11 @@ impl Checkpoints {
         lost.map(|(partition, _)| partition).collect()
     }
 
-    /// The logs that had committed records, but whose partition directory is missing and wasn't renamed for deletion
-    /// (UNCLEAN-3).
-    fn lost_since_kill(
-        &self,
-        present: &HashSet<TopicPartition>,
-        retired: &HashSet<TopicPartition>,
-    ) -> Vec<&TopicPartition> {
-        let with_records = self
-            .high_watermarks
-            .iter()
-            .filter(|(_, offset)| **offset > Offset::ZERO);
-        with_records
-            .map(|(partition, _)| partition)
-            .filter(|partition| !present.contains(partition) && !retired.contains(partition))
-            .collect()
+    /// The logs with committed records that aren't `present` (UNCLEAN-3).
+    fn missing_since_kill(&self, present: &HashSet<TopicPartition>) -> Vec<&TopicPartition> {
+        let listed = self.high_watermarks.iter();
+        let missing = listed.filter(|(partition, offset)| **offset > Offset::ZERO && !present.contains(partition));
+        missing.map(|(partition, _)| partition).collect()
     }
 
     /// Collects one partition's checkpointed offsets and the last shutdown's state, which are needed to open its log.

@@ -370,7 +370,14 @@ impl LogManager {
         at: usize,
         partitions: &[(TopicPartition, TopicId)],
     ) -> Result<Vec<RetiredPartition>, LogManagerError> {
-        partitions.iter().for_each(|_| self.forget(at));
+        for (name, topic_id) in partitions {
+            self.forget(at);
+            let id = TopicIdPartition {
+                topic_id: *topic_id,
+                partition: name.partition,
+            };
+            self.unopened.lock().remove(&(id, at));
+        }
         let names: Vec<(&TopicPartition, Uuid)> = partitions.iter().map(|(name, id)| (name, id.0)).collect();
         Ok(self.open_directory(at)?.retire_partitions(&names)?)
     }

@@ -325,6 +325,37 @@ fn a_deleted_partition_directory_is_unclean_after_a_kill() {
     assert_unclean_until_registered(&disk);
 }
 
+#[test]
+fn an_emptied_partition_directory_is_unclean_after_a_kill() {
+    let disk = stopped_cleanly(Offset(5));
+    drop(two_directories(&disk));
+    disk.kill();
+    let directory = Path::new("/one/t-0");
+    for name in disk.read_dir(directory).unwrap() {
+        disk.remove_file(&directory.join(name)).unwrap();
+    }
+    assert_unclean_until_registered(&disk);
+}
+
+/// The name of a renamed directory has only the beginning of a long topic name.
+#[test]
+fn a_kill_after_the_removal_of_a_replica_with_a_long_name_is_clean() {
+    let disk = stopped_cleanly(Offset(5));
+    let (logs, _) = two_directories(&disk);
+    let (mut name, id) = partition();
+    name.topic = TopicName::new(&"t".repeat(249));
+    drop(logs.create(1, &name, id, LogConfig::default(), TimestampMs(1)).unwrap());
+    let entry = CheckpointEntry {
+        partition: name.clone(),
+        offset: Offset(5),
+    };
+    logs.write_checkpoint(1, Checkpoint::HighWatermark, &[entry]).unwrap();
+    let _not_run = logs.retire(1, &[(name, id.topic_id)]).unwrap();
+    drop(logs);
+    disk.kill();
+    assert!(!two_directories(&disk).1.unclean);
+}
+
 /// The checkpoints list a removed replica until they are written again, which happens before its files are deleted.
 #[test]
 fn a_kill_after_the_removal_of_a_replica_is_clean() {

@@ -137,3 +137,15 @@ async fn no_empty_log_is_made_for_a_replica_whose_log_had_no_room() {
     assert_eq!((partition.directory(), partition.log_end().1), (1, Offset(5)));
     assert_eq!(partition.status().log_start_offset, Offset(2));
 }
+
+#[test]
+fn a_log_that_opened_late_leaves_the_checkpoints_when_it_is_removed() {
+    let (name, id) = replica();
+    let disk = with_a_log();
+    leave_no_room(&disk);
+    let (logs, _) = life(&disk);
+    disk.heal();
+    drop(logs.create(1, &name, id, LogConfig::default(), NOW).unwrap());
+    let _not_run = logs.retire(1, &[(name, id.topic_id)]).unwrap();
+    assert!(logs.with_unopened(1, Checkpoint::HighWatermark, &[]).is_empty());
+}

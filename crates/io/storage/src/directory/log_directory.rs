@@ -239,17 +239,22 @@ impl LogDirectory {
         Ok(retired.map(removal).collect())
     }
 
-    /// The partitions that have a `-delete` or `-future` directory here (see [`leftovers`](Self::leftovers)). A topic
-    /// name of over 200 characters may be truncated.
+    /// Returns those of `partitions` that have no directory among the [`leftovers`](Self::leftovers).
     ///
     /// # Errors
     /// `Storage` if the directory can't be listed.
-    pub fn retired_partitions(&self) -> Result<HashSet<TopicPartition>, DirectoryError> {
+    pub fn without_leftovers<'a>(
+        &self,
+        mut partitions: Vec<&'a TopicPartition>,
+    ) -> Result<Vec<&'a TopicPartition>, DirectoryError> {
+        let without_id = |name: &str| name.rsplit_once('.').map(|(partition, _)| partition.to_owned());
         let names = self.file_system.read_dir(&self.path).during("list", &self.path)?;
         let retired = names.iter().filter(|name| partition_directory::is_retired(name));
-        Ok(retired
-            .filter_map(|name| partition_directory::parse(name.rsplit_once('.')?.0))
-            .collect())
+        let retired: HashSet<_> = retired.map(|name| without_id(name)).collect();
+        partitions.retain(|partition| {
+            !retired.contains(&without_id(&partition_directory::retired_name(partition, Uuid::nil())))
+        });
+        Ok(partitions)
     }
 
     /// The total size of the volume that holds this directory, in bytes.
