@@ -124,7 +124,7 @@ impl ReplicaManager {
             let make = move || {
                 // First drops removed replicas from the checkpoint files. A failure there is only logged. On a full
                 // disk, creating the logs also fails, and is retried later.
-                let forgotten = replicas.forget_left(directory);
+                let forgotten = replicas.forget_removed(directory);
                 let make = |wanted: WantedLog| {
                     let log = logs.create(directory, &wanted.name, wanted.id, wanted.config, now);
                     (wanted.id, log)
@@ -185,9 +185,12 @@ impl ReplicaManager {
         // here, and the new log replaces its directory. Otherwise the later removal of stray logs would delete the new
         // directory (RM-1).
         found.retain(|other, log| {
-            names
-                .get(&(&log.topic, other.partition))
-                .is_none_or(|wanted| wanted == other)
+            let wanted = names.get(&(&log.topic, other.partition));
+            let is_replaced = wanted.is_some_and(|wanted| wanted != other);
+            if is_replaced {
+                self.note_removal(log.directory);
+            }
+            !is_replaced
         });
         for (id, registration, topic) in missing {
             // The replica's log may be in an offline directory. Then no log is created, because an empty log would
@@ -261,4 +264,50 @@ impl ReplicaManager {
 
 fn registered(image: &MetadataImage, id: TopicIdPartition) -> Option<(&PartitionRegistration, &TopicName)> {
     Some((image.partition(id)?, &image.topic_by_id(id.topic_id)?.name))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::{Path, PathBuf};
+
+    use records::{BatchBuilder, NewRecord};
+    use storage::testing::MemoryFileSystem;
+    use storage::{Checkpoint, CheckpointEntry, FileSystem, read_text};
+    use types::{BrokerId, TimestampMs, Uuid};
+
+    use super::*;
+    use crate::BlockingPool;
+    use crate::apis::fixture::{LoneBroker, topic_id_of};
+    use crate::logs::LogManager;
+
+    /// After a kill, the old log start offset would hide the first records of the new log. The other topics make the
+    /// broker create its logs in several rounds.
+    #[tokio::test]
+    async fn a_topic_that_was_created_again_while_the_broker_was_down_gets_no_old_checkpoint() {
+        let names: Vec<String> = ('A'..='Z').chain('a'..='z').map(String::from).collect();
+        assert!(2 * names.len() > MADE_AT_ONCE, "each topic has two partitions");
+        let topics: Vec<&str> = names.iter().map(String::as_str).collect();
+        let last = topics.iter().max_by_key(|topic| topic_id_of(topic)).unwrap();
+        let old = TopicIdPartition {
+            topic_id: TopicId(Uuid::from_u128(77)),
+            partition: PartitionIndex(0),
+        };
+        let (name, now) = (name_of(old, TopicName::new(last)), TimestampMs(1));
+        let files: Arc<dyn FileSystem> = Arc::new(MemoryFileSystem::new());
+        let paths = [PathBuf::from("/one")];
+        let logs = LogManager::open(&files, &paths, None, BrokerId(1), &mut || Uuid::from_u128(1)).unwrap();
+        let mut log = logs.create(0, &name, old, LogConfig::default(), now).unwrap();
+        let batch = BatchBuilder::new().with(NewRecord::new(now, bytes::Bytes::new(), "value"));
+        log.append(&[batch.finish().unwrap()], now).unwrap();
+        let entry = CheckpointEntry {
+            partition: name,
+            offset: Offset(1),
+        };
+        logs.write_checkpoint(0, Checkpoint::LogStartOffset, &[entry]).unwrap();
+        drop((log, logs));
+
+        let _lone = LoneBroker::on_disk(&topics, &["/one"], Arc::clone(&files), BlockingPool::Inline).await;
+        let checkpoint = read_text(&*files, Path::new("/one/log-start-offset-checkpoint")).unwrap();
+        assert_eq!(checkpoint.as_deref(), Some("0\n0\n"));
+    }
 }

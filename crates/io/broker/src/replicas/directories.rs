@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::future::Future;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use metadata::proto::PartitionId;
@@ -25,6 +25,17 @@ const OFFLINE_CHECK: Duration = Duration::from_millis(250);
 /// list, because a disk may hold thousands of replicas.
 const REPORTS_MAX: usize = 1_000;
 
+/// Tracks whether a directory's checkpoints still list removed replicas. They must be rewritten before a log is
+/// created, so that a new log of the same name doesn't get the old offsets.
+#[derive(Debug, Default)]
+pub(super) struct Removals {
+    /// How often replicas were removed.
+    count: AtomicU64,
+    /// The checkpoints are current while `count` is below this number. It starts at 0, because the previous process
+    /// may have removed replicas, too.
+    checkpointed: AtomicU64,
+}
+
 impl ReplicaManager {
     /// Writes all checkpoints of a directory. Blocks on the disk.
     ///
@@ -39,16 +50,23 @@ impl ReplicaManager {
     ///
     /// # Errors
     /// A checkpoint file can't be written. The next call tries again.
-    pub(super) fn forget_left(&self, directory: usize) -> Result<(), LogManagerError> {
-        let Some(left) = self
-            .left
-            .get(directory)
-            .filter(|left| left.swap(false, Ordering::AcqRel))
-        else {
+    pub(super) fn forget_removed(&self, directory: usize) -> Result<(), LogManagerError> {
+        let Some(removals) = self.removals.get(directory) else {
             return Ok(());
         };
-        self.write_checkpoints(directory)
-            .inspect_err(|_| left.store(true, Ordering::Release))
+        let count = removals.count.load(Ordering::Acquire);
+        if removals.checkpointed.load(Ordering::Acquire) <= count {
+            self.write_checkpoints(directory)?;
+            removals.checkpointed.fetch_max(count + 1, Ordering::AcqRel);
+        }
+        Ok(())
+    }
+
+    /// Notes that the directory's checkpoints list a replica that the broker no longer has.
+    pub(super) fn note_removal(&self, directory: usize) {
+        if let Some(removals) = self.removals.get(directory) {
+            removals.count.fetch_add(1, Ordering::AcqRel);
+        }
     }
 
     /// Writes the checkpoint files in `which`. They also get entries for `coming`, a future replica (KIP-113) that is

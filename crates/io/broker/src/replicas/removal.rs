@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use metadata::MetadataImage;
@@ -79,9 +78,7 @@ impl ReplicaManager {
 
     async fn retire_directories(self: &Arc<Self>, retiring: BTreeMap<usize, Vec<Retiring>>) {
         for (directory, retiring) in retiring {
-            if let Some(left) = self.left.get(directory) {
-                left.store(true, Ordering::Release);
-            }
+            self.note_removal(directory);
             let logs = Arc::clone(&self.logs);
             let delays: Vec<Duration> = retiring.iter().map(|retiring| retiring.delay).collect();
             let retire = move || {
@@ -126,7 +123,7 @@ impl ReplicaManager {
                     // Remove the partition from the checkpoints first (UNCLEAN-3). If that fails, delete it anyway to
                     // free space. After a kill, the next startup would then find a listed log missing, and assume data
                     // loss.
-                    let _ = job.forget_left(directory);
+                    let _ = job.forget_removed(directory);
                     removal.run()
                 };
                 let removed = replicas.pool_of(directory).run(remove).await;

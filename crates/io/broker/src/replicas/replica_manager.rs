@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
 use config::BrokerDefaults;
 use metadata::{ConfigResource, ImageDelta, MetadataImage};
@@ -16,6 +15,7 @@ use types::{ErrorCode, PartitionIndex, TopicId, TopicIdPartition, TopicName};
 
 use super::cleaner::CleanerSettings;
 use super::creation::Settings;
+use super::directories::Removals;
 use super::moves::Moves;
 use crate::blocking::BlockingPool;
 use crate::broker_shared::BrokerShared;
@@ -50,9 +50,8 @@ pub struct ReplicaManager {
     /// One lock per directory, held while its checkpoints are collected and written, so that older offsets can't
     /// overwrite newer ones. The value is the cleaner checkpoint that was written last.
     pub(super) checkpoints: Vec<Mutex<Option<Vec<CheckpointEntry>>>>,
-    /// For each directory: whether replicas were removed since its checkpoints were written. If so, the checkpoints are
-    /// rewritten before a log is created, so that a new log of the same name doesn't get the old offsets.
-    pub(super) left: Vec<AtomicBool>,
+    /// For each directory: whether its checkpoints may still list removed replicas.
+    pub(super) removals: Vec<Removals>,
     /// Held while a metadata image is applied, which creates and removes replicas.
     pub(super) applying: tokio::sync::Mutex<()>,
     /// Replicas whose log couldn't be created because the directory was full.
@@ -79,7 +78,7 @@ impl ReplicaManager {
         let checkpoints = (0..logs.directory_count()).map(|_| Mutex::default()).collect();
         let pools = (0..logs.directory_count()).map(|_| pool.another()).collect();
         let read_pools = (0..logs.directory_count()).map(|_| pool.another()).collect();
-        let left = (0..logs.directory_count()).map(|_| AtomicBool::new(true)).collect();
+        let removals = (0..logs.directory_count()).map(|_| Removals::default()).collect();
         let manager = Arc::new(Self {
             shared,
             pools,
@@ -92,7 +91,7 @@ impl ReplicaManager {
             found: Mutex::new(found),
             sorted_out: Mutex::new(false),
             checkpoints,
-            left,
+            removals,
             applying: tokio::sync::Mutex::default(),
             missing: Mutex::default(),
             offline: Mutex::default(),
