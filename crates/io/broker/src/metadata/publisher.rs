@@ -9,15 +9,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use metadata::control::is_waiting_for_reports;
 use metadata::proto::{MetadataRecord, ReplicaLogEnd};
 use metadata::{ImageDelta, MetadataImage, ReplayError};
+use parking_lot::Mutex;
 use thiserror::Error;
 use tokio::sync::watch;
-use types::MetadataOffset;
+use types::{MetadataOffset, TopicIdPartition};
 
 use crate::broker_shared::BrokerShared;
 use crate::replicas::ReplicaManager;
 
-/// Maximum number of leaderless partitions whose log end offset one heartbeat reports. Further partitions are reported
-/// once the first ones have leaders.
+/// Maximum number of leaderless partitions whose log end offset one heartbeat reports. The next heartbeat continues
+/// with the following partitions.
 const REPORTS_MAX: usize = 1_000;
 
 /// A component that is notified of every new metadata image, after the replicas have applied it.
@@ -51,6 +52,8 @@ pub struct MetadataPublisher {
     applied: watch::Sender<MetadataOffset>,
     /// Set once the metadata has shown this process's registration. Until then the replicas aren't changed (PUB-1).
     live: AtomicBool,
+    /// The last partition whose log end offset a heartbeat has reported.
+    last_reported: Mutex<Option<TopicIdPartition>>,
 }
 
 impl MetadataPublisher {
@@ -64,6 +67,7 @@ impl MetadataPublisher {
             listeners,
             applied: watch::Sender::new(MetadataOffset(0)),
             live: AtomicBool::new(false),
+            last_reported: Mutex::default(),
         }
     }
 
@@ -158,7 +162,8 @@ impl MetadataPublisher {
                 is_waiting_for_reports(partition) && partition.last_known_elr.contains(&self.shared.local)
             })
         });
-        let ends = waiting.take(REPORTS_MAX).filter_map(|id| {
+        let due = next_to_report(waiting.collect(), &mut self.last_reported.lock());
+        let ends = due.into_iter().filter_map(|id| {
             let (last_epoch, log_end) = self.replicas.partition(id)?.log_end();
             Some(ReplicaLogEnd {
                 partition: Some(id.into()),
@@ -191,5 +196,35 @@ impl MetadataPublisher {
         let fenced = image.broker(self.shared.local).is_none_or(|broker| broker.fenced);
         metrics.fenced.set(i64::from(fenced));
         self.applied.send_replace(image.offset());
+    }
+}
+
+/// Picks the partitions after `last` from the sorted list `waiting`, and continues at its start. So partitions that
+/// wait for a dead broker can't keep the others from being reported.
+fn next_to_report<T: Ord + Copy>(mut waiting: Vec<T>, last: &mut Option<T>) -> Vec<T> {
+    let reported = waiting.partition_point(|id| Some(*id) <= *last);
+    waiting.rotate_left(reported);
+    waiting.truncate(REPORTS_MAX);
+    *last = waiting.last().copied();
+    waiting
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn every_waiting_partition_is_reported_although_none_gets_a_leader() {
+        for count in [0, 1, REPORTS_MAX, 2 * REPORTS_MAX + 1] {
+            let (mut last, mut reported) = (None, BTreeSet::new());
+            for _ in 0..3 {
+                let due = next_to_report((0..count).collect(), &mut last);
+                assert_eq!(due.len(), count.min(REPORTS_MAX));
+                reported.extend(due);
+            }
+            assert_eq!(reported.len(), count);
+        }
     }
 }
