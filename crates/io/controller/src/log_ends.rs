@@ -1,6 +1,6 @@
 //! Log end offsets reported for partitions without an eligible leader.
 //!
-//! LAST-1: the controller elects a leader for such a partition only when every member of its last known ISR has
+//! LAST-1: the controller elects a leader for such a partition only when every member of its last known ELR has
 //! reported. Each report must come from the broker's currently registered process. A missing member could hold
 //! acknowledged records that no other replica has.
 
@@ -17,7 +17,7 @@ use types::{BrokerEpoch, BrokerId, TopicIdPartition};
 pub(crate) struct LogEnds(Mutex<BTreeMap<TopicIdPartition, BTreeMap<BrokerId, LogEndReport>>>);
 
 impl LogEnds {
-    /// Stores a broker's log end offsets. Returns the partitions for which the whole last known ISR has now reported.
+    /// Stores a broker's log end offsets. Returns the partitions for which the whole last known ELR has now reported.
     pub(crate) fn gather(
         &self,
         image: &MetadataImage,

@@ -153,7 +153,7 @@ impl MetadataPublisher {
     /// Log end offsets of this broker's replicas for partitions without an eligible leader. The list is nearly always
     /// empty.
     ///
-    /// When every member of the last known ISR has reported, the controller elects the replica with the longest log.
+    /// When every member of the last known ELR has reported, the controller elects the replica with the longest log.
     #[must_use]
     pub fn log_end_reports(&self) -> Vec<ReplicaLogEnd> {
         let image = self.shared.image.load();

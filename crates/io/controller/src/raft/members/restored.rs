@@ -110,10 +110,10 @@ impl Node {
             Err(error) => {
                 tracing::warn!(
                     voter = %voter,
-                    effect = "the voter keeps its log and catches up",
-                    cannot_rejoin_because = %error,
+                    %error,
+                    effect = "the voter keeps its log and catches up on the lost records",
                     hint = LOST_ENTRIES_HINT,
-                    "a voter has lost metadata records that it acknowledged"
+                    "refused to let a voter with lost records rejoin with an empty metadata log"
                 );
                 proto::ReplaceResponse {
                     granted: false,

@@ -146,7 +146,7 @@ fn reason(request: &Request, kind: ChangeKind) -> String {
             }
         },
         Request::ElectLeaders(_) => "a client has requested an election".to_owned(),
-        Request::ElectLastKnown(_) => "the last known ISR has reported its log end offsets".to_owned(),
+        Request::ElectLastKnown(_) => "the last known ELR has reported its log end offsets".to_owned(),
         Request::RebalanceLeaders(_) => "the preferred leader is in sync".to_owned(),
         Request::AlterPartitionReassignments(_) => "a client has changed a reassignment".to_owned(),
         Request::AlterConfigs(_) => "a client has changed a configuration".to_owned(),
