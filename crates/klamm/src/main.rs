@@ -1,4 +1,5 @@
-//! The klamm binary: `klamm server`, `klamm dev`, the operator's commands, and Kafka's own tools under their names.
+//! The klamm binary. It runs `klamm server`, `klamm dev` and the admin commands. Started under the name of one of
+//! Kafka's tools, such as `kafka-topics.sh`, it acts as that tool.
 
 mod allocator;
 mod command;

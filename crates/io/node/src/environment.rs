@@ -51,7 +51,7 @@ pub enum Entropy {
 /// The threads on which the node's work runs.
 #[derive(Debug, Clone)]
 pub enum NodeThreads {
-    /// Dedicated threads run Raft, the metadata log's writer, and all blocking disk work.
+    /// Dedicated threads run Raft, the metadata log's writer, and blocking disk work such as fsyncs.
     Own,
     /// All work runs on the runtime that starts the node. This is for a simulated disk.
     Simulated {

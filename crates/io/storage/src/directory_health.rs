@@ -6,8 +6,8 @@
 //!      offline           a read, write or sync failed or hangs; the directory stays offline until the process restarts
 //! ```
 //! - HEALTH-1: offline is final. A failed or hanging write may have lost bytes, so it is never retried (promise DISK).
-//!   The file `klamm.incarnation` tells the next startup that no writes are lost, so it is removed after such a write.
-//!   If the disk refuses the removal, [`DirectoryHealth::is_wrongly_marked`] is true.
+//!   After such a write, `klamm.incarnation` is removed. Otherwise a restart in the same boot would assume that no
+//!   writes are lost. If the disk refuses the removal, [`DirectoryHealth::is_wrongly_marked`] is true.
 //! - HEALTH-2: a directory is marked as full before its reserved disk space is freed, so that records can't use that
 //!   space.
 //! - HEALTH-3: a full directory is online again only after [`DirectoryHealth::resume`], because the broker has to write
@@ -30,17 +30,17 @@ pub const DATA_RESERVE_BYTES: u64 = 2 << 20;
 /// The free space that a full directory needs before it accepts records again, in addition to `DATA_RESERVE_BYTES`.
 /// With less, the directory would be full again at once.
 pub const RESUME_BYTES: u64 = 8 << 20;
-/// Maximum number of disk calls tracked at once. It exceeds the total number of threads in the blocking pool and the
-/// async runtime.
+/// Maximum number of disk calls tracked at once. A call that starts while all slots are taken isn't tracked.
 const TICKETS: usize = 64;
 
 const ONLINE: u8 = 0;
 const FULL: u8 = 1;
 const OFFLINE: u8 = 2;
 
-/// No writes are lost. The file `klamm.incarnation` tells the next startup so, and may stay.
+/// No writes are lost. The file `klamm.incarnation` tells a restart in the same boot so, and may stay.
 const MARK_RIGHT: u8 = 0;
-/// Writes are lost, but `klamm.incarnation` may still exist. That file would tell the next startup that none are lost.
+/// Writes are lost, but `klamm.incarnation` may still exist. A restart in the same boot would then assume that none are
+/// lost.
 const MARK_WRONG: u8 = 1;
 /// Writes are lost, and `klamm.incarnation` is removed. Without that file, the next startup assumes an unclean
 /// shutdown.
@@ -199,8 +199,8 @@ impl DirectoryHealth {
             .compare_exchange(MARK_RIGHT, MARK_WRONG, Ordering::AcqRel, Ordering::Acquire);
     }
 
-    /// Whether writes are lost but `klamm.incarnation` still exists. That file would tell the next startup that no
-    /// writes are lost.
+    /// Whether writes are lost but `klamm.incarnation` still exists. A restart in the same boot would then assume that
+    /// no writes are lost.
     #[must_use]
     pub fn is_wrongly_marked(&self) -> bool {
         self.mark.load(Ordering::Acquire) == MARK_WRONG
@@ -234,8 +234,8 @@ impl DirectoryHealth {
         );
     }
 
-    /// Syncs the directory after `klamm.incarnation` was removed. Without the sync, remounting the disk could bring the
-    /// file back.
+    /// Syncs the directory after `klamm.incarnation` was removed. Without the sync, a remount in the same boot could
+    /// bring the file back.
     fn sync_names(&self) -> bool {
         let synced = self.file_system.sync_dir(&self.path);
         if let Err(error) = &synced {

@@ -96,8 +96,8 @@ impl Endpoint {
     }
 
     /// Whether this endpoint and `other` conflict, so that only one can be bound. They conflict if they have the same
-    /// port and overlapping hosts. Hosts overlap if they are equal, if `other` is a wildcard, or if this host is the
-    /// wildcard of `other`'s IP family.
+    /// port, other than 0, and overlapping hosts. Hosts overlap if they are equal (`localhost` equals `127.0.0.1`), if
+    /// `other` is a wildcard, or if this host is the wildcard of `other`'s IP family.
     pub(crate) fn excludes(&self, other: &Self) -> bool {
         let is_v6 = |endpoint: &Self| endpoint.host.contains(':');
         let means_all = |endpoint: &Self| endpoint.host.is_empty() || endpoint.is_unroutable();

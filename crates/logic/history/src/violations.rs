@@ -1,5 +1,5 @@
-//! The guarantees (such as ACK-1) that a test run has violated. All violations are counted, and the first few per
-//! guarantee are described.
+//! The promises (such as ACK-1) that a test run has violated. All violations are counted, and the first few per promise
+//! are described.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -165,7 +165,7 @@ pub async fn describe_quorum(cluster: &mut Cluster) -> Result<QuorumDescription>
 }
 
 /// Returns the directory id with which `node` is added or removed as a voter. Without `given`, the node must have
-/// exactly one id in `quorum`. `votes` selects where to look: true for the voters, false for the observers.
+/// exactly one id among the voters (if `votes` is true) or among the observers (if it is false).
 pub fn directory_of(quorum: &QuorumDescription, node: i32, votes: bool, given: Option<&str>) -> Result<DirectoryId> {
     if let Some(text) = given {
         return DirectoryId::parse(text)

@@ -53,7 +53,8 @@ pub struct BrokerMetrics {
     pub partition_count: Gauge,
     /// Partitions that this broker leads and whose ISR lacks at least one replica.
     pub under_replicated_partitions: Gauge,
-    /// Partitions that this broker leads and whose ISR is smaller than `min.insync.replicas`.
+    /// Partitions that this broker leads and whose ISR is below `min.insync.replicas`, capped at the replication
+    /// factor.
     pub under_min_isr_partitions: Gauge,
     /// Partitions of the cluster without a leader.
     pub offline_partitions: Gauge,

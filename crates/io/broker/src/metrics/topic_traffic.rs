@@ -18,11 +18,11 @@ pub struct TopicTraffic {
     pub records_in: AtomicU64,
     /// Bytes read by consumers.
     pub bytes_out: AtomicU64,
-    /// The number of Produce requests.
+    /// The number of Produce requests, counted once for each partition.
     pub produces: AtomicU64,
     /// Produce requests whose batch was refused.
     pub failed_produces: AtomicU64,
-    /// The number of Fetch requests.
+    /// The number of Fetch requests, counted once for each partition.
     pub fetches: AtomicU64,
     /// Fetch requests whose read failed.
     pub failed_fetches: AtomicU64,

@@ -123,7 +123,7 @@ impl Connection {
         let mut closing: Option<End> = None;
         let mut last_active = Instant::now();
         loop {
-            // Requests that were read before the connection closes are still answered.
+            // The broker responds to all requests in flight before it closes the connection.
             if let Some(end) = closing.take_if(|_| in_flight.is_empty()) {
                 return end;
             }

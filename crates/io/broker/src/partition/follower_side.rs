@@ -165,8 +165,8 @@ impl Partition {
         Ok(taken.outcome)
     }
 
-    /// Truncates this log to where it diverges from the leader's log. `end` is the leader's answer: a leader epoch and
-    /// its end offset.
+    /// Truncates this log toward the point where it diverges from the leader's log. That may take several rounds
+    /// (KIP-279). `end` is the leader's answer: a leader epoch and its end offset.
     ///
     /// Returns whether the recovery point moved back. If so, the caller must checkpoint it before the next append.
     ///

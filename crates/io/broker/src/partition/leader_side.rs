@@ -16,8 +16,8 @@ use super::partition::{LogEpochs, Partition, Role, State};
 use super::push_stream::PushStream;
 use super::read::continuation;
 
-/// Two replication streams (lanes) connect a follower's broker to the leader's. A replica at most this many bytes
-/// behind uses the tail lane. Any other replica uses the catch-up lane.
+/// Each log directory of a follower has two replication streams (lanes) to the leader's broker. A replica at most this
+/// many bytes behind uses the tail lane. Any other replica uses the catch-up lane.
 const TAIL_BYTES: u64 = 1 << 20;
 
 /// The leader's state for one follower whose replication request (follow) it has accepted.

@@ -2,8 +2,9 @@
 //!
 //! A follower connects to the leader's port when a heartbeat is missing or the leader's connections have closed. If the
 //! connection is refused, the leader's process is dead. If the port accepts, the follower asks the process whether it
-//! still leads, because a restarted leader doesn't. If the leader is dead or restarted, the voter with the lowest id
-//! and a long enough log stands for election at once. It uses openraft's leadership transfer, which ignores leases.
+//! still leads. A restarted process doesn't lead. Without a leader, one voter starts an election at once: of the voters
+//! whose log is long enough to win, the one with the lowest id. That voter uses openraft's leadership transfer, which
+//! ignores the old leader's lease.
 //!
 //! If the leader doesn't seem dead yet, the follower keeps probing the port briefly, because a killed process closes
 //! its connections before its listener. After that the ordinary election timeout applies. The fast election only starts

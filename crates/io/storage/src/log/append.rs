@@ -8,7 +8,7 @@
 //!   change the log in any other way. Reads, syncs and leader epoch updates may continue, because they don't depend on
 //!   the unfinished append.
 //!
-//! An append syncs nothing, and creates or renames segments only when it rolls the log.
+//! An append syncs nothing. It creates a segment only to roll the log, or to replace an empty active segment.
 
 use std::io::{self, IoSlice};
 use std::path::PathBuf;

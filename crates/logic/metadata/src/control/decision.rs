@@ -94,7 +94,7 @@ impl Default for ControlDefaults {
 pub struct ControlContext<'a> {
     /// The time of the decision.
     pub now: TimestampMs,
-    /// The defaults from the controller's properties file.
+    /// The controller's static defaults, from its properties file or built in.
     pub defaults: &'a ControlDefaults,
     /// Random numbers, for ids and placement.
     pub random: &'a mut dyn FnMut() -> u64,

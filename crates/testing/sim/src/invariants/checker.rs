@@ -96,7 +96,7 @@ impl Invariants {
         self.committed.compare_whole_logs();
     }
 
-    /// Called when a host loses power. Its logs may have lost unsynced records.
+    /// Called when a host loses power, or its disk is wiped or restored. Its logs may have lost records.
     pub(crate) fn on_power_cut(&mut self, node: NodeId) {
         self.high_watermark.on_power_cut(node);
     }

@@ -1,4 +1,4 @@
-//! Checks the guarantee VIS from the clients' side. When a broker returns a high watermark or a partition's latest
+//! Checks the promise VIS from the clients' side. When a broker returns a high watermark or a partition's latest
 //! offset, all records below that offset must really be committed.
 
 use std::sync::Arc;

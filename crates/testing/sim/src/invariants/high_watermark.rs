@@ -89,7 +89,8 @@ impl HighWatermarks {
         Ok(())
     }
 
-    /// Called when a host loses power. Moves its log end offsets to `before_cut`, because unsynced writes may be lost.
+    /// Called when a host loses power, or its disk is wiped or restored. Moves its log end offsets to `before_cut`,
+    /// because records may be lost.
     pub(super) fn on_power_cut(&mut self, node: NodeId) {
         let cut: Vec<_> = self
             .log_ends

@@ -1,4 +1,4 @@
-//! Checks the guarantee ACK from the clients' side. An acknowledged record is in the log once, at its offset, in the
+//! Checks the promise ACK from the clients' side. An acknowledged record is in the log once, at its offset, in the
 //! producer's order. A refused record isn't in the log. A consumer reads exactly the records in the log.
 
 use std::collections::BTreeMap;

@@ -14,9 +14,10 @@ use super::versions::VersionsArgs;
 /// Commands for the whole cluster.
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
-    /// Show nodes, quorum, partitions and problems, each with the next step: exit code 1 when there is a problem.
+    /// Show nodes, quorum, partitions, and each problem with its remedy. Exits with 1 if there is a problem.
     Describe(DescribeArgs),
-    /// Check whether a node can be stopped without losing a partition or the majority of the controllers: exit code 0 if so.
+    /// Check whether a node can be stopped without losing a partition or the majority of the controllers. Exits with 0
+    /// if so.
     SafeToStop(SafeToStopArgs),
     /// Move partitions to other brokers, list running moves, or cancel them.
     Reassign(ReassignArgs),

@@ -16,8 +16,8 @@ use crate::recorder::Recorder;
 
 /// The time limit for fetching the group's offsets, and for a seek.
 const OFFSETS_WITHIN: Duration = Duration::from_secs(5);
-/// How many times `resume` fetches the group's offsets while it waits to see its own test commit. `PAUSE` is the time
-/// between two fetches.
+/// How many times `resume` fetches the group's offsets until the response must contain the probe offset that `resume`
+/// has committed. `PAUSE` is the time between two fetches.
 const PROBE_FETCHES: u32 = 20;
 const PAUSE: Duration = Duration::from_millis(25);
 

@@ -461,7 +461,8 @@ impl Node {
     }
 }
 
-/// Describes, for a log line, which configured voters gave no usable answer. If all answered, an election is under way.
+/// Describes, for a log line, which configured voters and known members gave no usable answer. If all answered, an
+/// election is under way.
 fn describe_missing(answers: &Answers) -> String {
     let silent: Vec<String> = answers
         .iter()

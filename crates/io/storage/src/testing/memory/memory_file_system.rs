@@ -75,7 +75,7 @@ pub(super) struct State {
     root: DirectoryNode,
     /// Counts how often the simulated process has ended. Calls on the file handles of an earlier process fail.
     pub(super) life: u64,
-    /// How many more calls may change the disk before the simulated process ends. `None` means no limit.
+    /// Counts down the calls that change the disk. At 0 the simulated process ends. `None` means no limit.
     pub(super) calls_left: Option<u64>,
     calls_made: u64,
     files_made: u64,
