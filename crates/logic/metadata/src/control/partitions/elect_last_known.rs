@@ -41,7 +41,7 @@ pub fn elect_last_known(
         };
         let leader = image
             .partition(id)
-            .and_then(|partition| farthest(image, partition, item));
+            .and_then(|partition| farthest(image, id, partition, item));
         let record = leader.and_then(|leader| {
             let builder = PartitionChangeBuilder::new(Liveness::of(image), id, context.defaults)?;
             builder.election(Election::LastKnown(leader)).build()
@@ -59,13 +59,20 @@ pub fn elect_last_known(
     }
 }
 
-fn farthest(image: &MetadataImage, partition: &PartitionRegistration, item: &LastKnownItem) -> Option<BrokerId> {
+fn farthest(
+    image: &MetadataImage,
+    partition_id: TopicIdPartition,
+    partition: &PartitionRegistration,
+    item: &LastKnownItem,
+) -> Option<BrokerId> {
     if !is_waiting_for_reports(partition) {
         return None;
     }
     let current = |report: &&LogEndReport| {
         let id = BrokerId(report.broker_id);
+        // The replica's log directory may have failed since the report.
         image.is_active(id)
+            && !image.is_replica_offline(partition_id, id)
             && image
                 .broker(id)
                 .is_some_and(|broker| broker.epoch == BrokerEpoch(report.broker_epoch))

@@ -17,6 +17,20 @@ fn fail_directory(cluster: &mut Cluster, broker: i32, directory: u128, replicas:
     cluster.request(Request::DirectoriesOffline(request)).error_code
 }
 
+/// The controller keeps a report until the other replicas have reported, too.
+#[test]
+fn a_replica_whose_directory_failed_after_its_report_is_not_elected() {
+    let mut cluster = Cluster::with_brokers(2, 2);
+    let id = cluster.topic("t", &[1, 2]);
+    cluster.fence(2);
+    cluster.fence(1);
+    cluster.start(2, true);
+    cluster.start(1, true);
+    assert_eq!(fail_directory(&mut cluster, 1, 7, &[id]), 0);
+    assert!(!cluster.report(id, &[(1, 0, 12), (2, 0, 10)]));
+    assert_eq!(cluster.state(id), (-1, vec![], vec![], vec![1, 2]));
+}
+
 #[test]
 fn replicas_in_a_failed_directory_lose_their_leaderships_and_leave_the_isrs() {
     let mut cluster = Cluster::with_brokers(3, 1);
