@@ -130,7 +130,7 @@ impl Controller {
             },
             Err(error) => {
                 let change = if call.remove { "remove" } else { "add" };
-                tracing::warn!(node_id = %node, %error, "refused to {change} a voter");
+                tracing::warn!(node_id = %node, change, %error, "failed to change the voters");
                 answer(code(&error), &error.to_string())
             }
         }

@@ -22,8 +22,8 @@ use super::target::{Session, Subject, Target};
 /// The limit of requests in flight, as in Kafka's own producer. librdkafka has no such limit by default. Without a
 /// limit, many single-record requests would queue up at a broker that handles requests one by one.
 const IN_FLIGHT: &str = "5";
-/// How long records without a key keep going to the same partition, as with Kafka's own producer. Without this setting,
-/// librdkafka chooses a random partition for each record, so no two records would share a request.
+/// How long records without a key keep going to the same partition, as with Kafka's own producer. With 0, librdkafka
+/// would choose a random partition for each record, and no two records would share a request.
 const STICKY_MS: &str = "10";
 /// Makes the kernel wake this thread within 1 µs of the planned time. The default is up to 50 µs late.
 const TIMER_SLACK: (&str, &str) = ("/proc/self/timerslack_ns", "1000");

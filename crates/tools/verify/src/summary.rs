@@ -214,7 +214,8 @@ impl Summary {
         lines.join("\n")
     }
 
-    /// The summary's lines about transactions and the node kills during them, or the reason why none were checked.
+    /// The summary's lines about transactions, including nodes that were killed during one. If transactions weren't
+    /// checked, the lines give the reason.
     pub(super) fn transaction_lines(&self) -> Vec<String> {
         let Some(totals) = &self.totals.transactions else {
             let reason = self.without_transactions.iter();

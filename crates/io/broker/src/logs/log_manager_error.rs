@@ -16,7 +16,7 @@ pub enum LogManagerError {
     #[error(transparent)]
     Log(#[from] LogError),
     /// The directory for a new log exists already.
-    #[error("can't create the log directory {path}: it already exists")]
+    #[error("can't create the partition directory {path}: it already exists")]
     Occupied {
         /// The log's directory.
         path: PathBuf,

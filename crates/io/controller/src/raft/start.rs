@@ -39,7 +39,7 @@ pub(super) async fn start(
         let _ = node.raft.shutdown().await;
         let identity = node.wire.identity.begin_anew(file_system.as_ref())?;
         tracing::warn!(old_identity = %node.wire.member, new_directory_id = %identity.directory_id,
-            reason = "the log lacked votes or records that this node had acknowledged",
+            reason = "the disk has lost this node's vote, or records that it acknowledged",
             "deleted the metadata log, rejoining the metadata quorum");
         node = open(&config, &file_system, &transport, identity).await?;
     }

@@ -179,7 +179,8 @@ fn pem(view: &mut View<'_, '_>, key: &str, librdkafka_key: &str) -> Option<Setti
     Some(given.map(str::to_owned))
 }
 
-/// Reads the PEM file that a librdkafka key names. librdkafka has the private key and the certificate in two files.
+/// Reads the PEM file whose path is in a librdkafka property, such as `ssl.key.location`. librdkafka keeps the private
+/// key and the certificate in separate files.
 fn pem_file(view: &mut View<'_, '_>, key: &str) -> Option<Setting<String>> {
     let given = view.of_client(key)?;
     let text = view.sources.text(Path::new(given.value));

@@ -30,8 +30,8 @@ struct Fixed {
     stable: StableOffsets,
 }
 
-/// Once in this many checks, a compacted log is compared again from its start. Compaction may have removed records that
-/// were already compared.
+/// The number of checks between two comparisons of a whole compacted log with the committed records. Compaction may
+/// have removed records that were already compared.
 const LOOKS_PER_WHOLE_LOG: u64 = 256;
 
 /// The committed part of each log.

@@ -22,7 +22,8 @@ use crate::apis::controller_call::{
 use crate::context::{ApiRequest, BrokerContext};
 
 /// Applies the changes. Returns one outcome per item, in the same order. A resource that is named twice is refused each
-/// time.
+/// time. As in Kafka, the broker checks that before the permissions, because the controller never sees a forbidden
+/// item.
 pub(crate) async fn alter(
     broker: &BrokerContext,
     request: &ApiRequest,
