@@ -23,10 +23,6 @@ const REMOVED_AFTER_MS: i64 = 60_000;
 /// The highest valid compression id (zstd). Telemetry uses the same ids as record batches.
 const LAST_CODEC: i8 = 4;
 
-/// The error code for a refused request.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TelemetryError(pub ErrorCode);
-
 /// A PushTelemetry request without its metrics payload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Push {
@@ -97,11 +93,11 @@ impl ClientInstances {
         now: TimestampMs,
         instance_id: ClientInstanceId,
         client: &ClientDescription,
-    ) -> Result<Subscription, TelemetryError> {
+    ) -> Result<Subscription, ErrorCode> {
         let instance = self.instance(now, instance_id, client);
         let last = instance.last_request.max(instance.last_push);
         if !instance.must_resubscribe && !has_passed(last, instance.subscription.interval_ms, now) {
-            return Err(TelemetryError(ErrorCode::ThrottlingQuotaExceeded));
+            return Err(ErrorCode::ThrottlingQuotaExceeded);
         }
         instance.last_request = Some(now);
         instance.must_resubscribe = false;
@@ -120,14 +116,14 @@ impl ClientInstances {
         push: &Push,
         client: &ClientDescription,
         max_bytes: usize,
-    ) -> Result<(), TelemetryError> {
+    ) -> Result<(), ErrorCode> {
         if push.instance_id == ClientInstanceId::ZERO {
-            return Err(TelemetryError(ErrorCode::InvalidRequest));
+            return Err(ErrorCode::InvalidRequest);
         }
         let instance = self.instance(now, push.instance_id, client);
         let outcome = instance.check(now, push, max_bytes);
         instance.terminating = push.terminating;
-        if let Err(TelemetryError(error)) = &outcome {
+        if let Err(error) = &outcome {
             let again = [ErrorCode::UnknownSubscriptionId, ErrorCode::UnsupportedCompressionType];
             instance.must_resubscribe = again.contains(error);
         }
@@ -230,9 +226,9 @@ fn bytes_of(sample: &Sample) -> usize {
 }
 
 impl Instance {
-    fn check(&mut self, now: TimestampMs, push: &Push, max_bytes: usize) -> Result<(), TelemetryError> {
+    fn check(&mut self, now: TimestampMs, push: &Push, max_bytes: usize) -> Result<(), ErrorCode> {
         if self.terminating {
-            return Err(TelemetryError(ErrorCode::InvalidRequest));
+            return Err(ErrorCode::InvalidRequest);
         }
         // The first push after GetTelemetrySubscriptions may come at any time: clients choose a random delay to spread
         // the load.
@@ -241,16 +237,16 @@ impl Instance {
         if in_time {
             self.last_push = Some(now);
         } else if !push.terminating {
-            return Err(TelemetryError(ErrorCode::ThrottlingQuotaExceeded));
+            return Err(ErrorCode::ThrottlingQuotaExceeded);
         }
         if push.subscription_id != self.subscription.id {
-            return Err(TelemetryError(ErrorCode::UnknownSubscriptionId));
+            return Err(ErrorCode::UnknownSubscriptionId);
         }
         if !(0..=LAST_CODEC).contains(&push.codec) {
-            return Err(TelemetryError(ErrorCode::UnsupportedCompressionType));
+            return Err(ErrorCode::UnsupportedCompressionType);
         }
         if push.bytes > max_bytes {
-            return Err(TelemetryError(ErrorCode::TelemetryTooLarge));
+            return Err(ErrorCode::TelemetryTooLarge);
         }
         Ok(())
     }
@@ -345,10 +341,10 @@ mod tests {
     fn a_request_before_the_end_of_the_interval_is_throttled() {
         let mut instances = subscribed_to_all_metrics();
         let subscribed = instances.get_subscription(TimestampMs(0), id(1), &java()).unwrap();
-        let throttled = Err(TelemetryError(ErrorCode::ThrottlingQuotaExceeded));
+        let throttled = Err(ErrorCode::ThrottlingQuotaExceeded);
         assert_eq!(
             instances.get_subscription(TimestampMs(999), id(1), &java()).err(),
-            throttled.clone().err()
+            throttled.err()
         );
         let mut push_at = |ms, terminating| {
             let push = Push {
@@ -361,7 +357,7 @@ mod tests {
         assert_eq!(push_at(1_000, false), throttled);
         assert_eq!(push_at(1_001, false), Ok(()));
         assert_eq!(push_at(1_002, true), Ok(()), "a terminating push may come early");
-        assert_eq!(push_at(9_000, false), Err(TelemetryError(ErrorCode::InvalidRequest)));
+        assert_eq!(push_at(9_000, false), Err(ErrorCode::InvalidRequest));
     }
 
     #[test]
@@ -374,24 +370,23 @@ mod tests {
             now += 10_000;
             instances.push(TimestampMs(now), &push, &java(), MAX_BYTES).err()
         };
-        let refused = |error| Some(TelemetryError(error));
         let stranger = Push {
             instance_id: ClientInstanceId::ZERO,
             ..right
         };
-        assert_eq!(error(stranger), refused(ErrorCode::InvalidRequest));
+        assert_eq!(error(stranger), Some(ErrorCode::InvalidRequest));
         let large = Push {
             bytes: MAX_BYTES + 1,
             ..right
         };
-        assert_eq!(error(large), refused(ErrorCode::TelemetryTooLarge));
+        assert_eq!(error(large), Some(ErrorCode::TelemetryTooLarge));
         let foreign = Push { codec: 5, ..right };
-        assert_eq!(error(foreign), refused(ErrorCode::UnsupportedCompressionType));
+        assert_eq!(error(foreign), Some(ErrorCode::UnsupportedCompressionType));
         let old = Push {
             subscription_id: right.subscription_id.wrapping_add(1),
             ..right
         };
-        assert_eq!(error(old), refused(ErrorCode::UnknownSubscriptionId));
+        assert_eq!(error(old), Some(ErrorCode::UnknownSubscriptionId));
         // After UNKNOWN_SUBSCRIPTION_ID the client may fetch its subscription at once.
         assert!(instances.get_subscription(TimestampMs(40_001), id(1), &java()).is_ok());
     }
@@ -402,7 +397,7 @@ mod tests {
         let before = instances.get_subscription(TimestampMs(0), id(1), &java()).unwrap();
         instances.set_subscriptions(vec![subscription(&[("metrics", "a")])]);
         let refused = instances.push(TimestampMs(1), &push(1, &before), &java(), MAX_BYTES);
-        assert_eq!(refused, Err(TelemetryError(ErrorCode::UnknownSubscriptionId)));
+        assert_eq!(refused, Err(ErrorCode::UnknownSubscriptionId));
         assert_eq!(
             instances
                 .get_subscription(TimestampMs(2), id(1), &java())

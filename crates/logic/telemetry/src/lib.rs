@@ -14,6 +14,6 @@ mod otlp;
 mod samples;
 mod subscription;
 
-pub use instances::{ClientInstances, ClientSamples, KEPT_BYTES_MAX, Push, TelemetryError};
+pub use instances::{ClientInstances, ClientSamples, KEPT_BYTES_MAX, Push};
 pub use samples::{OWN_LABELS, Sample, cut, samples};
 pub use subscription::{ClientDescription, Subscription};

@@ -14,9 +14,7 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeLabel, EncodeLabelSet, LabelSetEncoder};
 use prometheus_client::metrics::MetricType;
 use records::{BatchError, Compression, decompress};
-use telemetry::{
-    ClientDescription, ClientInstances, ClientSamples, OWN_LABELS, Push, Sample, Subscription, TelemetryError, samples,
-};
+use telemetry::{ClientDescription, ClientInstances, ClientSamples, OWN_LABELS, Push, Sample, Subscription, samples};
 use types::{ClientInstanceId, Clock, ErrorCode};
 
 use crate::blocking::BlockingPool;
@@ -71,7 +69,7 @@ impl ClientTelemetry {
         image: &MetadataImage,
         instance_id: ClientInstanceId,
         client: &ClientDescription,
-    ) -> Result<Subscription, TelemetryError> {
+    ) -> Result<Subscription, ErrorCode> {
         let mut state = self.state.lock();
         state.follow(image);
         state.instances.get_subscription(self.clock.now(), instance_id, client)
@@ -87,7 +85,7 @@ impl ClientTelemetry {
         push: &Push,
         payload: Bytes,
         client: &ClientDescription,
-    ) -> Result<(), TelemetryError> {
+    ) -> Result<(), ErrorCode> {
         {
             let mut state = self.state.lock();
             state.follow(image);
@@ -100,27 +98,27 @@ impl ClientTelemetry {
         let codec = u8::try_from(push.codec)
             .ok()
             .and_then(|id| Compression::from_id(id).ok());
-        let codec = codec.ok_or(TelemetryError(ErrorCode::UnsupportedCompressionType))?;
+        let codec = codec.ok_or(ErrorCode::UnsupportedCompressionType)?;
         let samples = {
             let _one = self.reading.lock().await;
             let read = self.pool.run(move || read(codec, &payload)).await;
-            read.ok_or(TelemetryError(ErrorCode::UnknownServerError))??
+            read.ok_or(ErrorCode::UnknownServerError)??
         };
         self.state.lock().instances.keep(push.instance_id, samples);
         Ok(())
     }
 }
 
-fn read(codec: Compression, payload: &Bytes) -> Result<Vec<Sample>, TelemetryError> {
+fn read(codec: Compression, payload: &Bytes) -> Result<Vec<Sample>, ErrorCode> {
     let plain = decompress(codec, payload, PUSH_BYTES_MAX).map_err(|error| match error {
         // With this error, the client drops the push and continues at the next interval. It may have less data then.
-        BatchError::DecompressedTooLarge { .. } => TelemetryError(ErrorCode::TelemetryTooLarge),
-        _ => TelemetryError(ErrorCode::InvalidRecord),
+        BatchError::DecompressedTooLarge { .. } => ErrorCode::TelemetryTooLarge,
+        _ => ErrorCode::InvalidRecord,
     })?;
     if plain.len() > PUSH_BYTES_MAX {
-        return Err(TelemetryError(ErrorCode::TelemetryTooLarge));
+        return Err(ErrorCode::TelemetryTooLarge);
     }
-    samples(&plain).map_err(|_| TelemetryError(ErrorCode::InvalidRecord))
+    samples(&plain).map_err(|_| ErrorCode::InvalidRecord)
 }
 
 impl Collector for ClientTelemetry {

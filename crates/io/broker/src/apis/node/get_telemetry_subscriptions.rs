@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use telemetry::{ClientDescription, TelemetryError, cut};
+use telemetry::{ClientDescription, cut};
 use types::ClientInstanceId;
 use wire::messages::{GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptionsResponse};
 
@@ -32,7 +32,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             // push then does no harm.
             .with_delta_temporality(false)
             .with_requested_metrics(subscription.metrics.iter().map(|name| text(name)).collect()),
-        Err(TelemetryError(error)) => GetTelemetrySubscriptionsResponse::default().with_error_code(error.code()),
+        Err(error) => GetTelemetrySubscriptionsResponse::default().with_error_code(error.code()),
     };
     respond(&header, &response)
 }

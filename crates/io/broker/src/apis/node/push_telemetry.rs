@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use telemetry::{Push, TelemetryError};
+use telemetry::Push;
 use types::{ClientInstanceId, ErrorCode};
 use wire::messages::{PushTelemetryRequest, PushTelemetryResponse};
 
@@ -23,6 +23,6 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     };
     let image = broker.shared.image.load_full();
     let outcome = broker.telemetry.push(&image, &push, body.metrics, &client).await;
-    let error = outcome.err().map_or(ErrorCode::None, |TelemetryError(error)| error);
+    let error = outcome.err().unwrap_or(ErrorCode::None);
     respond(&header, &PushTelemetryResponse::default().with_error_code(error.code()))
 }
