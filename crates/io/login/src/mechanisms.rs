@@ -110,7 +110,7 @@ impl SecuredListener {
                 .delegation_token(&first.user)
                 .filter(|token| token.expiry_timestamp_ms > self.clock.now().0)
                 .ok_or(Failure::UnknownToken)?;
-            proof.user = token.owner_name().to_owned();
+            proof.user = token.owner.clone();
             proof.token_id = Some(first.user.clone());
             proof.expires_at_ms = Some(token.expiry_timestamp_ms);
             self.scram.of_token(&first.user, mechanism).await?

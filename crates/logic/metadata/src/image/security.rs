@@ -134,12 +134,6 @@ impl UserScramCredential {
 }
 
 impl DelegationToken {
-    /// The user that the token's holder logs in as, without `User:`.
-    #[must_use]
-    pub fn owner_name(&self) -> &str {
-        &self.owner
-    }
-
     /// Whether the token has expired.
     #[must_use]
     pub fn is_expired(&self, now: TimestampMs) -> bool {
