@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use records::{BatchHeader, NO_SEQUENCE};
 use types::{ProducerIdAndEpoch, TimestampMs, TransactionMarker, TransactionVersion};
 
-use crate::producer_state::{MAX_PRODUCERS, ProducerStates, SequenceError};
+use crate::producer_state::{MAX_PRODUCERS, ProducerStates, SequenceError, check_producer_epoch};
 
 /// A token that proves that a producer's transaction hasn't ended in this partition since the leader asked the
 /// coordinator.
@@ -54,13 +54,7 @@ impl TransactionGuards {
         now: TimestampMs,
     ) -> Result<Option<VerificationGuard>, SequenceError> {
         if let Some(entry) = producers.entry(producer.id) {
-            if producer.epoch < entry.producer_epoch {
-                return Err(SequenceError::InvalidProducerEpoch {
-                    producer_id: producer.id,
-                    epoch: producer.epoch,
-                    current: entry.producer_epoch,
-                });
-            }
+            check_producer_epoch(entry, producer.epoch)?;
             let is_retry =
                 || base_sequence >= 0 && entry.batches().any(|batch| batch.first_sequence() == base_sequence);
             if producer.epoch == entry.producer_epoch && (entry.current_txn_first_offset.is_some() || is_retry()) {

@@ -96,9 +96,6 @@ pub enum SequenceError {
     },
 }
 
-/// The value of the last sequence while a producer has written no batch.
-const NOTHING_YET: i32 = -1;
-
 impl ProducerStates {
     /// Checks a data batch before it is appended. A batch without a sequence comes from a group coordinator, and only
     /// its epoch is checked. For markers see [`ProducerStates::check_marker`].
@@ -118,7 +115,7 @@ impl ProducerStates {
                 return Err(SequenceError::OutOfOrderSequence {
                     producer_id: header.producer_id,
                     sequence: header.base_sequence,
-                    last_sequence: NOTHING_YET,
+                    last_sequence: NO_SEQUENCE,
                 });
             }
             return Ok(SequenceCheck::Append);
@@ -130,7 +127,7 @@ impl ProducerStates {
                 timestamp: first_try.timestamp,
             });
         }
-        check_epoch(entry, header.producer_epoch)?;
+        check_producer_epoch(entry, header.producer_epoch)?;
         if header.base_sequence >= 0 {
             check_sequence(entry, header)?;
         }
@@ -164,7 +161,7 @@ impl ProducerStates {
         let Some(entry) = self.entry(header.producer_id) else {
             return Ok(());
         };
-        check_epoch(entry, header.producer_epoch)?;
+        check_producer_epoch(entry, header.producer_epoch)?;
         // At producer epoch `i16::MAX`, a marker may have its transaction's epoch, because the coordinator can't raise
         // the epoch any further.
         let same_epoch = header.producer_epoch == entry.producer_epoch && header.producer_epoch.0 != i16::MAX;
@@ -197,7 +194,8 @@ fn invalid_epoch(entry: &ProducerEntry, epoch: ProducerEpoch) -> SequenceError {
     }
 }
 
-fn check_epoch(entry: &ProducerEntry, epoch: ProducerEpoch) -> Result<(), SequenceError> {
+/// Refuses a producer epoch that is older than the newest one in the log (PID-3).
+pub(crate) fn check_producer_epoch(entry: &ProducerEntry, epoch: ProducerEpoch) -> Result<(), SequenceError> {
     if epoch < entry.producer_epoch {
         Err(invalid_epoch(entry, epoch))
     } else {

@@ -26,6 +26,7 @@ mod states;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use check::check_producer_epoch;
 pub use check::{SequenceCheck, SequenceError};
 pub use entry::{BATCHES_RETAINED, BatchMetadata, ProducerEntry};
 pub use snapshot::{SnapshotError, decode_snapshot, encode_snapshot};

@@ -111,16 +111,6 @@ impl ProducerStates {
         Some((*first_offset, self.producers.get(producer_id)?.seen))
     }
 
-    /// First offset of the earliest open transaction of any producer except `producer_id`. The transaction index needs
-    /// it to record the last stable offset after that producer's marker.
-    #[must_use]
-    pub fn first_undecided_offset_of_others(&self, producer_id: ProducerId) -> Option<Offset> {
-        self.open
-            .iter()
-            .find(|&(_, &owner)| owner != producer_id)
-            .map(|(&offset, _)| offset)
-    }
-
     /// Updates the state with a data batch in the log. `header` has the offsets that the leader assigned. Control
     /// batches and batches without a producer id change nothing. `now` is the time by this replica's clock, also during
     /// recovery.
@@ -222,10 +212,9 @@ impl ProducerStates {
             entry: ProducerEntry::new(producer_id),
             seen: now,
         });
-        match known.entry.current_txn_first_offset {
-            Some(first_offset) => self.open.remove(&first_offset),
-            None => None,
-        };
+        if let Some(first_offset) = known.entry.current_txn_first_offset {
+            self.open.remove(&first_offset);
+        }
         self.idle.remove(&(known.seen, producer_id));
         change(&mut known.entry);
         known.seen = now;
@@ -242,16 +231,12 @@ impl ProducerStates {
 
     fn evict(&mut self, newest: ProducerId) {
         while self.producers.len() > self.max_producers {
-            match self.idle.first() {
-                // Never remove the producer that has just written. It can appear to be the longest idle if the clock
-                // was set back.
-                Some(&(seen, producer_id)) if producer_id != newest => self.forget(seen, producer_id),
-                Some(_) => match self.idle.iter().nth(1).copied() {
-                    Some((seen, producer_id)) => self.forget(seen, producer_id),
-                    None => return,
-                },
-                None => return,
-            }
+            // Never remove the producer that has just written. It can appear to be the longest idle if the clock
+            // was set back.
+            let Some(&(seen, producer_id)) = self.idle.iter().find(|(_, id)| *id != newest) else {
+                return;
+            };
+            self.forget(seen, producer_id);
         }
     }
 

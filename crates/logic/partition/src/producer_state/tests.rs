@@ -157,10 +157,6 @@ fn a_transaction_is_open_from_its_first_record_to_its_marker() {
     ]);
     states.on_append(&transactional(batch(PID, 0, 2, 1, 13)), NOW);
     assert_eq!(states.first_undecided_offset(), Some(Offset(10)));
-    assert_eq!(
-        states.first_undecided_offset_of_others(ProducerId(PID)),
-        Some(Offset(12))
-    );
     let plain = states.check(&batch(PID, 0, 3, 1, 0), NOW);
     assert_eq!(
         plain,
