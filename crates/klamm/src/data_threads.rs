@@ -285,7 +285,7 @@ fn observe(runtime: &Handle, workers: &Workers) {
 }
 
 /// The CPU time of this process since its start.
-fn cpu_time() -> Duration {
+pub(crate) fn cpu_time() -> Duration {
     Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default()
 }
 

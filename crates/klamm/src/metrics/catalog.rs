@@ -10,11 +10,12 @@ use broker::{ApiLabels, BrokerMetrics};
 use login::LoginMetrics;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::MetricType;
+use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
 
 use super::MetricsFormat;
 use super::options::MeterNames;
-use super::quorum_gauges::QuorumGauges;
+use super::quorum_gauges::GAUGES;
 use super::row::{Origin, Row, Source};
 use super::table::TABLE;
 
@@ -37,7 +38,9 @@ pub(crate) fn catalog() -> Vec<MetricEntry> {
     broker.request_seconds.get_or_create(&api).observe(Duration::ZERO);
     let mut entries = registered("broker", |registry| broker.register(registry));
     entries.extend(registered("controller", |registry| {
-        QuorumGauges::default().register(registry)
+        for (name, help, _) in GAUGES {
+            registry.register(name, help, ConstGauge::new(0_i64));
+        }
     }));
     let logins = LoginMetrics::default();
     logins.count_login("A", "PLAIN", "success");
@@ -87,7 +90,7 @@ fn entry(origin: Origin, row: &Row) -> MetricEntry {
     }
     let reporter = match source {
         Source::Process(_) => "node",
-        Source::Broker(_) | Source::Volume(_) | Source::Topic(_) => "broker",
+        Source::Broker(_) | Source::ReplicaCount(_) | Source::Volume(_) | Source::Topic(_) => "broker",
         Source::Connections | Source::RequestCounts | Source::RequestQuantiles => "broker",
         Source::Controller(_) | Source::RaftState => "controller",
         Source::ActiveController(_) => "active controller",

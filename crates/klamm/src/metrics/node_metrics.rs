@@ -13,11 +13,11 @@ use prometheus_client::registry::Registry;
 use tokio::runtime::Handle;
 
 use super::options::ScrapeOptions;
-use super::process;
-use super::quorum_gauges::QuorumGauges;
+use super::quorum_gauges;
 use super::recent::{Baselines, Totals};
 use super::row::Origin;
 use super::scrape::{ControllerSnapshot, Scrape};
+use crate::data_threads::cpu_time;
 
 /// The state that is kept between scrapes. Its size doesn't depend on the number of topics or groups.
 #[derive(Debug)]
@@ -55,7 +55,7 @@ impl NodeMetrics {
         });
         let now = Totals {
             at: Instant::now(),
-            cpu_seconds: process::cpu_seconds(),
+            cpu_seconds: cpu_time().as_secs_f64(),
             writes: controller
                 .map(|controller| controller.write_totals())
                 .unwrap_or_default(),
@@ -68,7 +68,7 @@ impl NodeMetrics {
             || controller.is_some_and(|controller| controller.image_differs());
         let controller = controller.map(|controller| ControllerSnapshot::of(controller));
         if let Some(controller) = &controller {
-            QuorumGauges::of(controller).register(&mut registry);
+            quorum_gauges::register(controller, &mut registry);
         }
         registry.register_collector(Box::new(Scrape {
             options,

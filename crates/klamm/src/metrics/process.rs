@@ -3,12 +3,6 @@
 use std::fs;
 
 use rustix::process::{Resource, getrlimit};
-use rustix::time::{ClockId, clock_gettime};
-
-pub(super) fn cpu_seconds() -> f64 {
-    let time = clock_gettime(ClockId::ProcessCPUTime);
-    time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
-}
 
 pub(super) fn open_files() -> Option<u64> {
     // Since Linux 6.2, the size of `/proc/self/fd` is the number of open files. Older kernels report 0, so the

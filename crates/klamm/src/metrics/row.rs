@@ -59,6 +59,8 @@ pub(super) enum Source {
     Controller(fn(&Scrape, &ControllerSnapshot) -> f64),
     /// Reported by every controller. The value is 0 on standby controllers.
     ActiveController(fn(&MetadataImage) -> usize),
+    /// The number of this broker's replicas that meet a condition.
+    ReplicaCount(fn(&ReplicaSnapshot) -> bool),
     Volume(fn(&VolumeSnapshot) -> u64),
     Topic(fn(&TopicTraffic) -> &AtomicU64),
     Replica(fn(&ReplicaGauges) -> f64),
@@ -125,6 +127,7 @@ impl Source {
             | Self::Broker(_)
             | Self::Controller(_)
             | Self::ActiveController(_)
+            | Self::ReplicaCount(_)
             | Self::BrokerCount => &[],
             Self::Volume(_) => &["directory"],
             Self::Topic(_) | Self::PartitionCounts => &["topic"],
@@ -166,6 +169,10 @@ impl Source {
                 &[],
                 controller.map(|own| if own.active { count(&own.image) as f64 } else { 0.0 }),
             ),
+            Self::ReplicaCount(counts) => {
+                let count = replicas().filter(|replica| counts(replica)).count();
+                out.put(&[], broker.map(|_| count as f64))
+            }
             Self::Volume(value) => broker
                 .iter()
                 .flat_map(|broker| &broker.volumes)

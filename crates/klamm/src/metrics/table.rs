@@ -125,29 +125,13 @@ const JMX: &[Row] = &[
         "kafka_server_replicamanager_atminisrpartitioncount",
         Gauge,
         "Partitions led here whose ISR has exactly min.insync.replicas",
-        Broker(|_, broker| {
-            Some(
-                broker
-                    .replicas
-                    .iter()
-                    .filter(|replica| replica.gauges.at_min_isr)
-                    .count() as f64,
-            )
-        }),
+        ReplicaCount(|replica| replica.gauges.at_min_isr),
     ),
     Row(
         "kafka_server_replicamanager_partitionswithlatetransactionscount",
         Gauge,
         "Partitions led here with a transaction that is open 5 minutes after transaction.max.timeout.ms",
-        Broker(|_, broker| {
-            Some(
-                broker
-                    .replicas
-                    .iter()
-                    .filter_map(|replica| replica.late_transaction)
-                    .count() as f64,
-            )
-        }),
+        ReplicaCount(|replica| replica.late_transaction.is_some()),
     ),
     Row(
         "kafka_server_replicamanager_isrshrinks",
