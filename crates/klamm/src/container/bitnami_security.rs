@@ -125,13 +125,7 @@ impl NodeVariables {
             )
         };
         let path = self.mounted(&format!("certs/{file}")).with_context(missing)?;
-        let value = if key.ends_with(".location") {
-            path.display().to_string()
-        } else {
-            read_secret(key, &path)?
-        };
-        self.set(key, &value);
-        Ok(())
+        self.set_from_file(key, &path, key)
     }
 
     pub(super) fn translate_bitnami_sasl(&mut self) -> Result<()> {

@@ -2,6 +2,8 @@
 //!
 //! As in those images, the variables apply only to listeners with TLS or SASL. An unused variable causes a warning.
 
+use std::path::Path;
+
 use anyhow::{Result, ensure};
 use config::SecurityProtocol;
 
@@ -77,14 +79,20 @@ impl NodeVariables {
                 && let Some(name) = self.variables.remove(variable).filter(|name| !name.is_empty())
             {
                 let path = self.mounts.root.join(format!("{SECRETS}/{name}"));
-                let value = if key.ends_with(".location") {
-                    path.display().to_string()
-                } else {
-                    read_secret(variable, &path)?
-                };
-                self.set(key, &value);
+                self.set_from_file(key, &path, variable)?;
             }
         }
+        Ok(())
+    }
+
+    /// Sets a location key to the file's path, and any other key to the file's content. An error starts with `subject`.
+    pub(super) fn set_from_file(&mut self, key: &str, path: &Path, subject: &str) -> Result<()> {
+        let value = if key.ends_with(".location") {
+            path.display().to_string()
+        } else {
+            read_secret(subject, path)?
+        };
+        self.set(key, &value);
         Ok(())
     }
 

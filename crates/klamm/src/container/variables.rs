@@ -178,13 +178,8 @@ impl NodeVariables {
     }
 
     pub(super) fn controller_name(&self) -> Option<String> {
-        Some(
-            self.get("controller.listener.names")?
-                .split(',')
-                .next()?
-                .trim()
-                .to_owned(),
-        )
+        let names = self.get("controller.listener.names")?;
+        Some(names.split(',').next()?.trim().to_owned())
     }
 
     fn controller_listener(&self) -> Option<(String, u16)> {
@@ -204,9 +199,8 @@ impl NodeVariables {
     /// controller.
     fn form_single_node(&mut self) -> Result<()> {
         let id = self.node_id().unwrap_or_else(|| "1".to_owned());
-        let zookeeper = self.variables.get("KAFKA_ZOOKEEPER_CONNECT").cloned();
-        let zookeeper = zookeeper.or_else(|| self.get("zookeeper.connect"));
-        self.replaces_zookeeper = zookeeper.is_some();
+        self.replaces_zookeeper =
+            self.variables.contains_key("KAFKA_ZOOKEEPER_CONNECT") || self.get("zookeeper.connect").is_some();
         self.set_default(OFFSETS_REPLICAS, "1");
         // Refuse a node that seems to be one of several brokers. Without quorum settings, each broker would form a
         // separate cluster with its own data.
