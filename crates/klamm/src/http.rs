@@ -64,10 +64,6 @@ impl NodeHealth {
         let _ = self.controller.set(controller);
     }
 
-    fn quorum(&self) -> Option<&MetadataQuorum> {
-        self.controller.get().map(|controller| controller.quorum())
-    }
-
     /// The reasons why the node isn't ready. Empty if it is.
     async fn not_ready(&self) -> Vec<String> {
         let mut reasons = Vec::new();
@@ -78,7 +74,7 @@ impl NodeHealth {
             }
         }
         if self.config.roles.controller {
-            match self.quorum() {
+            match self.controller.get().map(|controller| controller.quorum()) {
                 None => reasons.push("starting: the metadata log is being opened".to_owned()),
                 Some(quorum) => {
                     controller_not_ready(quorum, &mut reasons);
@@ -285,7 +281,7 @@ async fn safe_to_stop(State(health): State<Arc<NodeHealth>>) -> impl IntoRespons
 }
 
 /// Lists the reasons why the node must not stop, one per line.
-pub(crate) fn explain(risks: &StopRisks) -> String {
+fn explain(risks: &StopRisks) -> String {
     let mut text = "not safe to stop:\n".to_owned();
     if let Some(quorum) = risks.quorum {
         let _ = writeln!(

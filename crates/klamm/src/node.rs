@@ -1,6 +1,5 @@
 //! Runs the [`::node`] crate for `klamm server`, with this machine's real sockets, disks, clock and threads.
 
-use std::path::Path;
 use std::sync::Arc;
 
 use ::node::{Entropy, Node, NodeEnvironment, NodeError, NodeThreads};
@@ -41,7 +40,11 @@ pub(crate) async fn start(config: ServerConfig) -> anyhow::Result<Node<Sockets>>
         host_name: rustix::system::uname().nodename().to_string_lossy().into_owned(),
         threads: NodeThreads::Own,
     };
-    let sockets = Arc::new(Sockets::new(Arc::clone(&config), health, security));
+    let sockets = Arc::new(Sockets {
+        config: Arc::clone(&config),
+        health,
+        security,
+    });
     Node::start(config, environment, sockets).await.map_err(advised)
 }
 
@@ -60,7 +63,7 @@ pub(crate) fn advised(error: NodeError) -> anyhow::Error {
 fn boot_id() -> BootId {
     #[expect(clippy::disallowed_methods, reason = "the binary is where the environment is read")]
     let given = std::env::var("KLAMM_BOOT_ID").ok();
-    let read = || std::fs::read_to_string(Path::new("/proc/sys/kernel/random/boot_id")).ok();
+    let read = || std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok();
     // If no boot id is available, use a random one. The node then treats every start as a recovery from a power cut,
     // which is safe but slow.
     let id = given

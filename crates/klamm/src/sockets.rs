@@ -18,20 +18,12 @@ use crate::listening::bind;
 /// Binds and serves a node's listeners. Tells the health endpoint which roles are running.
 #[derive(Debug)]
 pub(crate) struct Sockets {
-    config: Arc<ServerConfig>,
-    health: Arc<NodeHealth>,
-    security: Arc<NodeSecurity>,
+    pub(crate) config: Arc<ServerConfig>,
+    pub(crate) health: Arc<NodeHealth>,
+    pub(crate) security: Arc<NodeSecurity>,
 }
 
 impl Sockets {
-    pub(crate) fn new(config: Arc<ServerConfig>, health: Arc<NodeHealth>, security: Arc<NodeSecurity>) -> Self {
-        Self {
-            config,
-            health,
-            security,
-        }
-    }
-
     fn watch_stores(&self, images: Images) {
         tokio::spawn(Arc::clone(&self.security).watch_stores(Arc::clone(&self.config), images));
     }
