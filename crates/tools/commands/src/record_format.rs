@@ -6,11 +6,12 @@ use serde_json::{Map, Value, json};
 /// A parsed `--format`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct RecordFormat {
-    parts: Vec<Part>,
+    elements: Vec<FormatElement>,
 }
 
+/// Literal text, or a `%` field of the record.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Part {
+enum FormatElement {
     Text(String),
     Key,
     Value,
@@ -24,23 +25,23 @@ enum Part {
 impl RecordFormat {
     /// Reads `%k %v %t %p %o %T %h` (`%s` is `%v`, `%%` a percent sign) and the escapes `\n \t \r \\`.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
-        let mut parts = Vec::new();
+        let mut elements = Vec::new();
         let mut plain = String::new();
         let mut letters = text.chars();
         while let Some(letter) = letters.next() {
-            let part = match letter {
+            let element = match letter {
                 '%' => match letters.next() {
                     Some('%') => {
                         plain.push('%');
                         continue;
                     }
-                    Some('k') => Part::Key,
-                    Some('v' | 's') => Part::Value,
-                    Some('t') => Part::Topic,
-                    Some('p') => Part::Partition,
-                    Some('o') => Part::Offset,
-                    Some('T') => Part::Timestamp,
-                    Some('h') => Part::Headers,
+                    Some('k') => FormatElement::Key,
+                    Some('v' | 's') => FormatElement::Value,
+                    Some('t') => FormatElement::Topic,
+                    Some('p') => FormatElement::Partition,
+                    Some('o') => FormatElement::Offset,
+                    Some('T') => FormatElement::Timestamp,
+                    Some('h') => FormatElement::Headers,
                     Some(other) => return Err(format!("unknown field %{other}: {WORDS}")),
                     None => return Err(format!("the format ends with a single %: {WORDS}")),
                 },
@@ -60,41 +61,45 @@ impl RecordFormat {
                 }
             };
             if !plain.is_empty() {
-                parts.push(Part::Text(std::mem::take(&mut plain)));
+                elements.push(FormatElement::Text(std::mem::take(&mut plain)));
             }
-            parts.push(part);
+            elements.push(element);
         }
         if !plain.is_empty() {
-            parts.push(Part::Text(plain));
+            elements.push(FormatElement::Text(plain));
         }
-        Ok(Self { parts })
+        Ok(Self { elements })
     }
 
     /// The format that prints only a record's value, or with `with_key` its key, a tab and its value.
     pub(super) fn plain(with_key: bool) -> Self {
-        let parts = if with_key {
-            vec![Part::Key, Part::Text("\t".to_owned()), Part::Value]
+        let elements = if with_key {
+            vec![
+                FormatElement::Key,
+                FormatElement::Text("\t".to_owned()),
+                FormatElement::Value,
+            ]
         } else {
-            vec![Part::Value]
+            vec![FormatElement::Value]
         };
-        Self { parts }
+        Self { elements }
     }
 
     /// Appends the record and a line feed. Keys and values are written byte for byte.
     pub(super) fn write<M: Message<Headers = BorrowedHeaders>>(&self, record: &M, out: &mut Vec<u8>) {
-        for part in &self.parts {
-            match part {
-                Part::Text(text) => out.extend_from_slice(text.as_bytes()),
-                Part::Key => out.extend_from_slice(record.key().unwrap_or_default()),
-                Part::Value => out.extend_from_slice(record.payload().unwrap_or_default()),
-                Part::Topic => out.extend_from_slice(record.topic().as_bytes()),
-                Part::Partition => out.extend_from_slice(record.partition().to_string().as_bytes()),
-                Part::Offset => out.extend_from_slice(record.offset().to_string().as_bytes()),
-                Part::Timestamp => {
+        for element in &self.elements {
+            match element {
+                FormatElement::Text(text) => out.extend_from_slice(text.as_bytes()),
+                FormatElement::Key => out.extend_from_slice(record.key().unwrap_or_default()),
+                FormatElement::Value => out.extend_from_slice(record.payload().unwrap_or_default()),
+                FormatElement::Topic => out.extend_from_slice(record.topic().as_bytes()),
+                FormatElement::Partition => out.extend_from_slice(record.partition().to_string().as_bytes()),
+                FormatElement::Offset => out.extend_from_slice(record.offset().to_string().as_bytes()),
+                FormatElement::Timestamp => {
                     let timestamp = record.timestamp().to_millis().unwrap_or(-1);
                     out.extend_from_slice(timestamp.to_string().as_bytes());
                 }
-                Part::Headers => write_headers(record, out),
+                FormatElement::Headers => write_headers(record, out),
             }
         }
         out.push(b'\n');
@@ -162,10 +167,16 @@ mod tests {
     #[test]
     fn a_format_consists_of_fields_escapes_and_text() {
         let format = RecordFormat::parse(r"%k\t%s 100%% %p").unwrap();
-        let text = |text: &str| Part::Text(text.to_owned());
+        let text = |text: &str| FormatElement::Text(text.to_owned());
         assert_eq!(
-            format.parts,
-            [Part::Key, text("\t"), Part::Value, text(" 100% "), Part::Partition]
+            format.elements,
+            [
+                FormatElement::Key,
+                text("\t"),
+                FormatElement::Value,
+                text(" 100% "),
+                FormatElement::Partition
+            ]
         );
         assert!(RecordFormat::parse("%x").unwrap_err().contains("%k key"));
         assert!(RecordFormat::parse("50%").is_err());
