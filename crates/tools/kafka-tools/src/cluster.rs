@@ -11,14 +11,16 @@ use wire::messages::describe_cluster_response::DescribeClusterBroker;
 use wire::messages::{BrokerId, DescribeClusterResponse, UnregisterBrokerRequest};
 
 use crate::toolkit::columns::{padded, width};
-use crate::toolkit::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection_with};
+use crate::toolkit::connect::{
+    BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection_with, old_command_config,
+};
 use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
 
 pub(super) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER.or("b"),
     BOOTSTRAP_CONTROLLER.or("C"),
     COMMAND_CONFIG.or("c"),
-    value("config", "property file", "(DEPRECATED) Same as --command-config."),
+    old_command_config("config", "property file"),
     value("id", "broker id", "unregister: the broker.").or("i"),
     flag("include-fenced-brokers", "list-endpoints: include fenced brokers."),
 ];

@@ -12,14 +12,14 @@ use admin::text_files::{parse_json, read_text};
 use anyhow::{Context as _, Result, bail};
 use serde::Deserialize;
 
-use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection_with};
+use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection_with, old_command_config};
 use crate::toolkit::kafka_words::exception_of;
 use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
 
 pub(super) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,
     COMMAND_CONFIG,
-    value("admin.config", "config file", "(DEPRECATED) Same as --command-config."),
+    old_command_config("admin.config", "config file"),
     value(
         "path-to-json-file",
         "Path to JSON file",

@@ -23,7 +23,7 @@ use types::ErrorCode;
 use super::message_formatter::MessageFormatter;
 use super::record_lines::{check_deserializer, line_properties};
 use crate::toolkit::client_properties;
-use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG};
+use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, old_command_config};
 use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -88,19 +88,9 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
         "consumer_prop",
         "(DEPRECATED) Same as --command-property.",
     ),
-    value(
-        "consumer.config",
-        "config file",
-        "(DEPRECATED) Same as --command-config.",
-    ),
+    old_command_config("consumer.config", "config file"),
     flag("enable-systest-events", "Not supported."),
 ];
-
-/// Why reading ended.
-enum End {
-    Done,
-    Signal(u8),
-}
 
 pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     check(options)?;
@@ -140,10 +130,7 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
         }
     }
     note(&format!("Processed a total of {count} messages"));
-    match read? {
-        End::Done => Ok(ExitCode::SUCCESS),
-        End::Signal(code) => Ok(ExitCode::from(code)),
-    }
+    read
 }
 
 fn check(options: &Options) -> Result<()> {
@@ -236,7 +223,8 @@ fn config(options: &Options, properties: &[(String, String)], group: Option<&str
         .rev()
         .find(|(key, _)| key == "auto.offset.reset")
         .map(|(_, value)| value.as_str());
-    if let Some(reset) = reset.filter(|reset| options.has("from-beginning") && *reset != "earliest") {
+    let from_beginning = options.has("from-beginning");
+    if let Some(reset) = reset.filter(|reset| from_beginning && *reset != "earliest") {
         bail!(
             "Can't simultaneously specify --from-beginning and 'auto.offset.reset={reset}', please remove one option"
         );
@@ -247,14 +235,7 @@ fn config(options: &Options, properties: &[(String, String)], group: Option<&str
         .set("isolation.level", "read_uncommitted")
         .set("allow.auto.create.topics", "true")
         .set("fetch.wait.max.ms", "100")
-        .set(
-            "auto.offset.reset",
-            if options.has("from-beginning") {
-                "earliest"
-            } else {
-                "latest"
-            },
-        );
+        .set("auto.offset.reset", if from_beginning { "earliest" } else { "latest" });
     client_properties::apply(&mut config, properties)?;
     config
         .set("group.id", group.unwrap_or(NO_GROUP))
@@ -323,8 +304,7 @@ pub(crate) async fn partitions_of(
 
 /// How long to wait for the next record.
 fn patience(options: &Options) -> Result<Duration> {
-    let millis = options.number::<i64>("timeout-ms")?;
-    let millis = millis.and_then(|millis| u64::try_from(millis).ok());
+    let millis = options.limit::<i64>("timeout-ms")?;
     Ok(millis.map_or(Duration::MAX, Duration::from_millis))
 }
 
@@ -332,34 +312,28 @@ fn note_timeout() {
     note("Error processing message, terminating consumer process: org.apache.kafka.common.errors.TimeoutException");
 }
 
-/// Prints records until the requested end, or until a signal.
+/// Prints records until the requested end, or until a signal. Returns the tool's exit code.
 async fn read(
     options: &Options,
     formatter: &MessageFormatter,
     consumer: &StreamConsumer<Quiet>,
     in_group: bool,
     count: &mut u64,
-) -> Result<End> {
-    // A negative number means no limit.
-    let limit = options
-        .number::<i64>("max-messages")?
-        .and_then(|limit| u64::try_from(limit).ok());
+) -> Result<ExitCode> {
+    let limit = options.limit::<i64>("max-messages")?;
     let patience = patience(options)?;
     let mut terminated = signal(SignalKind::terminate()).context("can't listen for signals")?;
     let mut interrupted = signal(SignalKind::interrupt()).context("can't listen for signals")?;
     let mut gathered = Printed::default();
-    while limit.is_none_or(|limit| *count < limit) {
+    let ended = loop {
+        if limit.is_some_and(|limit| *count >= limit) {
+            break Ok(ExitCode::SUCCESS);
+        }
         let received = tokio::select! {
             biased;
             // The signal branches must come first. While records keep arriving, later branches are never polled.
-            _ = terminated.recv() => {
-                gathered.flush(consumer)?;
-                return Ok(End::Signal(143));
-            }
-            _ = interrupted.recv() => {
-                gathered.flush(consumer)?;
-                return Ok(End::Signal(130));
-            }
+            _ = terminated.recv() => break Ok(ExitCode::from(143)),
+            _ = interrupted.recv() => break Ok(ExitCode::from(130)),
             received = consumer.recv() => received,
             // No record is waiting, so print the buffered ones before sleeping.
             () = std::future::ready(()), if !gathered.is_empty() => {
@@ -368,15 +342,14 @@ async fn read(
             }
             () = tokio::time::sleep(patience) => {
                 note_timeout();
-                return Ok(End::Done);
+                return Ok(ExitCode::SUCCESS);
             }
         };
         match received {
             Ok(record) => {
                 if let Err(error) = formatter.write(&record, gathered.bytes()) {
                     if !options.has("skip-message-on-error") {
-                        gathered.flush(consumer)?;
-                        return Err(error);
+                        break Err(error);
                     }
                     note(&format!("Error processing message, skipping this message: {error:#}"));
                 }
@@ -390,14 +363,11 @@ async fn read(
             }
             Err(error) if is_passing(&error) || is_missing(&error) => {}
             Err(error) if !in_group && is_group_refused(&error) => {}
-            Err(error) => {
-                gathered.flush(consumer)?;
-                return Err(error).context("reading failed");
-            }
+            Err(error) => break Err(error).context("reading failed"),
         }
-    }
+    };
     gathered.flush(consumer)?;
-    Ok(End::Done)
+    ended
 }
 
 /// Whether the error means that the topic doesn't exist. Such errors stop once the topic is created.

@@ -15,7 +15,7 @@ use tokio::runtime::Runtime;
 
 use super::record_lines::{LineReader, LineRecord, line_properties};
 use crate::toolkit::client_properties;
-use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG};
+use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, old_command_config};
 use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, optional, value};
 
 /// The default `delivery.timeout.ms` of Kafka's producer.
@@ -77,11 +77,7 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
         "producer_prop",
         "(DEPRECATED) Same as --command-property.",
     ),
-    value(
-        "producer.config",
-        "config file",
-        "(DEPRECATED) Same as --command-config.",
-    ),
+    old_command_config("producer.config", "config file"),
 ];
 
 /// Pairs of an option and the producer property that it sets.
@@ -205,12 +201,8 @@ fn send_all(options: &Options, reader: &LineReader, producer: &ThreadedProducer<
 
 fn send(topic: &str, line: &LineRecord<'_>, producer: &ThreadedProducer<Deliveries>) -> Result<()> {
     let mut record: BaseRecord<'_, [u8], [u8]> = BaseRecord::to(topic);
-    if let Some(key) = line.key {
-        record = record.key(key.as_bytes());
-    }
-    if let Some(value) = line.value {
-        record = record.payload(value.as_bytes());
-    }
+    record.key = line.key.map(str::as_bytes);
+    record.payload = line.value.map(str::as_bytes);
     if !line.headers.is_empty() {
         let headers = line.headers.iter().fold(OwnedHeaders::new(), |headers, (key, value)| {
             headers.insert(Header { key, value: *value })

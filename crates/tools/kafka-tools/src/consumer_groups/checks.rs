@@ -84,15 +84,14 @@ fn check_reset(options: &Options) -> Result<()> {
         let others: Vec<&str> = SCENARIOS.into_iter().filter(|other| *other != scenario).collect();
         options.forbid(scenario, &others)?;
     }
-    if options.given(&SCENARIOS).next().is_none() {
+    if !options.has_any(&SCENARIOS) {
         let scenarios: Vec<String> = SCENARIOS.iter().map(|name| format!("[{name}]")).collect();
         return Err(UsageError::of(format!(
             "Option '[reset-offsets]' requires one of the following scenarios: [{}]",
             scenarios.join(", ")
         )));
     }
-    let has_scope = options.has("all-topics") || options.has("topic") || options.has("from-file");
-    if !has_scope {
+    if !options.has_any(&["all-topics", "topic", "from-file"]) {
         return Err(UsageError::of(
             "One of the reset scopes should be defined: --all-topics, --topic.",
         ));

@@ -34,8 +34,8 @@ impl Decoder {
         }
         let key = Class::of(options.value("key-decoder-class")?)?;
         let value = Class::of(options.value("value-decoder-class")?)?;
-        let mut given = options.given(&["print-data-log", "key-decoder-class", "value-decoder-class"]);
-        Ok(given.next().map(|_| Self::Classes { key, value }))
+        let is_printed = options.has_any(&["print-data-log", "key-decoder-class", "value-decoder-class"]);
+        Ok(is_printed.then_some(Self::Classes { key, value }))
     }
 
     /// Decodes the record's key and value into text.

@@ -35,6 +35,11 @@ pub(crate) const COMMAND_CONFIG: OptionSpec = value(
     "A file of client properties. TLS, SASL and request.timeout.ms have an effect. Default: $KLAMM_COMMAND_CONFIG.",
 );
 
+/// A deprecated name of `--command-config`.
+pub(crate) const fn old_command_config(name: &'static str, described: &'static str) -> OptionSpec {
+    value(name, described, "(DEPRECATED) Same as --command-config.")
+}
+
 /// The connection for these options.
 pub(crate) fn connection(options: &Options) -> Result<Connection> {
     connection_with(options, &[])

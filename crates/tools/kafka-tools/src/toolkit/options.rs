@@ -156,6 +156,11 @@ impl Options {
         self.found.iter().any(|(found, _)| *found == name)
     }
 
+    /// Whether any option in `names` was given.
+    pub(crate) fn has_any(&self, names: &[&str]) -> bool {
+        names.iter().any(|name| self.has(name))
+    }
+
     /// All values of the option, in order.
     pub(crate) fn values<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
         let found = self.found.iter().filter(move |(found, _)| *found == name);
@@ -183,6 +188,11 @@ impl Options {
         number
             .map(Some)
             .map_err(|_| UsageError::of(format!("Cannot parse argument '{text}' of option {name}")))
+    }
+
+    /// The value of the option as a limit, parsed as a `T`. A missing option or a negative number means no limit.
+    pub(crate) fn limit<T: FromStr + TryInto<u64>>(&self, name: &str) -> Result<Option<u64>> {
+        Ok(self.number::<T>(name)?.and_then(|number| number.try_into().ok()))
     }
 
     /// Those options in `names` that were given, in the order of the command line.
@@ -241,9 +251,7 @@ impl Options {
 
     /// Refuses each option in `names` unless an option in `with` is given, too.
     pub(crate) fn only_with(&self, names: &[&str], with: &[&str]) -> Result<()> {
-        let alone = names
-            .iter()
-            .find(|name| self.has(name) && !with.iter().any(|with| self.has(with)));
+        let alone = names.iter().find(|name| self.has(name) && !self.has_any(with));
         alone.map_or(Ok(()), |name| {
             Err(UsageError::of(format!(
                 "Option(s) [{name}] are unavailable given other options on the command line"

@@ -13,7 +13,7 @@ use tokio::runtime::Runtime;
 use super::client_config::{CLIENT_CONFIG, JavaProperties};
 use super::date_format::DateFormat;
 use super::group_member::{POLL, poll, subscribe};
-use crate::toolkit::connect::BOOTSTRAP_SERVER;
+use crate::toolkit::connect::{BOOTSTRAP_SERVER, old_command_config};
 use crate::toolkit::options::{OptionSpec, Options, flag, optional, value};
 
 pub(crate) const OPTIONS: &[OptionSpec] = &[
@@ -33,7 +33,7 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
     value("date-format", "pattern", "Default: yyyy-MM-dd HH:mm:ss:SSS, in UTC."),
     flag("hide-header", "Don't print the names of the columns."),
     value("command-property", "key=value", "A property of the consumer."),
-    value("consumer.config", "file", "(DEPRECATED) Same as --command-config."),
+    old_command_config("consumer.config", "file"),
     flag("print-metrics", "Not supported."),
 ];
 

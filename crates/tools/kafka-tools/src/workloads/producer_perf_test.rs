@@ -15,7 +15,7 @@ use super::latencies::Latencies;
 use super::payloads::Payloads;
 use super::sender::{Outcome, Sender, throttle};
 use super::transactions::Transactions;
-use crate::toolkit::connect::BOOTSTRAP_SERVER;
+use crate::toolkit::connect::{BOOTSTRAP_SERVER, old_command_config};
 use crate::toolkit::options::{OptionSpec, Options, flag, several, value};
 
 pub(crate) const OPTIONS: &[OptionSpec] = &[
@@ -36,7 +36,7 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
         "key=value",
         "(DEPRECATED) Same as --command-property.",
     ),
-    value("producer.config", "file", "(DEPRECATED) Same as --command-config."),
+    old_command_config("producer.config", "file"),
     flag("print-metrics", "Not supported."),
     value("transactional-id", "id", "Send in transactions with this id."),
     value(
@@ -52,11 +52,7 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
     let topic = options.value("topic")?.unwrap_or_default();
     let count: u64 = options.number("num-records")?.unwrap_or_default();
     let rate: f64 = options.number("throughput")?.unwrap_or_default();
-    let warmup = options
-        .number::<i64>("warmup-records")?
-        .unwrap_or(0)
-        .max(0)
-        .unsigned_abs();
+    let warmup = options.limit::<i64>("warmup-records")?.unwrap_or(0);
     let interval = Duration::from_millis(options.number("reporting-interval")?.unwrap_or(5000));
     ensure!(count > 0, "--num-records should be greater than zero.");
     ensure!(

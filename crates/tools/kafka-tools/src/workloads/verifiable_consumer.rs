@@ -16,7 +16,7 @@ use tokio::runtime::Runtime;
 use super::client_config::{CLIENT_CONFIG, JavaProperties, deprecated};
 use super::events::{event, print};
 use super::group_member::{Listener, POLL, poll, subscribe};
-use crate::toolkit::connect::BOOTSTRAP_SERVER;
+use crate::toolkit::connect::{BOOTSTRAP_SERVER, old_command_config};
 use crate::toolkit::json_text::object;
 use crate::toolkit::options::{OptionSpec, Options, flag, value};
 
@@ -37,13 +37,13 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
     value("reset-policy", "policy", "earliest, the default, latest or none."),
     flag("enable-autocommit", "Commit in the background, without events."),
     flag("verbose", "Print each record."),
-    value("consumer.config", "file", "(DEPRECATED) Same as --command-config."),
+    old_command_config("consumer.config", "file"),
 ];
 
 pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
     options.require(&["bootstrap-server", "topic", "group-id"])?;
     let topic = options.value("topic")?.unwrap_or_default();
-    let mut left = u64::try_from(options.number::<i32>("max-messages")?.unwrap_or(-1)).unwrap_or(u64::MAX);
+    let mut left = options.limit::<i32>("max-messages")?.unwrap_or(u64::MAX);
     deprecated(options, "consumer.config", "command-config")?;
     let (connection, config) = properties(options)?.reach(runtime)?;
     let signal = StopSignal::listen()?;

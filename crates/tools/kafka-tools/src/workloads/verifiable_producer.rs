@@ -14,7 +14,7 @@ use tokio::runtime::Runtime;
 use super::client_config::{CLIENT_CONFIG, JavaProperties, deprecated};
 use super::events::{event, print};
 use super::sender::{Outcome, Sender, throttle};
-use crate::toolkit::connect::BOOTSTRAP_SERVER;
+use crate::toolkit::connect::{BOOTSTRAP_SERVER, old_command_config};
 use crate::toolkit::kafka_words::exception_name;
 use crate::toolkit::options::{OptionSpec, Options, value};
 
@@ -28,13 +28,13 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
     value("message-create-time", "ms", "The timestamp of the first record."),
     value("value-prefix", "number", "Start each value with this number and a dot."),
     value("repeating-keys", "count", "Use this many keys in turn, from 0."),
-    value("producer.config", "file", "(DEPRECATED) Same as --command-config."),
+    old_command_config("producer.config", "file"),
 ];
 
 pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
     options.require(&["topic", "bootstrap-server"])?;
     let topic = options.value("topic")?.unwrap_or_default();
-    let limit = u64::try_from(options.number::<i32>("max-messages")?.unwrap_or(-1)).unwrap_or(u64::MAX);
+    let limit = options.limit::<i32>("max-messages")?.unwrap_or(u64::MAX);
     let rate: i32 = options.number("throughput")?.unwrap_or(-1);
     let prefix = options
         .number::<i32>("value-prefix")?
