@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::ExitCode;
 
-use super::entities::{Entities, EntityType};
+use super::entities::Entities;
 use super::{quotas, resources};
-use anyhow::{Error, Result, bail};
+use anyhow::{Result, bail};
 
 use crate::toolkit::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
 use crate::toolkit::kafka_words::exception_of;
@@ -78,11 +78,7 @@ fn check(options: &Options) -> Result<Entities> {
         if options.has("add-config") && options.has("add-config-file") {
             bail!("Only one of --add-config or --add-config-file must be specified");
         }
-        if options
-            .given(&["add-config", "add-config-file", "delete-config"])
-            .next()
-            .is_none()
-        {
+        if !options.has_any(&["add-config", "add-config-file", "delete-config"]) {
             bail!("At least one of --add-config, --add-config-file, or --delete-config must be specified with --alter");
         }
     }
@@ -91,10 +87,11 @@ fn check(options: &Options) -> Result<Entities> {
 
 async fn execute(options: &Options, entities: &Entities) -> Result<()> {
     let connection = connection(options)?;
+    let kind = entities.first();
     if options.has("describe") {
-        return match entities.first() {
-            EntityType::Users | EntityType::Clients | EntityType::Ips => quotas::describe(entities, &connection).await,
-            kind => resources::describe(kind, entities.name(), options.has("all"), &connection).await,
+        return match kind.resource_type() {
+            Some(resource_type) => resources::describe(resource_type, entities, options.has("all"), &connection).await,
+            None => quotas::describe(entities, &connection).await,
         };
     }
     if entities.types.len() != entities.names.len() {
@@ -106,24 +103,15 @@ async fn execute(options: &Options, entities: &Entities) -> Result<()> {
         .flat_map(|keys| keys.split(','))
         .map(|key| key.trim().to_owned())
         .collect();
-    let kind = entities.first();
-    match kind {
-        EntityType::Users | EntityType::Clients | EntityType::Ips => {
-            quotas::alter(entities, &added, &deleted, &connection).await?;
-        }
-        kind => resources::alter(kind, entities.name().unwrap_or_default(), &added, &deleted, &connection).await?,
+    let name = entities.name().unwrap_or_default();
+    match kind.resource_type() {
+        Some(resource_type) => resources::alter(resource_type, name, &added, &deleted, &connection).await?,
+        None => quotas::alter(entities, &added, &deleted, &connection).await?,
     }
-    let plural = kind.name();
-    match entities.name() {
-        Some(name) if !name.is_empty() => {
-            // Like Kafka's tool, form the singular of the entity type by removing its last letter.
-            let singular = plural.get(..plural.len() - 1).unwrap_or(plural);
-            write_line(&format!("Completed updating config for {singular} {name}."))
-        }
-        _ => write_line(&format!(
-            "Completed updating default config for {plural} in the cluster."
-        )),
-    }
+    write_line(&match name {
+        "" => format!("Completed updating default config for {} in the cluster.", kind.name()),
+        name => format!("Completed updating config for {} {name}.", kind.singular()),
+    })
 }
 
 /// The configurations to set, from the command line and the file.
@@ -173,7 +161,10 @@ fn parse_assignments(text: &str) -> Result<BTreeMap<String, String>> {
     for part in &parts {
         let mut halves = part.split('=').map(str::trim);
         let (Some(key), Some(value), None) = (halves.next(), halves.next(), halves.next()) else {
-            return Err(invalid());
+            bail!(
+                "requirement failed: Invalid entity config: all configs to be added must be in the format \
+                 \"key=val\" or  \"key=[val1,val2]\" to group values which contain commas."
+            );
         };
         assignments.insert(key.to_owned(), value.replace(WITHIN_BRACKETS, "="));
     }
@@ -182,13 +173,6 @@ fn parse_assignments(text: &str) -> Result<BTreeMap<String, String>> {
 
 /// The placeholder for an equals sign within brackets during parsing. No configuration contains this character.
 const WITHIN_BRACKETS: char = '\u{0}';
-
-fn invalid() -> Error {
-    Error::msg(
-        "requirement failed: Invalid entity config: all configs to be added must be in the format \"key=val\" or  \
-         \"key=[val1,val2]\" to group values which contain commas.",
-    )
-}
 
 #[cfg(test)]
 mod tests {

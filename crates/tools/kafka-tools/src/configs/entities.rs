@@ -1,6 +1,7 @@
 //! The entities whose configurations are shown or changed, from `--entity-type` and `--entity-name` or from `--topic`
 //! and similar options.
 
+use admin::configs::ResourceType;
 use anyhow::{Result, bail};
 
 use crate::toolkit::options::Options;
@@ -16,16 +17,6 @@ pub(super) enum EntityType {
     ClientMetrics,
     Groups,
 }
-
-const TYPES: [EntityType; 7] = [
-    EntityType::Topics,
-    EntityType::Clients,
-    EntityType::Users,
-    EntityType::Brokers,
-    EntityType::Ips,
-    EntityType::ClientMetrics,
-    EntityType::Groups,
-];
 
 /// The options that name an entity of a type, in the order in which Kafka's tool evaluates them.
 const BY_NAME: [(&str, EntityType); 7] = [
@@ -59,6 +50,22 @@ impl EntityType {
         }
     }
 
+    /// Like Kafka's tool, forms the singular by removing the last letter, even in "client-metric".
+    pub(super) fn singular(self) -> &'static str {
+        self.name().trim_end_matches('s')
+    }
+
+    /// The resource type that holds the configurations. `None` for the entity types that have only quotas.
+    pub(super) fn resource_type(self) -> Option<ResourceType> {
+        match self {
+            Self::Topics => Some(ResourceType::Topic),
+            Self::Brokers => Some(ResourceType::Broker),
+            Self::Groups => Some(ResourceType::Group),
+            Self::ClientMetrics => Some(ResourceType::ClientMetrics),
+            Self::Clients | Self::Users | Self::Ips => None,
+        }
+    }
+
     /// Whether the type has defaults for all its entities.
     fn has_default(self) -> bool {
         matches!(self, Self::Clients | Self::Users | Self::Brokers | Self::Ips)
@@ -82,12 +89,12 @@ impl Entities {
         let flagged = || BY_NAME.iter().chain(&BY_DEFAULT).filter(|(name, _)| options.has(name));
         let mut types = Vec::new();
         for name in options.values("entity-type") {
-            let Some(kind) = TYPES.into_iter().find(|kind| kind.name() == name) else {
-                let known: Vec<&str> = TYPES.iter().map(|kind| kind.name()).collect();
+            let known = BY_NAME.map(|(_, kind)| kind);
+            let Some(kind) = known.into_iter().find(|kind| kind.name() == name) else {
                 bail!(
                     "Invalid entity type {name}, the entity type must be one of {} with a --bootstrap-server or \
                      --bootstrap-controller argument",
-                    known.join(", ")
+                    known.map(EntityType::name).join(", ")
                 );
             };
             types.push(kind);
@@ -103,12 +110,7 @@ impl Entities {
             names.push(options.value(name)?.unwrap_or_default().to_owned());
         }
         let entities = Self { types, names };
-        if flagged().next().is_some()
-            && options
-                .given(&["entity-type", "entity-name", "entity-default"])
-                .next()
-                .is_some()
-        {
+        if flagged().next().is_some() && options.has_any(&["entity-type", "entity-name", "entity-default"]) {
             bail!("--entity-{{type,name,default}} should not be used in conjunction with specific entity flags");
         }
         entities.check(options)?;
@@ -126,10 +128,6 @@ impl Entities {
             [EntityType::Users, EntityType::Clients] | [EntityType::Clients, EntityType::Users] => EntityType::Users,
             _ => bail!("Only 'users' and 'clients' entity types may be specified together"),
         };
-        let (named, default) = (
-            self.names.iter().any(|name| !name.is_empty()),
-            self.names.iter().any(String::is_empty),
-        );
         if kind == EntityType::Brokers {
             let wrong = self
                 .names
@@ -146,12 +144,12 @@ impl Entities {
             );
         }
         if options.has("alter") {
-            if kind.has_default() && !named && !default {
+            if kind.has_default() && self.names.is_empty() {
                 bail!(
                     "An entity-name or default entity must be specified with --alter of users, clients, brokers or ips"
                 );
             }
-            if !kind.has_default() && !named {
+            if !kind.has_default() && self.names.iter().all(String::is_empty) {
                 bail!("An entity name must be specified with --alter of {}", kind.name());
             }
         }

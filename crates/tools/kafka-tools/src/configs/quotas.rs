@@ -152,13 +152,13 @@ pub(super) async fn alter(
 /// Refuses keys that an entity of this type can't have.
 fn check(entities: &Entities, added: &BTreeMap<String, String>, deleted: &[String]) -> Result<()> {
     let kind = entities.first();
-    let keys = || added.keys().chain(deleted).map(String::as_str);
+    let keys = added.keys().chain(deleted).map(String::as_str);
     let known: &[&str] = if kind == EntityType::Ips {
         &IP_QUOTAS
     } else {
         &USER_QUOTAS
     };
-    let unknown: Vec<&str> = keys().filter(|key| !known.contains(key)).collect();
+    let unknown: Vec<&str> = keys.filter(|key| !known.contains(key)).collect();
     if unknown.is_empty() {
         return Ok(());
     }

@@ -9,27 +9,18 @@ use admin::configs::{
 use admin::connection::Connection;
 use admin::groups::listed_groups;
 use admin::output::write_line;
-use anyhow::{Result, anyhow};
+use anyhow::Result;
 
-use super::entities::EntityType;
+use super::entities::Entities;
 
-/// The resource type and its name in the singular.
-fn resource(kind: EntityType) -> Result<(ResourceType, &'static str)> {
-    match kind {
-        EntityType::Topics => Ok((ResourceType::Topic, "topic")),
-        EntityType::Brokers => Ok((ResourceType::Broker, "broker")),
-        EntityType::Groups => Ok((ResourceType::Group, "group")),
-        // Kafka's tool prints "client-metric", because it forms the singular by removing the last letter.
-        EntityType::ClientMetrics => Ok((ResourceType::ClientMetrics, "client-metric")),
-        EntityType::Clients | EntityType::Users | EntityType::Ips => Err(anyhow!(
-            "entity type {} has only quotas, not resource configs",
-            kind.name()
-        )),
-    }
-}
-
-pub(super) async fn describe(kind: EntityType, name: Option<&str>, all: bool, connection: &Connection) -> Result<()> {
-    let (resource_type, singular) = resource(kind)?;
+pub(super) async fn describe(
+    resource_type: ResourceType,
+    entities: &Entities,
+    all: bool,
+    connection: &Connection,
+) -> Result<()> {
+    let (kind, name) = (entities.first(), entities.name());
+    let singular = kind.singular();
     let (mut brokers, metadata) = Brokers::of(connection).await?;
     let topics = metadata.topics.into_iter().filter_map(|topic| topic.name);
     let known: Option<BTreeSet<String>> = match resource_type {
@@ -105,13 +96,12 @@ fn line(config: &ConfigEntry) -> String {
 }
 
 pub(super) async fn alter(
-    kind: EntityType,
+    resource_type: ResourceType,
     name: &str,
     added: &BTreeMap<String, String>,
     deleted: &[String],
     connection: &Connection,
 ) -> Result<()> {
-    let (resource_type, _) = resource(kind)?;
     let mut brokers = Brokers::reach(connection).await?;
     let deleted = deleted.iter().map(ConfigChange::delete);
     let added = added.iter().map(|(key, value)| ConfigChange::set(key, value));
