@@ -38,14 +38,19 @@ pub(super) fn decode(offset: i64, key: &[u8], value: Option<&[u8]>) -> Result<(S
         RecordKey::RegularExpression { group_id, pattern } => {
             (group(group_id).with("regularExpression", pattern), resolved_pattern)
         }
-        RecordKey::Unknown { version } => {
-            return Ok((
-                format!("Unknown record type {version} at offset {offset}, skipping."),
-                None,
-            ));
-        }
+        RecordKey::Unknown { version } => return Ok(unknown_type(version, offset)),
     };
-    let key = object("type", version_of(key)?.to_string()).with_json("data", data);
+    record_text(key, data, value, decode_value)
+}
+
+/// The JSON text of a record's key and value, in any internal topic. `key_data` holds the fields of the decoded key.
+pub(super) fn record_text(
+    key: &[u8],
+    key_data: Object,
+    value: Option<&[u8]>,
+    decode_value: ValueDecoder,
+) -> Result<(String, Option<String>)> {
+    let key = object("type", version_of(key)?.to_string()).with_json("data", key_data);
     let value = match value {
         Some(value) => object("version", version_of(value)?.to_string())
             .with_json("data", decode_value(value)?)
@@ -53,6 +58,14 @@ pub(super) fn decode(offset: i64, key: &[u8], value: Option<&[u8]>) -> Result<(S
         None => "<DELETE>".to_owned(),
     };
     Ok((key.to_string(), Some(value)))
+}
+
+/// The text in place of the key and value of a record whose type is unknown.
+pub(super) fn unknown_type(kind: i16, offset: i64) -> (String, Option<String>) {
+    (
+        format!("Unknown record type {kind} at offset {offset}, skipping."),
+        None,
+    )
 }
 
 pub(super) fn version_of(mut bytes: &[u8]) -> Result<i16> {

@@ -5,26 +5,16 @@ use coordinator::transaction::{TransactionMetadata, TransactionState, decode_key
 use serde_json::Value;
 use types::TransactionVersion;
 
-use super::group_records::version_of;
+use super::group_records::{record_text, unknown_type, version_of};
 use crate::toolkit::json_text::{Object, object};
 
 /// Decodes a record's key and value into JSON text.
 pub(super) fn decode(offset: i64, key: &[u8], value: Option<&[u8]>) -> Result<(String, Option<String>)> {
     let kind = version_of(key)?;
-    let Some(id) = decode_key(key)? else {
-        return Ok((
-            format!("Unknown record type {kind} at offset {offset}, skipping."),
-            None,
-        ));
-    };
-    let key = object("type", kind.to_string()).with_json("data", object("transactionalId", id));
-    let value = match value {
-        Some(value) => object("version", version_of(value)?.to_string())
-            .with_json("data", transaction(&TransactionMetadata::decode_as_stored(value)?))
-            .to_string(),
-        None => "<DELETE>".to_owned(),
-    };
-    Ok((key.to_string(), Some(value)))
+    match decode_key(key)? {
+        Some(id) => record_text(key, object("transactionalId", id), value, transaction),
+        None => Ok(unknown_type(kind, offset)),
+    }
 }
 
 /// A record as Kafka's `TransactionLogMessageFormatter` prints it. `None` for an unknown type.
@@ -34,7 +24,7 @@ pub(crate) fn format_transaction_record(key: &[u8], value: Option<&[u8]>) -> Res
     let record = Object::default().with_json("key", key);
     let record = match value {
         Some(value) => {
-            let data = transaction(&TransactionMetadata::decode_as_stored(value)?);
+            let data = transaction(value)?;
             record.with_json("value", object("version", version_of(value)?).with_json("data", data))
         }
         None => record.with("value", Value::Null),
@@ -42,7 +32,8 @@ pub(crate) fn format_transaction_record(key: &[u8], value: Option<&[u8]>) -> Res
     Ok(Some(record.to_string()))
 }
 
-fn transaction(value: &TransactionMetadata) -> Object {
+fn transaction(bytes: &[u8]) -> Result<Object> {
+    let value = TransactionMetadata::decode_as_stored(bytes)?;
     let (previous, next) = (value.previous_producer_id, value.next_producer_id);
     let data = object("producerId", value.producer.id.0)
         .with_if(previous.is_some(), "previousProducerId", previous.map(|id| id.0))
@@ -57,7 +48,8 @@ fn transaction(value: &TransactionMetadata) -> Object {
         let topics = topics.map(|(topic, indexes)| object("topic", topic.as_str()).with("partitionIds", indexes));
         data.with_list("transactionPartitions", topics)
     };
-    data.with("transactionLastUpdateTimestampMs", value.updated.0)
+    Ok(data
+        .with("transactionLastUpdateTimestampMs", value.updated.0)
         .with("transactionStartTimestampMs", value.started.0)
-        .with_if(value.version == TransactionVersion::V2, "clientTransactionVersion", 2)
+        .with_if(value.version == TransactionVersion::V2, "clientTransactionVersion", 2))
 }
