@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use admin::clients::Quiet;
+use admin::clients::{CODECS, Quiet};
 use admin::output::table;
 use admin::progress::thousands;
 use admin::size::parse_record_size;
@@ -15,7 +15,7 @@ use serde::Serialize;
 
 use super::enough::EndConditions;
 use super::payloads::Payloads;
-use super::produce::{Codec, PARTITIONS, SIZE, fill};
+use super::produce::{PARTITIONS, SIZE, fill};
 use super::reader::{Begin, POLL, assign, limits, reader};
 use super::sender::Sender;
 use super::target::{Session, Subject, Target};
@@ -38,8 +38,8 @@ pub struct ConsumeArgs {
     #[arg(short, long, default_value_t = SIZE, value_parser = parse_record_size::<1, 1_000_000>)]
     size: u32,
     /// Compression codec of these records
-    #[arg(short = 'z', long, value_enum, default_value = "none")]
-    codec: Codec,
+    #[arg(short = 'z', long, value_parser = CODECS, default_value = "none")]
+    codec: String,
     /// End after this number of consumed records [default: at the end of the topic]
     #[arg(short = 'n', long, value_parser = clap::value_parser!(u64).range(1..))]
     count: Option<u64>,
@@ -84,7 +84,7 @@ impl ConsumeArgs {
     }
 
     fn write(&self, session: &mut Session) -> Result<()> {
-        let settings = [("linger.ms", "10"), ("compression.codec", self.codec.name())];
+        let settings = [("linger.ms", "10"), ("compression.codec", self.codec.as_str())];
         let sender = Sender::new(session, &settings)?;
         let began = sender.start_clock();
         let mut payloads = Payloads::new(self.size as usize);

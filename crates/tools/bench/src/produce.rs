@@ -2,11 +2,12 @@
 
 use std::time::{Duration, Instant};
 
+use admin::clients::CODECS;
 use admin::output::table;
 use admin::progress::thousands;
 use admin::size::parse_record_size;
 use anyhow::Result;
-use clap::{Args, ValueEnum};
+use clap::Args;
 use serde::Serialize;
 
 use super::enough::EndConditions;
@@ -26,29 +27,6 @@ const SHOW_EVERY: u64 = 1_024;
 /// client's time.
 const CLOCK_EVERY: u64 = 16;
 
-/// The compression codec of batches.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(super) enum Codec {
-    None,
-    Gzip,
-    Snappy,
-    Lz4,
-    Zstd,
-}
-
-impl Codec {
-    /// librdkafka's name for the codec.
-    pub(super) fn name(self) -> &'static str {
-        match self {
-            Self::None => "none",
-            Self::Gzip => "gzip",
-            Self::Snappy => "snappy",
-            Self::Lz4 => "lz4",
-            Self::Zstd => "zstd",
-        }
-    }
-}
-
 /// `klamm bench produce`.
 #[derive(Debug, Args)]
 pub struct ProduceArgs {
@@ -58,8 +36,8 @@ pub struct ProduceArgs {
     #[command(flatten)]
     enough: EndConditions,
     /// Compression codec
-    #[arg(short = 'z', long, value_enum, default_value = "none")]
-    codec: Codec,
+    #[arg(short = 'z', long, value_parser = CODECS, default_value = "none")]
+    codec: String,
     /// Time in milliseconds that a batch waits for more records
     #[arg(long, value_name = "MS", default_value_t = 10)]
     linger: u32,
@@ -76,7 +54,7 @@ struct Produced {
     #[serde(flatten)]
     subject: Subject,
     record_bytes: u32,
-    codec: &'static str,
+    codec: String,
     linger_ms: u32,
     idempotence: bool,
     interrupted: bool,
@@ -93,7 +71,7 @@ impl ProduceArgs {
         let linger = self.linger.to_string();
         let settings = [
             ("linger.ms", linger.as_str()),
-            ("compression.codec", self.codec.name()),
+            ("compression.codec", self.codec.as_str()),
             ("enable.idempotence", if self.idempotence { "true" } else { "false" }),
         ];
         let sender = Sender::new(&session, &settings)?;
@@ -108,7 +86,7 @@ impl ProduceArgs {
         let result = Produced {
             subject: session.topic.subject("produce"),
             record_bytes: self.size,
-            codec: self.codec.name(),
+            codec: self.codec.clone(),
             linger_ms: self.linger,
             idempotence: self.idempotence,
             interrupted: session.stop.requested(),

@@ -6,7 +6,7 @@
 use std::io;
 use std::time::Duration;
 
-use admin::clients::{Deliveries, InputLines, enqueue};
+use admin::clients::{CODECS, Deliveries, InputLines, enqueue};
 use admin::connection::{CLIENT_ID, Connection};
 use admin::output::note;
 use admin::pair::parse_pair;
@@ -34,16 +34,6 @@ enum Acks {
     All,
 }
 
-/// The compression of batches.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Compression {
-    None,
-    Gzip,
-    Snappy,
-    Lz4,
-    Zstd,
-}
-
 /// `klamm produce`.
 #[derive(Debug, Args)]
 pub struct ProduceArgs {
@@ -65,8 +55,8 @@ pub struct ProduceArgs {
     #[arg(long, value_enum, default_value = "all")]
     acks: Acks,
     /// Compression of the batches
-    #[arg(short = 'z', long, value_enum, default_value = "none")]
-    compression: Compression,
+    #[arg(short = 'z', long, value_parser = CODECS, default_value = "none")]
+    compression: String,
     /// Any property of librdkafka; may be given more than once
     #[arg(short = 'X', long = "property", value_name = "KEY=VALUE", value_parser = parse_pair)]
     properties: Vec<(String, String)>,
@@ -153,13 +143,6 @@ impl ProduceArgs {
             Acks::Leader => "1",
             Acks::All => "all",
         };
-        let codec = match self.compression {
-            Compression::None => "none",
-            Compression::Gzip => "gzip",
-            Compression::Snappy => "snappy",
-            Compression::Lz4 => "lz4",
-            Compression::Zstd => "zstd",
-        };
         config
             .set("bootstrap.servers", self.connection.bootstrap())
             .set("client.id", CLIENT_ID)
@@ -169,7 +152,7 @@ impl ProduceArgs {
                 "enable.idempotence",
                 if self.acks == Acks::All { "true" } else { "false" },
             )
-            .set("compression.codec", codec)
+            .set("compression.codec", &self.compression)
             .set("partitioner", "murmur2_random")
             .set("message.timeout.ms", self.connection.timeout_ms().to_string())
             .set("socket.timeout.ms", self.connection.timeout_ms().max(1_000).to_string())

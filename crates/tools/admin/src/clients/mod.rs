@@ -1,11 +1,13 @@
 //! librdkafka's producers and consumers for the tools.
 
+mod codecs;
 mod deliveries;
 mod input_lines;
 mod printed;
 mod quiet;
 mod unreachable_note;
 
+pub use codecs::CODECS;
 pub use deliveries::{Deliveries, enqueue};
 pub use input_lines::InputLines;
 pub use printed::Printed;
