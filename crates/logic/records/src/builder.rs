@@ -34,17 +34,6 @@ impl NewRecord {
             headers: Vec::new(),
         }
     }
-
-    /// A record with a key and no value: deletes the key from a compacted topic.
-    #[must_use]
-    pub fn tombstone(timestamp: TimestampMs, key: impl Into<Bytes>) -> Self {
-        Self {
-            timestamp,
-            key: Some(key.into()),
-            value: None,
-            headers: Vec::new(),
-        }
-    }
 }
 
 /// Builds one batch. Flags can be set at any time before [`BatchBuilder::finish`].

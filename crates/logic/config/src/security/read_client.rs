@@ -8,7 +8,7 @@ use crate::listeners::SecurityProtocol;
 use crate::nearest::nearest;
 use crate::reader::Reader;
 use crate::sources::properties::Properties;
-use crate::sources::providers::{NoSources, ProviderSources};
+use crate::sources::providers::ProviderSources;
 use crate::without_effect::is_default;
 
 /// The supported security keys that only clients have, and brokers don't.
@@ -43,14 +43,6 @@ impl ClientSecurity {
     pub fn reads(key: &str) -> bool {
         let starts = ["security.", "ssl.", "sasl.", "enable.ssl.", "enable.sasl.", "https.ca."];
         starts.iter().any(|start| key.starts_with(start))
-    }
-
-    /// Like [`Self::with_sources`], without an environment and without files.
-    ///
-    /// # Errors
-    /// All keys that are wrong, missing or not supported.
-    pub fn from_properties(properties: &Properties) -> Result<(Self, Vec<Warning>), ConfigErrors> {
-        Self::with_sources(properties, &NoSources)
     }
 
     /// Reads a client's properties. Tools pass `admin::client_properties::Machine` as `sources`, which provides:

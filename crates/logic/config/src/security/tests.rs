@@ -5,6 +5,7 @@ use sasl::scram::ScramMechanism;
 
 use super::*;
 use crate::describe::describe_broker;
+use crate::sources::providers::NoSources;
 use crate::{BrokerScope, Properties, ProviderSources, ServerConfig, stored_without_effect};
 
 const NODE: &str = "process.roles=broker,controller\nnode.id=1\nlog.dirs=/a\ncontroller.quorum.voters=1@c:3\n\
@@ -356,7 +357,8 @@ fn a_client_refuses_keys_that_it_cannot_honor() {
         let error = client(&format!("security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n{line}")).unwrap_err();
         assert!(error.contains(line.split_once('=').unwrap().0), "{error}");
     }
-    let (_, warnings) = ClientSecurity::from_properties(&Properties::parse("sasl.username=a\nacks=1")).unwrap();
+    let (_, warnings) =
+        ClientSecurity::with_sources(&Properties::parse("sasl.username=a\nacks=1"), &NoSources).unwrap();
     assert!(warnings.iter().map(crate::Warning::key).eq(["sasl.username"]));
 }
 

@@ -114,11 +114,10 @@ fn a_wrong_max_timestamp_does_not_hide_a_record_out_of_range() {
 
 #[test]
 fn a_delete_horizon_is_not_taken_for_a_records_timestamp() {
-    let compacted = built(
-        BatchBuilder::new()
-            .delete_horizon(TimestampMs(9_000))
-            .with(NewRecord::tombstone(TimestampMs(5), "k")),
-    );
+    let compacted = built(BatchBuilder::new().delete_horizon(TimestampMs(9_000)).with(NewRecord {
+        value: None,
+        ..NewRecord::new(TimestampMs(5), "k", "")
+    }));
     assert_eq!(compacted.header.largest_timestamp(), TimestampMs(5));
     assert!(!compacted.header.understates_timestamps());
 }
