@@ -26,10 +26,10 @@ use crate::file_system::FileSystem;
 use crate::room::Reserve;
 
 /// Disk space set aside in a log directory, so that checkpoints, markers, indexes and new files fit on a full disk.
-pub const DATA_RESERVE_BYTES: u64 = 2 << 20;
+pub(crate) const DATA_RESERVE_BYTES: u64 = 2 << 20;
 /// The free space that a full directory needs before it accepts records again, in addition to `DATA_RESERVE_BYTES`.
 /// With less, the directory would be full again at once.
-pub const RESUME_BYTES: u64 = 8 << 20;
+pub(crate) const RESUME_BYTES: u64 = 8 << 20;
 /// Maximum number of disk calls tracked at once. A call that starts while all slots are taken isn't tracked.
 const TICKETS: usize = 64;
 

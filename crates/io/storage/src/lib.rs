@@ -29,7 +29,7 @@ pub use directory::{
     Checkpoint, CheckpointEntry, DirectoryError, DirectoryRemoval, Incarnation, LogDirectory, MetaProperties,
     PartitionDirectory, RetiredPartition,
 };
-pub use directory_health::{DATA_RESERVE_BYTES, DirectoryHealth, DirectoryStatus, PendingCall, RESUME_BYTES};
+pub use directory_health::{DirectoryHealth, DirectoryStatus, PendingCall};
 pub use file_system::{File, FileLock, FileStat, FileSystem, OpenMode};
 pub use log::{
     AgeCheck, BegunAppend, CachedRead, CleanedGroup, Cleaning, CleaningInput, CleaningStep, DeletionTask, EpochEntry,

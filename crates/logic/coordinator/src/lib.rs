@@ -68,4 +68,4 @@ pub use coordinator_shard::{CoordinatorShard, ShardEffects};
 pub use effects::{CoordinatorRecord, CoordinatorResponse, Effects, Reply, ReplyToken, Wait, refused_replies};
 pub use encoding::RecordError;
 pub use group::*;
-pub use partition_for::{java_string_hash, partition_for};
+pub use partition_for::partition_for;

@@ -4,8 +4,7 @@
 use types::PartitionIndex;
 
 /// Computes Java's `String.hashCode`, which hashes UTF-16 code units with wrapping arithmetic.
-#[must_use]
-pub fn java_string_hash(text: &str) -> i32 {
+fn java_string_hash(text: &str) -> i32 {
     text.encode_utf16()
         .fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)))
 }

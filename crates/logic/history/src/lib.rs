@@ -48,7 +48,7 @@ mod violations;
 pub use event::{CommitOutcome, Entry, Event, ReaderKind, Records};
 pub use latency::Latencies;
 pub use ledger::{Ledger, MalformedHistory};
-pub use payload::{Damage, Identity, VALUE_BYTES_MIN};
+pub use payload::{Damage, Identity};
 pub use timeline::{Bucket, Gap, Phase, Timeline};
 pub use totals::{Totals, TransactionTotals};
 pub use transactions::{Decision, Isolation, RecordId, TransactionEvent, TransactionId};

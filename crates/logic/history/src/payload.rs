@@ -11,7 +11,7 @@ const MAGIC: [u8; 4] = *b"KLMV";
 /// The size of the fields before the checksum.
 const HEAD_BYTES: usize = 26;
 /// The size of a value without padding.
-pub const VALUE_BYTES_MIN: usize = HEAD_BYTES + 4;
+const VALUE_BYTES_MIN: usize = HEAD_BYTES + 4;
 
 /// The identity of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
