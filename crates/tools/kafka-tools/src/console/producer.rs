@@ -162,10 +162,16 @@ fn config(options: &Options, connection: &Connection, mut properties: Vec<(Strin
         properties.push(("compression.type".to_owned(), codec.to_owned()));
     }
     client_properties::apply(&mut config, &properties)?;
-    let acks = properties.iter().rev().find(|(key, _)| key == "acks");
-    let is_all = acks.is_none_or(|(_, acks)| acks == "all" || acks == "-1");
+    // Like Java, enable idempotence unless another property conflicts with it.
+    let given = |name: &str| {
+        properties
+            .iter()
+            .rfind(|(key, _)| key == name)
+            .map(|(_, value)| value.as_str())
+    };
+    let is_possible = matches!(given("acks"), None | Some("all" | "-1")) && given("retries") != Some("0");
     if config.get("enable.idempotence").is_none() {
-        config.set("enable.idempotence", if is_all { "true" } else { "false" });
+        config.set("enable.idempotence", is_possible.to_string());
     }
     Ok(config)
 }
@@ -210,4 +216,24 @@ fn send(topic: &str, line: &LineRecord<'_>, producer: &ThreadedProducer<Deliveri
         record = record.headers(headers);
     }
     enqueue(producer, record)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn idempotence_is_on_unless_an_option_conflicts_with_it() {
+        let connection = Connection::to("127.0.0.1:1".to_owned(), Duration::from_secs(1));
+        for (line, expected) in [
+            ("", "true"),
+            ("--message-send-max-retries 1", "true"),
+            ("--message-send-max-retries 0", "false"),
+            ("--request-required-acks 1", "false"),
+        ] {
+            let options = Options::parse(OPTIONS, line.split_whitespace().map(str::to_owned).collect()).unwrap();
+            let config = config(&options, &connection, Vec::new()).unwrap();
+            assert_eq!(config.get("enable.idempotence"), Some(expected), "{line}");
+        }
+    }
 }
