@@ -83,7 +83,7 @@ pub enum AdmissionRefusal {
     /// The committed ISR is below min ISR.
     #[error("the in-sync replicas ({isr}) are fewer than min.insync.replicas ({min})")]
     NotEnoughReplicas {
-        /// Members of the committed ISR.
+        /// The number of members of the committed ISR.
         isr: usize,
         /// The effective `min.insync.replicas`.
         min: usize,

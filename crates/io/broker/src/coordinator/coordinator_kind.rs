@@ -9,7 +9,8 @@ use types::{LeaderEpoch, PartitionIndex};
 use super::image_view::ImageView;
 use super::shard_metrics::LoadMetrics;
 
-/// Describes the group or the transaction coordinator: its internal topic, its state per partition, its settings.
+/// A kind of coordinator: the group coordinator or the transaction coordinator. Each kind has its own internal topic,
+/// state per partition, and settings.
 pub(super) trait CoordinatorKind: Debug + Send + Sync + 'static {
     /// The coordinator's state for one partition of its topic. It decides that partition's requests.
     type Shard: CoordinatorShard;

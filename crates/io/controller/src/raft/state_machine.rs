@@ -1,8 +1,8 @@
 //! Applies committed entries to the image, in the same order on every node.
 //!
-//! Every node skips an entry whose records were computed from an image at another offset (RAFT-3). A record that can't
-//! be applied stops the node, because an invariant is broken. To prevent that, the active controller first applies
-//! every batch to a copy of the image.
+//! An entry has the offset of the metadata image from which its records were computed. If the image has changed since,
+//! the entry is stale, and every node skips it (RAFT-3). A record that can't be applied stops the node, because an
+//! invariant is broken. To prevent that, the active controller first applies every batch to a copy of the image.
 
 use std::io;
 use std::sync::Arc;

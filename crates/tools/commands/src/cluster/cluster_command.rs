@@ -21,7 +21,7 @@ pub enum ClusterCommand {
     SafeToStop(SafeToStopArgs),
     /// Move partitions to other brokers, list running moves, or cancel them.
     Reassign(ReassignArgs),
-    /// Elect the preferred leaders of partitions, or any live replica, which may lose records.
+    /// Run a preferred or an unclean leader election. An unclean election may lose records.
     Elect(ElectArgs),
     /// Move all replicas off a broker, so that it can be removed.
     Drain(DrainArgs),
