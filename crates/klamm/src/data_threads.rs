@@ -2,15 +2,15 @@
 //!
 //! tokio wakes another worker as soon as two tasks are ready. With few cores, that costs more time than it saves. With
 //! one active worker instead of four, the brokers needed a fifth less CPU time per GB, and a single record took a fifth
-//! less time. But one worker is too few for a large machine, or while a call to a stalled disk blocks it (promise
-//! DISK). So the runtime starts the full number of workers, and this module suspends those that aren't needed. A
-//! separate thread, the load monitor, measures the load every few milliseconds, and suspends or resumes workers.
-//! `klamm.suspend.idle.threads.enable=false` turns this off.
+//! less time. But one worker is too few for a large machine, or while a call to a stalled disk blocks it. So the
+//! runtime starts the full number of workers, and this module suspends those that aren't needed. A separate thread, the
+//! load monitor, measures the load every few milliseconds, and suspends or resumes workers.
+//! `klamm.suspend.idle.threads.enable=false` keeps all workers active.
 //!
 //! * CREW-1: at least one worker is active.
-//! * CREW-2: if the active workers are busy or blocked, more are resumed: within 0.1 s under load, within 0.4 s when
-//!   idle.
-//! * CREW-3: a suspended worker holds no task that the others can't run.
+//! * CREW-2: if the active workers are busy or blocked, suspended ones are resumed. That takes at most 0.1 s if the
+//!   process is under load, and 0.4 s if it was idle.
+//! * CREW-3: the active workers can run every task, including those that were queued on a suspended worker.
 
 use std::io;
 use std::sync::{Arc, OnceLock};

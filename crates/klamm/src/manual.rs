@@ -1,6 +1,7 @@
-//! `docs/configuration.md` and `docs/metrics.md`, generated from the tables that the program itself uses.
+//! Generates `docs/configuration.md` and `docs/metrics.md` from the tables that the program itself uses.
 //!
-//! The test fails when a page is stale. `cargo xtask docs` runs it with `KLAMM_WRITE_DOCS=1`, which writes the pages.
+//! This module's test fails when one of the two pages is out of date. `cargo xtask docs` runs that test with
+//! `KLAMM_WRITE_DOCS=1`, which writes the pages.
 
 use std::fmt::Write as _;
 use std::path::Path;

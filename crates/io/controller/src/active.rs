@@ -1,5 +1,5 @@
-//! Periodic work of the active controller: it writes the bootstrap records, watches brokers without a session, and
-//! returns leaderships to the preferred replicas.
+//! The active controller's background work. After its election, it writes the first records if the cluster is new, and
+//! watches the brokers that haven't connected to it yet. Periodically it runs preferred leader elections.
 
 use std::fmt;
 use std::sync::Arc;

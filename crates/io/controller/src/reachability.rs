@@ -1,7 +1,8 @@
 //! Connects to the addresses that brokers advertise, and reports those that refuse connections.
 //!
 //! REACH-1: the controller tries the inter-broker address before it unfences the broker. Only a refused connection
-//! marks the broker as unreachable (META-10). A timeout or an unknown host name proves nothing.
+//! flags the broker as unreachable, which makes it the last choice in partition leader elections (META-10). A timeout
+//! or an unknown host name proves nothing.
 //!
 //! REACH-2: the "unreachable" flag is cleared when the address accepts a connection. The flag is stored in the
 //! metadata, so it survives a controller fail-over.

@@ -1,5 +1,6 @@
 //! The controller's part in upgrades. It refuses nodes whose release doesn't support the cluster's level (the set of
-//! formats that all nodes write). It also compares the metadata images of controllers.
+//! formats that all nodes write). It also checks that this controller's metadata image equals that of the active
+//! controller.
 
 use std::sync::Arc;
 use std::time::Duration;

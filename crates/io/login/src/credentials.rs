@@ -2,10 +2,11 @@
 //!
 //! Credentials normally come from the metadata. A controller's listener has two more sources, because controllers must
 //! log in to each other before they can get metadata:
-//! - Until it has metadata, it accepts the users configured for a new cluster. Their connections are closed when the
-//!   metadata arrives.
-//! - It always accepts the user and password with which it logs in itself. Otherwise a controller that missed a change
-//!   of this user could never receive that change. Also, deleting the user would stop the quorum permanently.
+//! - Until the controller has metadata, it accepts the users configured for a new cluster. Their connections are closed
+//!   when the metadata arrives.
+//! - The controller always accepts the user and password that it uses to log in to other controllers. Otherwise a
+//!   controller that missed a change of this user could never receive that change. Also, deleting the user would stop
+//!   the quorum permanently.
 
 use std::collections::HashMap;
 use std::io;

@@ -1,10 +1,14 @@
-//! The greeting, a short exchange between two nodes after the login and before gRPC. With SCRAM, both prove that they
-//! know `klamm.cluster.secret`. A refused node learns the reason.
+//! The greeting, a short exchange between two nodes after the login and before gRPC. If both nodes have
+//! `klamm.cluster.secret`, they use SCRAM to prove that they know it. A refused node learns the reason.
 //!
 //! ```text
-//! caller: NODE, "+" and SCRAM's first message if it has a secret
-//! server: "?" challenge   caller: proof          only if both have a secret
-//! server: "+" and SCRAM's signature, or "-" and the reason
+//! sender  message                                  sent
+//! caller  the bytes "NODE"                         always, before the first frame
+//! caller  "+" and SCRAM's first message            always; only "+" if the caller has no secret
+//! server  "?" and SCRAM's challenge                if both nodes have a secret
+//! caller  SCRAM's proof                            if both nodes have a secret
+//! server  "+" and SCRAM's signature, if any        if the server admits the caller
+//! server  "-" and the reason                       if the server refuses the caller
 //! ```
 //!
 //! Each message is a frame without a Kafka header. On a PLAINTEXT listener without a secret there is no greeting, as in

@@ -1,13 +1,14 @@
 //! Whether a log directory is online, full or offline. All logs in the directory share this state.
 //!
 //! ```text
-//! online ⇄ full          full: no room for records; reads go on, and so do small writes, which use the reserve
+//! online ⇄ full          full: appends are refused; reads go on, and small writes use disk space reserved for them
 //!    ↘     ↓
-//!      offline           a read, write or sync failed or hangs; the directory stays offline until the process restarts
+//!      offline           offline: a read, write or sync failed or hangs; this lasts until the process restarts
 //! ```
-//! - HEALTH-1: offline is final. A failed or hanging write may have lost bytes, so it is never retried (promise DISK).
-//!   After such a write, `klamm.incarnation` is removed. Otherwise a restart in the same boot would assume that no
-//!   writes are lost. If the disk refuses the removal, [`DirectoryHealth::is_wrongly_marked`] is true.
+//! - HEALTH-1: offline is final. A failed or hanging write may have lost bytes, so it is never retried (Klamm's
+//!   guarantee DISK). After such a write, the file `klamm.incarnation` is removed. That file tells a broker that
+//!   restarts without a reboot of the machine that no writes are lost. If the disk refuses the removal,
+//!   [`DirectoryHealth::is_wrongly_marked`] is true.
 //! - HEALTH-2: a directory is marked as full before its reserved disk space is freed, so that records can't use that
 //!   space.
 //! - HEALTH-3: a full directory is online again only after [`DirectoryHealth::resume`], because the broker has to write

@@ -2,8 +2,7 @@
 //!
 //! A full disk isn't a disk fault, because nothing is lost, and writes may succeed later.
 //!
-//! ROOM-1: a sync never reports a full disk. If the disk fills up during a sync, written bytes are lost, so the sync
-//! reports a fault.
+//! ROOM-1: a sync that runs out of disk space reports a disk fault, never a full disk, because written bytes are lost.
 
 use std::io;
 use std::path::{Path, PathBuf};

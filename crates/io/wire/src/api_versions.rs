@@ -1,7 +1,8 @@
 //! The response to an `ApiVersions` request with an unsupported version (KIP-511).
 //!
 //! Clients newer than Kafka 4.4 start with a version above 5. They all understand a version 0 response, and retry with
-//! a version from the range that it lists. So this response must equal Kafka's: error 35, one entry, response header 0.
+//! a version from the range that it lists. So this response must equal Kafka's: `UNSUPPORTED_VERSION` (35), one entry
+//! with the versions of `ApiVersions` itself, and header version 0.
 
 use bytes::{BufMut, BytesMut};
 use kafka_protocol::messages::ApiKey;

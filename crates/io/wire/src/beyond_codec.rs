@@ -1,20 +1,20 @@
 //! API versions that Kafka 4.4 has and the codec (`kafka-protocol`) lacks. Their bytes are converted to or from the
 //! newest version that the codec has.
 //!
-//! BEYOND-1: all lengths are valid here. The decode guard has already validated each request in its original version,
-//! and responses come from the codec. The conversion still checks the lengths, and returns an error instead of
-//! panicking.
+//! BEYOND-1: the length fields of a message are valid before its conversion. The decode guard has already checked each
+//! request against the schema of its original version, and responses come from the codec. The conversion still checks
+//! the lengths, and returns an error instead of panicking.
 //!
-//! | API | version | addition | conversion |
+//! | API | version | what the version adds | how the addition is converted |
 //! | --- | --- | --- | --- |
 //! | ListOffsets | 11 | another special timestamp | none needed |
-//! | OffsetCommit, OffsetFetch (requests) | 10 | topic ids instead of names | a reserved name stands for the id, see [`topic_reference`] |
+//! | OffsetCommit, OffsetFetch (requests) | 10 | topic ids | encoded as topic names, see [`topic_reference`] |
 //! | ApiVersions | 5 | the cluster and node that the client expects (KIP-1242) | removed, see [`expected_node`] |
 //! | DescribeLogDirs | 5 | whether a directory is cordoned | always false |
 //! | DeleteGroups | 3 | an error message for each group | always null |
 //! | AddRaftVoter | 1 | `ack_when_committed` | removed, because Klamm always responds after the commit |
-//! | WriteTxnMarkers | 2 | the transaction version of each marker (KIP-1228) | a tagged field, see [`marker_transaction_version`] |
-//! | TxnOffsetCommit | 6 | topic ids instead of names (KIP-1319) | a reserved name, which the response repeats |
+//! | WriteTxnMarkers | 2 | transaction versions (KIP-1228) | tagged fields, see [`marker_transaction_version`] |
+//! | TxnOffsetCommit | 6 | topic ids (KIP-1319) | encoded as topic names, and restored in the response |
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::write_txn_markers_request::WritableTxnMarker;

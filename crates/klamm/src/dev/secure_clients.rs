@@ -1,5 +1,5 @@
-//! The client settings that `klamm dev --secure` prints. They name the password's file instead of the password, because
-//! the output may end up in logs.
+//! The client settings that `klamm dev --secure` prints. They contain the path of the password file and never the
+//! password, because the output may end up in logs.
 
 use std::path::Path;
 

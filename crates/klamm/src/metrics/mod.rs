@@ -1,4 +1,5 @@
-//! `/metrics`: Klamm's own metrics, and metrics under the names that the JMX exporter and kafka_exporter use (`table`).
+//! `/metrics`: Klamm's own metrics, and metrics under the names that the JMX exporter and kafka_exporter use. The
+//! module `table` lists the metrics with those names.
 
 #[cfg(test)]
 mod catalog;

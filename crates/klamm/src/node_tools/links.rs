@@ -1,4 +1,5 @@
-//! `klamm links`: creates a symbolic link to the binary for each of Kafka's tools.
+//! `klamm links`: creates a symbolic link to the binary for each Kafka tool that Klamm implements. Started through such
+//! a link, the binary acts as that tool.
 
 use std::fs;
 use std::os::unix::fs::symlink;

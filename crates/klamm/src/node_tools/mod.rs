@@ -1,4 +1,5 @@
-//! Kafka's tools that work on a node's files or process, and the links that give the binary the names of all tools.
+//! Klamm's versions of the Kafka tools that work on a node's files or process, such as `kafka-storage`. The command
+//! `klamm links` creates a symbolic link to the binary under each tool's name.
 //!
 //! The crate `kafka_tools` has the tools that are clients of a cluster.
 

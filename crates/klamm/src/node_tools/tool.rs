@@ -1,4 +1,5 @@
-//! The list of tools for a node. Finds a tool by its name and runs it.
+//! Finds a tool by its name and runs it. The tools are Klamm's versions of `kafka-server-start`, `kafka-server-stop`
+//! and `kafka-storage`.
 
 use std::ffi::OsString;
 use std::path::Path;

@@ -1,7 +1,8 @@
 //! All topic configurations of Kafka 4.x, and the broker keys that set their defaults.
 //!
 //! The topic's own value wins over the broker's. If several broker keys set a default, the first one wins: retention in
-//! milliseconds, then minutes, then hours. `topic` resolves the values, and `describe` lists them with their sources.
+//! milliseconds, then minutes, then hours. The module `topic` resolves the values, and the module `describe` lists them
+//! with their sources.
 
 use crate::key::ConfigKey;
 use crate::table::{find, keys};

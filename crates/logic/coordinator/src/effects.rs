@@ -1,5 +1,5 @@
-//! The effects of a shard's operation: records to append and replies to send. The broker's runtime executes them, as
-//! the crate's documentation describes.
+//! The effects of a coordinator's operation: records to append and replies to send. The coordinator only returns them.
+//! The broker executes them, as the crate's documentation describes.
 
 use bytes::Bytes;
 use types::ErrorCode;

@@ -1,4 +1,4 @@
-//! The events of a history: operations of clients, and faults.
+//! The events in the history of a test run: operations of clients, and faults.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,8 +1,9 @@
 //! The state that the checks keep about a test run: a few bytes for each record, whatever the number of readers.
 //!
 //! For each record, the ledger has its outcome (8 bytes) and the record that was first read at its offset (8 bytes).
-//! Bits mark the offsets that the final reader and each group have read. Properties that depend on the order of events
-//! are checked as each event arrives. [`Ledger::check`] checks the others at the end.
+//! Bits mark the offsets that each group has read, and those found when the log is read back after the run. Properties
+//! that depend on the order of events are checked as each event arrives. [`Ledger::check`] checks the others at the
+//! end.
 
 use crate::answer::{Answer, PackedAnswer};
 use crate::checks;

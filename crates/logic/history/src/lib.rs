@@ -1,17 +1,18 @@
 //! The history of a test run, and the checks that the cluster kept its guarantees.
 //!
-//! A run of `klamm verify`, or of a cluster test, is a stream of [`Entry`]s: operations of clients with their times and
-//! outcomes. A [`Ledger`] stores a few bytes for each record. A [`Timeline`] computes throughput and latency over time.
-//! At the end, [`Ledger::check`] returns all violations. Each file in `checks` has one property:
+//! A run of `klamm verify`, or of a cluster test, is recorded as a sequence of [`Entry`]s: operations of clients with
+//! their times and outcomes. A [`Ledger`] stores a few bytes for each record. A [`Timeline`] computes throughput and
+//! latency over time. At the end, [`Ledger::check`] returns all violations. The module `checks` verifies these
+//! guarantees:
 //!
 //! * ACK-1: an acknowledged record is in the log, and no record is there twice.
 //! * ACK-2: each record is at the offset of its acknowledgement.
 //! * ACK-3: within a partition, the records of one producer are in the order in which it sent them.
-//! * ACK-4: no reader receives a record that was refused, damaged, or not sent before. If the outcome of a record is
+//! * ACK-4: no reader receives a record that was refused, damaged, or not yet sent. If the outcome of a record is
 //!   unknown, it may be in the log or not.
 //! * VIS-2: once a record has been read, it stays in the log. Every later reader finds the same record at its offset.
 //!   (VIS-1, that replicas are identical, needs the replicas' files; `crates/testing/cluster` checks it.)
-//! * VIS-3: no reader receives a record at or above the final end of the log.
+//! * VIS-3: no reader receives a record at or above the offset where the log ends after the run.
 //! * VIS-4: a reader's offsets are consecutive. None is skipped, repeated, or refused as out of range.
 //! * GRP-1: a group's committed offset never falls below a commit that was acknowledged earlier.
 //! * GRP-2: the members of a group have read every record below its last commit.
@@ -24,10 +25,11 @@
 //! * TXN-4: a copy job (consume, transform, produce) writes each input record to its output exactly once. It commits
 //!   its offsets in the same transaction.
 //! * TXN-5: the last stable offset never advances past an open transaction, and reaches the log end after the
-//!   transaction timeout. It also never decreases under one leader, but the test's clients can't check that.
+//!   transaction timeout. The last stable offset also never decreases under one leader, but the test's clients can't
+//!   check that.
 //! * TXN-6: all replicas give read_committed the same records. A coordinator that replays its log reaches the same
 //!   state as the live coordinator. Clients can check this second part only through the other properties.
-//! * TXN-7: no transactions read from each other in a cycle.
+//! * TXN-7: transactions never read each other's records in a cycle.
 //!
 //! Offsets start at 0 and have no gaps, because each run has its own topic, without compaction. Transactions have a
 //! second topic and their own events ([`TransactionEvent`]).

@@ -1,7 +1,7 @@
-//! A history over time: throughput, latency, faults, and the times when partitions were unavailable.
+//! The course of a test run over time: throughput, latency, faults, and the times when partitions were unavailable.
 //!
-//! A partition is unavailable between two acknowledgements if a record waits for its response. Periods in which no
-//! record is waiting don't count.
+//! A partition counts as unavailable while a produced record waits for its response and no write to the partition is
+//! acknowledged. Periods in which no record is waiting don't count.
 
 use std::collections::VecDeque;
 

@@ -1,4 +1,4 @@
-//! The numbers of operations in a history.
+//! The numbers of operations in a test run.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! The promises (such as ACK-1) that a test run has violated. All violations are counted, and the first few per promise
-//! are described.
+//! The guarantees that the cluster has violated in a test run, such as ACK-1 (no acknowledged record is lost). All
+//! violations are counted, and the first few per guarantee are described.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -4,9 +4,9 @@
 //!   Other brokers replicate over this address, so it must work inside the cluster.
 //! - All other addresses are for clients. A load balancer or a NAT may refuse connections from inside the cluster, and
 //!   accept those of clients. So a refusal is only reported.
-//! - `localhost` is the client's own machine. A container with a published port is right to advertise
-//!   `localhost:29092`, although nothing answers there inside the cluster. So `localhost` is only tried if the
-//!   inter-broker address is a loopback address, too. Then all brokers are on one machine.
+//! - A broker in a container may advertise a published port to clients, such as `localhost:29092`. That address works
+//!   on the client's machine, but not inside the cluster. So the controller only tries `localhost` if the inter-broker
+//!   address is a loopback address, too. In that case all brokers are on one machine.
 
 use std::collections::BTreeSet;
 

@@ -3,8 +3,9 @@
 //! While a rolling restart changes `inter.broker.listener.name`, the brokers use different listeners. So each broker
 //! registers the name of its inter-broker listener, and accepts other brokers on every listener that is registered.
 //!
-//! A broker registers the listener's name in its list of features, which nodes of release 0.1 store unchanged. Those
-//! nodes would drop a new field, so none may be written until the cluster is at format level 2.
+//! A broker registers the listener's name in its list of features, which nodes of Klamm 0.1 store unchanged. Those
+//! nodes would drop a new field of the registration. Such a field may be written only after the cluster has been
+//! upgraded to Klamm's format level 2.
 
 use crate::image::{BrokerListener, BrokerRegistration, MetadataImage};
 use crate::proto::SupportedFeature;

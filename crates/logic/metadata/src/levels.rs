@@ -1,4 +1,5 @@
-//! Klamm's releases, and the format levels that they support (promise UPGRADE).
+//! Klamm's releases, and the format levels that they support. Levels let nodes of two consecutive releases form one
+//! cluster (promise UPGRADE).
 //!
 //! A level names a set of formats: metadata records and their fields, calls between nodes, files on disk. The cluster
 //! has one level. Every node writes only the formats of this level, even if its release knows newer ones.

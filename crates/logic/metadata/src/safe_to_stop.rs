@@ -2,9 +2,9 @@
 //! rule.
 //!
 //! STOP-1: a node is safe to stop if two conditions hold without it. Every partition still has `min.insync.replicas`
-//! in-sync replicas, and the caught-up voters are still a majority. Lagging voters don't count, because a majority that
-//! needs them can't commit until they have caught up. A node with the only replica of a partition is never safe to
-//! stop, because the partition would be offline.
+//! in-sync replicas, and the voters that have the whole metadata log are still a majority of the quorum. Lagging voters
+//! don't count, because a majority that needs them can't commit until they have caught up. A node with the only replica
+//! of a partition is never safe to stop, because the partition would be offline.
 
 use types::BrokerId;
 

@@ -2,14 +2,15 @@
 //! (KIP-101, KIP-279, KIP-595).
 //!
 //! ```text
-//!   follower   |--e1--|------e2------|          requests: offset 9, last epoch 2
-//!   leader     |--e1--|--e2--|--e4-------|      epoch 2 ends at 6 here: truncate to (2, 6)
+//!   log        leader epochs of its records     message
+//!   follower   |--e1--|------e2------|          request: log end offset 9, last epoch 2
+//!   leader     |--e1--|--e2--|--e4-------|      answer: epoch 2 ends at offset 6, truncate to there
 //! ```
 //!
 //! - FOL-1: a follower's end offset counts for the high watermark only after the leader has found the follower's last
 //!   epoch and offset in its own log. Both logs are then equal below that offset.
 //! - FOL-2: a follower truncates by leader epoch, never to its high watermark. The follower's high watermark lags
-//!   behind the leader's, so two quick leader changes would lose acknowledged records.
+//!   behind the leader's, so truncating to it could lose acknowledged records after two quick leader changes.
 
 use thiserror::Error;
 use types::{BrokerEpoch, BrokerId, EpochEnd, FollowId, LeaderEpoch, Offset};

@@ -1,9 +1,9 @@
 //! The follower's state, and the pushes that it accepts. A push carries new batches and the high watermark from the
-//! leader.
+//! leader. A replication session starts with the follower's request to replicate, and lasts at most one leader epoch.
 //!
 //! - FOL-3: a push must carry the id of the current replication session. So the follower never writes a batch from an
-//!   earlier leader epoch or an old stream.
-//! - FOL-4: a push must start at the log end offset.
+//!   earlier leader epoch or an earlier session.
+//! - FOL-4: a push must start at the follower's log end offset.
 
 use thiserror::Error;
 use types::{BrokerId, FollowId, LeaderEpoch, Offset};

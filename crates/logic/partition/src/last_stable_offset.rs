@@ -4,7 +4,8 @@
 //! lose the marker.
 //!
 //! LSO-2: a producer snapshot doesn't list ended transactions, so it can't show which markers are uncommitted. A
-//! snapshot above the high watermark is therefore loaded only if no marker was ever written for any of its producers.
+//! snapshot taken at an offset above the high watermark is therefore loaded only if no marker was ever written for any
+//! of its producers.
 
 use std::collections::VecDeque;
 

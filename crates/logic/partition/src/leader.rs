@@ -1,5 +1,8 @@
 //! The leader of a partition in one leader epoch: the followers' progress, the ISR and the high watermark.
 //!
+//! A follower's *follow request* starts a *replication session*, in which the leader sends batches and the follower
+//! acknowledges them. The *maximal ISR* has the committed members and those that the leader has proposed.
+//!
 //! - HW-1: the high watermark is never above the log end.
 //! - HW-2: the high watermark never decreases within a leader epoch.
 //! - HW-3: every record below the high watermark is in the logs of at least `min.insync.replicas` replicas. So the high
@@ -11,8 +14,8 @@
 //!   Before that, its log may lack records that an earlier leader acknowledged (KAFKA-7128).
 //! - ISR-3: the leader proposes a replica for the ISR only if its broker is registered and unfenced. The registered
 //!   broker epoch must match the one in the replica's follow request (KIP-841, KIP-903).
-//! - ISR-5: a member with a full log directory leaves the ISR as soon as it lacks a record. Otherwise it would hold the
-//!   high watermark back (`leader_full_members.rs`).
+//! - ISR-5: a member with a full log directory leaves the ISR as soon as it lacks a record. Otherwise the member would
+//!   hold the high watermark back (`leader_full_members.rs`).
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! Keeps a late batch from opening a transaction that no marker will end (KIP-890, KAFKA-12671).
 //!
-//! The leader creates a *guard* before it asks the coordinator about a transaction's first batch. A marker that arrives
-//! in the meantime revokes the guard.
+//! Before the leader appends a transaction's first batch, it asks the coordinator to verify the transaction. The leader
+//! creates a *guard*, a token for this batch, before it asks. A marker that arrives in the meantime revokes the guard.
 //!
 //! - TXGUARD-1: a transactional batch needs an open transaction of its producer epoch, or a guard that no marker has
 //!   revoked.

@@ -10,8 +10,8 @@
 //! - A leader's lease is the time for which it may trust that it isn't fenced. Once the lease has expired, the leader
 //!   doesn't answer that an offset or epoch doesn't exist (LEASE-1). A new leader may have that offset, and the client
 //!   would needlessly reset to the start or the end of the log.
-//! - A new leader returns no latest offset before its high watermark has reached the start of its epoch (KIP-207). The
-//!   offset could be lower than one that the previous leader returned.
+//! - A new leader returns the latest offset only after its high watermark has reached the start of its epoch (KIP-207).
+//!   Until then, the offset could be lower than one that the previous leader returned.
 //!
 //! The broker calls these functions under the partition's lock. They don't allocate.
 

@@ -1,4 +1,5 @@
-//! The subscription of one client: all matching subscriptions of the cluster, merged.
+//! The metrics that one client must push, and how often. Merges all of the cluster's subscriptions that match the
+//! client.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! The path of the `klamm` binary: `KLAMM_BIN`, or the target folder of the test.
+//! Finds the `klamm` binary: at the path in the environment variable `KLAMM_BIN`, or else in the test's target folder.
 
 use std::path::PathBuf;
 

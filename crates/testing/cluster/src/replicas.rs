@@ -3,6 +3,8 @@
 //! The check reads the segment files in Kafka's format. Replicas may start new segments at different offsets, so the
 //! batches of all segments are compared as one sequence.
 //!
+//! The drawing shows the start of a batch: each field with its size in bytes, and its position below it.
+//!
 //! ```text
 //! base offset 8 | length 4 | leader epoch 4 | magic 1 | crc 4 | attributes 2 | last offset delta 4 | …
 //! 0               8          12               16        17      21             23

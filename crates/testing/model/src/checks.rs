@@ -1,14 +1,16 @@
-//! The properties that must hold in every state of the model.
+//! The properties that must hold in every state of the model. A record is *visible* once a replica's high watermark has
+//! passed it.
 //!
 //! - HW-1 to HW-3 of `partition::leader`, for the high watermark.
-//! - VIS-1 to VIS-4 of docs/reliability.md. Every replica has the visible records below its high watermark. A consumer reads only
-//!   these, from any replica that answers. The current leader's latest offset isn't below a visible record (KIP-207).
+//! - VIS-1 to VIS-4 of docs/reliability.md. Below its high watermark, each replica's log matches the visible records.
+//!   Every replica returns only visible records to consumers. The current leader's latest offset isn't below a visible
+//!   record (KIP-207).
 //! - ACK: every member of the committed ISR and of the ELR has all visible records, because each may be elected.
 //!   A replica whose host lost power is exempt until it registers again. It serves no client before that, and the
 //!   controller judges its log at the registration.
 //! - LEAD: an epoch has one leader. A deposed leader can't make records visible. The check of ACK covers this, because
 //!   the new leader would lack those records.
-//! - META: the image's invariants hold after every record.
+//! - META: the invariants of the cluster's metadata hold after every metadata record.
 //!
 //! `lookup_checks` has the properties of the offset for a time, the end of an epoch and the nearest replica.
 

@@ -1,7 +1,8 @@
 //! The model's active controller. It runs the product's decision code on a real metadata image.
 //!
-//! Each record of a decision creates a `View` of its own, because a decision may take effect only in part. A broker may
-//! have applied only the first records, and a controller that dies may have committed only the first records.
+//! The model keeps the metadata after each record of a decision (a `View`), because a decision may take effect only in
+//! part. A broker may have applied only the first records, and a controller that dies may have committed only the first
+//! records.
 
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;

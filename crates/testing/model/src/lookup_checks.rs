@@ -1,14 +1,19 @@
 //! Properties of the answers that position a consumer: the offset for a time, the end of an epoch, the nearest replica.
+//! A record is *visible* once a replica's high watermark has passed it.
 //!
 //! - The offset for a time belongs to the first visible record at or after that time (VIS-3).
-//! - The current leader doesn't deny that such a record exists. The consumer would skip to the end of the log (VIS-4).
-//! - The current leader ends an epoch after its last visible record, and before the visible records of later epochs
-//!   (VIS-2). No consumer is told to truncate records that it has read (KIP-320, KIP-595).
-//! - NEAR: a leader redirects a consumer only to a near replica in the ISR of its broker's metadata (KIP-392).
-//! - The replica that the current leader names has the fetch offset, and won't refuse it as out of range (VIS-4).
+//! - If such a record exists, the current leader never answers that there is none. Otherwise the consumer would skip to
+//!   the end of the log (VIS-4).
+//! - The end offset that the current leader returns for an epoch is after the epoch's last visible record, and before
+//!   the visible records of later epochs (VIS-2). No consumer is told to truncate records that it has read (KIP-320,
+//!   KIP-595).
+//! - NEAR: a leader redirects a consumer only to a replica in the consumer's rack. That replica must be in the ISR
+//!   according to the metadata of the leader's broker (KIP-392).
+//! - When the current leader redirects a consumer, the chosen replica has the fetch offset, and won't refuse it as out
+//!   of range (VIS-4).
 //!
 //! A deposed leader can't know about later records and truncations. It must refuse a consumer that names the newest
-//! leader epoch, so every replica that accepts this epoch is checked as the current leader.
+//! leader epoch. So every leader that accepts this epoch must pass the checks for the current leader.
 
 use partition::{FetchPosition, ReadView, Readable, Redirects};
 

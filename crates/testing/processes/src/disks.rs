@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! node2.ext4 ── loop device ── node2/ ── log/  the node's log.dirs
-//!                                     └─ ballast, while the disk is full
+//!                                     └─ ballast  a file that fills the disk, when a full disk is simulated
 //! ```
 //!
 //! `xfs_io -x -c shutdown` simulates the power cut: from then on, the file system writes nothing to its device, so

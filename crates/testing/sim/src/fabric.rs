@@ -1,8 +1,9 @@
 //! The simulated network: which nodes reach each other, how long messages take, and which are lost.
 //!
-//! A message takes at least [`SLICE_MS`] (see `scope`). Connections keep their order, as TCP does. A fault loses a
-//! whole call or a whole connection, never a message within one. A cut link stalls its connections until the link is
-//! restored or their keep-alive times out.
+//! A message takes at least [`SLICE_MS`], the time for which each node runs in its turn. So no message arrives before
+//! its send time on the receiver's clock. Connections keep their order, as TCP does. A fault loses a whole call or a
+//! whole connection, never a message within one. A cut link stalls its connections until the link is restored or their
+//! keep-alive times out.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};

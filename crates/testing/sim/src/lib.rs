@@ -1,12 +1,12 @@
-//! The deterministic cluster: world, network, disk, clock, faults, clients, oracle, invariants.
+//! A deterministic simulation of a cluster and its clients. It injects faults and checks the cluster's guarantees.
 //!
-//! The real openraft, Raft store, controllers and brokers run on one thread, from one seed. Their disk is in memory, and their
-//! network delays and loses messages and breaks connections. [`run()`] takes a [`Scenario`] from an empty cluster through its
-//! faults to a verdict; `tests` runs many seeds.
+//! The real openraft, Raft store, controllers and brokers run on one thread, from one seed. Their disk is in memory,
+//! and their network delays and loses messages and breaks connections. [`run()`] starts an empty cluster, injects the
+//! faults of a [`Scenario`], and reports whether the guarantees held. `tests` runs many seeds.
 //!
 //! A seed always gives the same events, because the simulation controls every source of randomness:
 //!
-//! - time: each process has a paused timer (`clock`, `scope`);
+//! - time: each process has its own tokio timer, which is paused and so ignores real time (`clock`, `scope`);
 //! - scheduling: tokio's seed;
 //! - election timeouts: `controller::raft::seed_randomness`;
 //! - ids: the node's seed (`node::Entropy`);
@@ -15,8 +15,9 @@
 //! - the disk: `storage::testing`;
 //! - the order in which a dying process closes its connections: `fabric::TellOnDrop`.
 //!
-//! The clients speak Kafka's protocol. Their frames go over the simulated network into the broker's own connection code, dispatch
-//! table and handlers (`entrance`). Consumer groups are included. `transactions` is a workload of its own.
+//! The clients speak Kafka's protocol. Their frames go over the simulated network into the broker's own connection
+//! code, dispatch table and handlers (`entrance`). Consumer groups are included. The transactional clients are a
+//! separate workload, in `transactions`.
 
 mod campaign;
 mod clients;

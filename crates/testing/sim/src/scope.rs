@@ -1,9 +1,9 @@
-//! One process's tasks: a seeded single-threaded runtime with a paused timer of its own.
+//! The tokio runtime of one simulated process. It is single-threaded and seeded, and its timer ignores real time.
 //!
-//! Each process has its own runtime, because a kill must end all its tasks at once: dropping the runtime does that. Tasks that
-//! the node starts with `tokio::spawn` belong to it, too. The runtimes run in turn on one thread, each for a slice of virtual
-//! time. A message takes at least one slice, so none arrives before its send time on the receiver's clock (conservative
-//! lookahead).
+//! Each process has its own runtime, because a kill must end all its tasks at once: dropping the runtime does that.
+//! Tasks that the node starts with `tokio::spawn` belong to that runtime, too. The runtimes run in turn on one thread,
+//! each for a slice of virtual time. A message takes at least one slice, so none arrives before its send time on the
+//! receiver's clock (conservative lookahead).
 
 use std::io;
 

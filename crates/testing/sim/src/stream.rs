@@ -1,4 +1,5 @@
-//! A connection between two processes: two queues with arrival times, each connected to an `rpc::Link`.
+//! A connection between two simulated processes. Each direction is a queue of messages with their arrival times. Each
+//! process sends and receives through an `rpc::Link`.
 
 use std::collections::VecDeque;
 use std::fmt::Debug;

@@ -1,4 +1,4 @@
-//! The limit of open files and connections of this process.
+//! Raises this process's limit on open files, which also limits its connections.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 

@@ -1,4 +1,4 @@
-//! Pairs in command-line arguments.
+//! Parses `key=value` pairs in command-line arguments.
 
 /// Reads `key=value`.
 pub fn parse_pair(text: &str) -> Result<(String, String), String> {

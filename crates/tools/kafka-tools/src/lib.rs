@@ -1,15 +1,16 @@
-//! Kafka's own command-line tools, with their names and options, so that existing scripts work unchanged.
+//! Klamm's versions of Apache Kafka's command-line tools. They have the same names and options, so that existing
+//! scripts work unchanged.
 //!
-//! A tool runs when the binary is called by its name (a link `kafka-topics` or `kafka-topics.sh` to `klamm`), or as
-//! `klamm kafka-topics …`. Options, exit codes and standard output, down to the columns, are those of Apache Kafka 4.3
-//! (`org.apache.kafka.tools`). The requests come from `admin`, which Klamm's own commands use, too.
+//! A tool runs when the binary is called by the tool's name (a link `kafka-topics` or `kafka-topics.sh` to `klamm`), or
+//! as `klamm kafka-topics …`. Options, exit codes and standard output, down to the columns, are those of Apache Kafka
+//! 4.3 (`org.apache.kafka.tools`). The requests come from the crate `admin`, which Klamm's own commands use, too.
 //!
 //! `tool_table` lists the tools, and `tool` runs one. `toolkit` has the code that they share. Every other module is a
 //! tool or a family of tools.
 //!
 //! - TOOL-1: an unsupported option is refused with a message that names it. No option is ignored silently.
 //! - TOOL-2: everything on standard output is part of the interface. Klamm's own notes go to standard error.
-//! - TOOL-3: where Kafka's tools print in the order of a Java hash map, these print in sorted order.
+//! - TOOL-3: where Kafka's tools print in the order of a Java hash map, Klamm's versions print in sorted order.
 
 mod acls;
 mod broker_api_versions;

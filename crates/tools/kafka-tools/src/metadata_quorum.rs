@@ -1,4 +1,4 @@
-//! `kafka-metadata-quorum` (`MetadataQuorumCommand`): describe.
+//! `kafka-metadata-quorum` (`MetadataQuorumCommand`). Only its subcommand `describe` is supported.
 
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};

@@ -1,4 +1,4 @@
-//! Finds a tool by its name or main class, runs it and returns its exit code.
+//! Finds a tool by its name or by the name of its Java main class in Apache Kafka, runs it and returns its exit code.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -57,7 +57,7 @@ fn known(name: &str) -> Option<&'static str> {
 }
 
 impl Called {
-    /// Runs the tool and returns the exit code of Kafka's tool.
+    /// Runs Klamm's version of the tool. Returns the exit code that Apache Kafka's version would return.
     #[must_use]
     pub fn run(self) -> ExitCode {
         let (tool, arguments) = match self.resolve() {

@@ -6,8 +6,9 @@
 //!
 //! * `producers`, `consumers`, `group_members`, `final_reader`: client threads. They send every operation to the
 //!   `recorder`.
-//! * `transactions`: transactional writers and copy jobs, on a second topic.
-//! * `recorder`: a thread that writes the history and feeds the ledger and the timeline.
+//! * `transactions`: transactional writers, and copy jobs that consume their records and produce copies. They use a
+//!   second topic.
+//! * `recorder`: a thread that writes the history, checks each event, and collects statistics over time.
 //! * `chaos`: fault injection into a test cluster, into Docker Compose, or by the user's commands.
 //! * `run`: a run from the creation of the topic to the verdict. `summary` and `report` present it.
 //! * `stored`: checks a stored history again.

@@ -1,9 +1,10 @@
-//! Checks which operations the client of a request may perform, by the rules in the request's row of the API table.
+//! Checks which operations the client of a request may perform, by the ACL rules that `apis/table` lists for the
+//! request's API.
 //!
-//! ACCESS-1: a request on the cluster is checked before its handler runs. Every other handler asks [`RequestAccess`]
-//! for each topic, group or transactional id, and only then checks whether the resource exists. So a refusal doesn't
-//! reveal whether it exists.
-//! ACCESS-2: with an authorizer, an operation that the row doesn't list is refused.
+//! ACCESS-1: a request that needs a permission on the cluster resource is checked before its handler runs. Every other
+//! handler asks [`RequestAccess`] for each topic, group or transactional id, and only then checks whether the resource
+//! exists. So a refusal doesn't reveal whether it exists.
+//! ACCESS-2: with an authorizer, an operation that the table doesn't list for the API is refused.
 //! ACCESS-3: each check reads the current metadata image. So a deleted ACL also stops a request that is waiting.
 
 use access::{Action, Operation, Resource, ResourceType, Rule, StandardAuthorizer, Verdict};

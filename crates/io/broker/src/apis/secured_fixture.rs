@@ -1,4 +1,5 @@
-//! A [`LoneBroker`] with an authorizer, delegation tokens and the controller's decisions, for tests.
+//! A single test broker ([`LoneBroker`]) with an authorizer and delegation tokens. A fake network answers its requests
+//! to the controller.
 
 use std::sync::Arc;
 use std::time::Duration;

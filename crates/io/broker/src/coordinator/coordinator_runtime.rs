@@ -1,5 +1,5 @@
 //! Runs one shard for each partition of a coordinator's topic that this broker leads, and routes requests to the
-//! shards.
+//! shards. A shard is the coordinator's state for one such partition.
 
 use std::collections::HashMap;
 use std::sync::Arc;

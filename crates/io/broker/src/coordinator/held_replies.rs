@@ -1,5 +1,5 @@
-//! A coordinator's replies that wait until their records are committed (CO-2). Their offsets and deadlines both ascend,
-//! so replies leave the queue in the order in which they entered it.
+//! A coordinator's replies that wait until their records are committed (CO-2). A later reply never waits for a lower
+//! offset or has an earlier deadline. So replies leave the queue in the order in which they entered it.
 
 use std::collections::VecDeque;
 

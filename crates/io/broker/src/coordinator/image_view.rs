@@ -1,4 +1,4 @@
-//! The cluster metadata that the coordinators' shards use to decide requests.
+//! The cluster metadata that the coordinators use to decide requests.
 
 use std::fmt::Debug;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! Writes one log line for all coordinator shards that start loading together. A broker may become the leader of fifty
-//! such partitions at once.
+//! Writes one log line for all partitions of a coordinator's topic that start loading together. A broker may become the
+//! leader of fifty such partitions at once.
 
 use parking_lot::Mutex;
 use tokio::time::Instant;

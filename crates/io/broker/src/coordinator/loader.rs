@@ -1,4 +1,4 @@
-//! Loading a shard: replaying its log.
+//! Loads a shard, a coordinator's state for one partition of its topic, by replaying that partition's log.
 //!
 //! LOAD-1: a shard replays all records that the log had when this broker became leader, and waits for each to be
 //! committed. The shard can't stop at the high watermark, because the previous leader may have acknowledged later

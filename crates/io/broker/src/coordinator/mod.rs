@@ -5,11 +5,12 @@
 //! apis/… → GroupCoordinator → CoordinatorRuntime (finds the shard) → ShardHandle (is the shard loaded?) → ShardTask
 //! ShardTask: decide → append to the partition → replay → hold the response until its records are committed
 //! ```
-//! - CO-1: a shard acts only in the leader epoch in which it was loaded. Another epoch of the partition ends it.
+//! - CO-1: a shard acts only in the leader epoch in which it was loaded. The shard ends when the partition's leader
+//!   epoch changes.
 //! - CO-2: a response that depends on a record is sent when that record is committed, never before. Meanwhile the shard
 //!   decides further requests.
-//! - CO-3: every request gets one response: its own, COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE at its
-//!   deadline, or NOT_COORDINATOR when the leadership is over.
+//! - CO-3: every request gets one response: the shard's result, COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE
+//!   at its deadline, or NOT_COORDINATOR when the leadership is over.
 //!
 //! The crate `logic/coordinator` decides the requests. To add a kind of coordinator, implement `CoordinatorKind` in a
 //! new folder, as `group` does, and pass metadata images to its `CoordinatorRuntime`. A new group API needs no change

@@ -1,4 +1,4 @@
-//! The log of a shard in production: a partition that this broker leads.
+//! Lets a coordinator read and append to one partition of its topic, which this broker leads.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,5 +1,6 @@
-//! A shard's clock: the wall clock time when the shard started, plus the monotonic time since then. If shards read the
-//! wall clock directly, a forward jump would expire every member's session at once.
+//! The clock of a shard, a coordinator's state for one partition of its topic. It shows the wall clock time when the
+//! shard started, plus the monotonic time since then. If shards read the wall clock directly, a forward jump would
+//! expire every member's session at once.
 
 use std::time::Duration;
 

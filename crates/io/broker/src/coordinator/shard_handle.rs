@@ -1,4 +1,5 @@
-//! The handle of a shard's task: sends requests to it, and ends it when dropped.
+//! The handle of a shard's task: sends requests to the task, and ends the task when dropped. A shard is a coordinator's
+//! state for one partition of its topic.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};

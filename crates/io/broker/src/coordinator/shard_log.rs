@@ -1,4 +1,4 @@
-//! The log that a shard is replayed from: a partition in production, a vector in tests.
+//! The log from which a coordinator loads its state: a partition in production, a vector in tests.
 
 use std::fmt::Debug;
 

@@ -1,17 +1,20 @@
-//! A broker's data directories: which logs they hold, and whether the last shutdown was clean.
+//! A broker's data directories: which logs they hold, and whether the last shutdown was clean. Here *unclean* means
+//! that records may have been lost.
 //!
-//! UNCLEAN-1: each directory stores its *incarnation*, the machine's boot id and the broker epoch. It is written after
-//! the controller has committed the registration. If the boot id differs at the next start and the clean-shutdown
-//! marker is missing, the machine went down and unsynced writes are lost. Then all partitions of the directory count as
-//! unclean. A log that ends below its checkpointed high watermark is unclean in any case.
+//! UNCLEAN-1: each directory stores an *incarnation* file with the machine's boot id and the broker epoch. The file is
+//! written after the controller has committed the registration. If the boot id differs at the next start and the
+//! clean-shutdown marker is missing, the machine went down and unsynced writes may be lost. Then all partitions of the
+//! directory count as unclean. A log that ends below its checkpointed high watermark is unclean in any case.
 //!
 //! UNCLEAN-2: a clean shutdown checkpoints each log's end offset as its recovery point. A log that is shorter or
-//! missing at the next start may lack acknowledged records, because a follower's high watermark lags behind the
-//! leader's. The whole broker then counts as unclean, unless UNCLEAN-1 already covers the log.
+//! missing at the next start makes the whole broker unclean. Even records above a follower's high watermark may have
+//! been acknowledged, because that high watermark lags behind the leader's. The exception is a log that ends below its
+//! checkpointed high watermark: only its own partition is unclean (UNCLEAN-1).
 //!
 //! UNCLEAN-3: after a kill, a shorter log proves nothing, because the broker may have truncated it since the
 //! checkpoint. A missing log does prove a loss: the broker takes a replica out of the high watermark checkpoint before
-//! it deletes the replica's directory. So a listed log without a directory makes the whole broker unclean.
+//! it deletes the replica's directory. So a log that has committed records in that checkpoint, but no directory, makes
+//! the whole broker unclean.
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};

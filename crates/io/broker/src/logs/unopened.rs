@@ -3,9 +3,9 @@
 //! - UNOPENED-1: such a log is opened later, in the same directory and with the checkpoint values read at startup.
 //!   Creating an empty log in another directory instead would lose its records. Until it is open, the directory's
 //!   checkpoint files keep its offsets.
-//! - UNOPENED-2: a directory without an incarnation file gets one only after these logs are open. Opening rewrites
-//!   their unsynced records (REC-4 of `storage`). If this process stops first, the missing file makes the next process
-//!   do that.
+//! - UNOPENED-2: if a directory has no incarnation file (boot id and broker epoch), a sync may have failed there.
+//!   Opening its logs then writes their unsynced records again (REC-4 of `storage`). The file is created only after
+//!   these logs are open. So if this process stops first, the next one still rewrites the records.
 
 use std::collections::HashSet;
 

@@ -6,11 +6,11 @@
 //! is over, such errors become NOT_LEADER_OR_FOLLOWER.
 //!
 //! LEASE-1: the lease ends before the controller may fence this broker. The lease starts when the last answered
-//! heartbeat was sent, and the controller's session timeout starts only later. The controller never grants a lease
-//! beyond the time for which it is sure to stay active.
+//! heartbeat was sent, and the controller's session timeout starts only later. The controller never grants a lease that
+//! lasts longer than the controller is sure to remain the active one.
 //!
-//! LEASE-2: a reply renews the lease only when all metadata up to the reply's offset is applied here, and only if the
-//! broker wasn't fenced. Otherwise a process that was paused would still trust its old leaderships.
+//! LEASE-2: a heartbeat's reply renews the lease only when all metadata up to the reply's offset is applied here, and
+//! only if the broker wasn't fenced. Otherwise a process that was paused would still trust its old leaderships.
 
 use std::collections::VecDeque;
 

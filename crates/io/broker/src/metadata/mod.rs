@@ -1,6 +1,6 @@
 //! The broker's connection to the metadata quorum.
 //!
-//! `session` registers the broker and receives metadata records, `applier` and `publisher` apply them to everything on
+//! `session` registers the broker and receives metadata records. `applier` and `publisher` apply them to everything on
 //! the broker. `controller_client` sends requests to the active controller. `peers` tracks which other brokers are
 //! reachable.
 

@@ -2,22 +2,22 @@
 //!
 //! The controller fences a dead broker within a fraction of a second, but a client may ask for Metadata earlier. A
 //! client that is sent to a dead leader loses a second or more. So the Metadata handler waits a moment, or names no
-//! leader. Nothing else depends on this.
+//! leader. FindCoordinator likewise names no coordinator that is lost (PEER-1).
 //!
-//! - PEER-1: a leader counts as *lost* for up to [`LOST_FOR`] after its replication stream broke or couldn't be opened.
-//!   Metadata responses name no lost leader, so clients ask again after 0.1 s. If they named the dead leader,
-//!   librdkafka would ask again only after 1 s.
+//! - PEER-1: a leader counts as *lost* for up to [`LOST_FOR`] after this broker's replication stream (connection) to it
+//!   broke or couldn't be opened. Metadata responses name no lost leader, so clients ask again after 0.1 s. If they
+//!   named the dead leader, librdkafka would ask again only after 1 s.
 //! - PEER-2: a fenced broker stays in the list of brokers for [`LISTED_FOR`]. If it vanished at once, librdkafka (2.10
-//!   and newer) would find the new leaders of its partitions 1 s later. A *hanging* broker is removed at once, because
-//!   its open connections would keep clients waiting.
-//! - PEER-3: before Metadata is answered, every leader with an open stream gets a probe. The answer waits until each
-//!   leader has replied, is lost, or is fenced.
-//!   - A new client waits up to [`SPEAKS_WITHIN`], because librdkafka would wait 10 s for a hanging leader. Any recent
-//!     message of the leader counts. If a leader never replies, later clients don't wait for it until it sends
-//!     something again.
+//!   and newer) would find the new leaders of its partitions 1 s later. A fenced broker that *hangs* (its stream is
+//!   open but silent) is removed at once, because its open connections would keep clients waiting.
+//! - PEER-3: before Metadata is answered, every leader with an open stream gets a probe, a message that it must reply
+//!   to. The answer waits until each leader has replied, is lost, or is fenced.
+//!   - A newly connected client waits up to [`SPEAKS_WITHIN`], because librdkafka would wait 10 s for a hanging leader.
+//!     Any recent message from the leader counts as a reply. If a leader never replies, later new clients don't wait
+//!     for it until it sends something again.
 //!   - Other clients wait up to [`SPEAKS_SOON`]. They usually repeat Metadata because a broker has just died. This
 //!     broker may not have noticed yet, so only a reply to a new probe counts.
-//! - PEER-4: while a lost leader has no successor, the answer waits up to [`REPLACED_WITHIN`].
+//! - PEER-4: while a lost leader has no successor, the Metadata response waits up to [`REPLACED_WITHIN`].
 
 use std::collections::HashMap;
 use std::time::Duration;

@@ -1,7 +1,8 @@
 //! The broker's session: a stream to the active controller that registers the broker, carries its heartbeats and brings
 //! the metadata records. It replaces Kafka's BrokerRegistration, BrokerHeartbeat and the metadata log's Fetch.
 //!
-//! - SESS-3: the metadata offset in a heartbeat is fully applied on this broker (promise META).
+//! - SESS-3: a heartbeat reports a metadata offset only after this broker has fully applied it. The controller waits
+//!   for these reports before it answers a metadata change ("promise META" in `docs/glossary.md`).
 //! - SESS-4: a process registers once. When the active controller changes, the session continues with the same broker
 //!   epoch.
 

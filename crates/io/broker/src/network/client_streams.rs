@@ -1,6 +1,7 @@
 //! Serves clients over byte streams instead of sockets, for the simulator.
 //!
-//! It uses the same server as the real listeners, including LISTEN-1, but doesn't accept connections itself.
+//! This module uses the same server as the real listeners, but doesn't accept connections itself. As on a real
+//! listener, requests are read only after the broker was first unfenced (LISTEN-1).
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -1,7 +1,8 @@
 //! The follower's side of one partition's replication: it requests records from the leader, writes the batches that the
 //! leader pushes, and truncates the log.
 //!
-//! `replication/follower_side` runs the stream and calls this. See `leader_side` for the words *follow* and *push*.
+//! `replication/follower_side` runs the stream to the leader and calls this module. A *follow* is the follower's
+//! request for all records from an offset on. The leader then sends (*pushes*) them without further requests.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

@@ -1,7 +1,7 @@
 //! `Partition`, one replica on this broker, and the state behind its lock.
 //!
 //! PART-1: the state under the lock belongs to one role, leader or follower. A role change answers every waiting
-//! request and ends the partition's replication sessions.
+//! request and ends the replication that ran in the old role.
 
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};

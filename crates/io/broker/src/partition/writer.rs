@@ -2,13 +2,13 @@
 //!
 //! WRITER-1: every change of the log's files happens under the writer lock, which is taken before the partition's lock.
 //! An append writes its bytes under the writer lock alone. So a hanging disk blocks the partition's other writers, but
-//! not reads, acknowledgements, the metadata feed or heartbeats.
+//! not reads, acknowledgements, metadata updates or heartbeats.
 //!
 //! WRITER-2: a wait for the writer lock ends when the log directory goes offline, or when the broker drops the replica
 //! after a disk failure.
 //!
 //! WRITER-3: at most [`REACTOR_WRITES`] threads of the async runtime write at a time. Any further thread first hands
-//! its tasks to another one (`block_in_place`), and so does every thread while the disk is slow. Otherwise reads and
+//! its tasks to another thread (`block_in_place`), and so does every thread while the disk is slow. Otherwise reads and
 //! heartbeats would wait for the disk.
 
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -1,6 +1,6 @@
 //! Handles full and failed log directories (see "promise DISK" in the glossary). It frees space in a full directory,
-//! and drops the replicas of a failed one. It stops the process when all log directories have failed, or the one with
-//! the metadata log.
+//! and drops the replicas of a failed one. It stops the process when all log directories have failed, or when the
+//! directory with the metadata log has failed.
 
 use std::sync::Arc;
 use std::time::Duration;

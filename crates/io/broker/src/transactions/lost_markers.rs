@@ -1,8 +1,9 @@
 //! Ends transactions whose marker was lost in an unclean election. They would block `read_committed` consumers forever.
 //!
-//! - LOST-1: the leader reads the producer's state, and then asks the coordinators. It appends a marker only if that
-//!   state is unchanged. A coordinator completes a transaction only after all its markers are written (TXCO-2). So a
-//!   completed transaction that is still open in the partition has lost its marker.
+//! - LOST-1: the partition's leader reads the producer's state, and then asks the coordinators whether the transaction
+//!   has ended. It appends a marker only if the producer's state hasn't changed meanwhile. A coordinator completes a
+//!   transaction only after all its markers are written (TXCO-2). So a completed transaction that is still open in the
+//!   partition has lost its marker.
 //! - LOST-2: the marker is an abort, unless the coordinator knows that this transaction is committed.
 
 use std::collections::BTreeSet;

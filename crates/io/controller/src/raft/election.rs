@@ -1,10 +1,12 @@
-//! Fast election: replaces a dead leader without waiting for the election timeout or the leader's lease.
+//! Fast election: replaces a dead leader without waiting for the election timeout or the leader's lease. The lease is
+//! the time after a heartbeat in which a follower refuses to vote for another candidate.
 //!
 //! A follower connects to the leader's port when a heartbeat is missing or the leader's connections have closed. If the
 //! connection is refused, the leader's process is dead. If the port accepts, the follower asks the process whether it
-//! still leads. A restarted process doesn't lead. Without a leader, one voter starts an election at once: of the voters
-//! whose log is long enough to win, the one with the lowest id. That voter uses openraft's leadership transfer, which
-//! ignores the old leader's lease.
+//! still leads. A restarted process doesn't lead. If the leader is gone, the follower asks the remaining voters, itself
+//! included, in the order of their ids to stand for election. A voter refuses if its log is behind the follower's, or
+//! if the leader seems alive to it. The first voter that agrees uses openraft's leadership transfer, which ignores the
+//! old leader's lease.
 //!
 //! If the leader doesn't seem dead yet, the follower keeps probing the port briefly, because a killed process closes
 //! its connections before its listener. After that the ordinary election timeout applies. The fast election only starts

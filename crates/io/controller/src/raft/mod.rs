@@ -1,4 +1,5 @@
-//! The metadata quorum: a replicated log of metadata records, and the image that results from them.
+//! The metadata quorum: a replicated log of metadata records, and the image (the metadata in memory) that results from
+//! them.
 //!
 //! Only this folder uses openraft and sled. The rest of the controller uses [`MetadataQuorum`]. Each of these
 //! invariants has a test:
@@ -6,23 +7,25 @@
 //! - RAFT-1: a response (to a vote, append, truncation or purge) is sent after the data is on stable storage. After
 //!   a failed sync [`MetadataQuorum::fatal`] reports the error, and the process must exit. The next process writes the
 //!   unsynced data again, because a later sync may succeed without writing it.
-//! - RAFT-2: a voter is a pair of node id and directory id. A wiped disk is another voter, so no voter forgets its
-//!   vote.
+//! - RAFT-2: a voter is a pair of node id and directory id. A node with a wiped disk has a new directory id and counts
+//!   as a new voter, so no voter forgets its vote.
 //! - RAFT-3: an entry is applied only if the image is still at the offset from which its records were computed.
+//!   Otherwise the records are based on outdated metadata.
 //! - RAFT-4: damage in the synced part of the log is never skipped. It causes an error that names the file and the
 //!   offset. Only entries that weren't synced before a power cut are truncated.
 //! - RAFT-5: sled only caches the applied image. The cache is deleted after any error, and the image is rebuilt from
 //!   the snapshot and the log.
 //! - RAFT-6: a node creates a cluster only if no listed voter has metadata. So no second cluster is created beside the
 //!   first.
-//! - RAFT-7: after a forced recovery, the recovered quorum refuses the lost voters. They stop when they learn of the
-//!   recovery.
+//! - RAFT-7: after an operator has forced the recovery of a quorum that lost its majority, the recovered quorum refuses
+//!   the lost voters. They stop when they learn of the recovery.
 //! - RAFT-8: a voter whose disk was restored from an older copy honours its earlier votes and acknowledgements. If
 //!   every other voter is healthy, it joins again with another directory id. Otherwise it catches up first.
 //! - RAFT-9: a learner can catch up even if its term is higher than the leader's, because the leader gets itself
 //!   elected in a still higher term. Learners can raise the term at most once a minute, by 1000 at most.
-//! - RAFT-10: a node connects to every member on the first of its own `controller.listener.names`, whatever that
-//!   member's first one is. A refusal at a port that the leader no longer advertises doesn't prove that it is dead.
+//! - RAFT-10: a node connects to every member on the first of its own `controller.listener.names`, even if that member
+//!   lists another listener first. A refused connection at a port that the leader no longer advertises doesn't prove
+//!   that the leader is dead.
 
 mod answers;
 mod applied;

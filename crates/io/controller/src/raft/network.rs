@@ -1,8 +1,9 @@
 //! openraft's network on top of [`RaftTransport`].
 //!
-//! ANSWER-1: anyone can add a learner at an address of their own, so not every response is trusted. Only a voter's
-//! report of a forced recovery or a higher vote is believed. The response must have that voter's node id, directory id
-//! and cluster id. A learner's higher vote only causes an occasional election (RAFT-9).
+//! ANSWER-1: anyone can add a learner at an address of their own, so not every response is trusted. A response may
+//! report a higher term, or a forced recovery of the quorum without this node. Such a report is believed only if the
+//! response has a voter's node id, directory id and cluster id. If a learner reports a higher term, the leader only
+//! starts an occasional election to pass that term (RAFT-9).
 //!
 //! ANSWER-2: no response can make openraft panic or resend data endlessly (see `answers`).
 

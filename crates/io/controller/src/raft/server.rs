@@ -1,12 +1,12 @@
 //! Handles the Raft requests of other members.
 //!
-//! The node refuses requests of another cluster, requests for another directory (RAFT-2), and requests of members that
-//! a forced recovery removed (RAFT-7). Raft doesn't see them. Only `Identify` is answered for every sender, so that
-//! nodes can find out that they belong elsewhere.
+//! The node refuses requests of another cluster, requests addressed to a directory id other than its own (RAFT-2), and
+//! requests of members that a forced recovery removed (RAFT-7). Raft doesn't see them. Only `Identify` is answered for
+//! every sender, so that nodes can find out that they belong elsewhere.
 //!
-//! A node without metadata adopts the cluster id of a member that addresses it by its exact node id and directory id. A
-//! request may claim that the quorum was recovered without this node. The node doesn't trust that claim, but checks it
-//! with the voters and the configured addresses.
+//! A node without metadata adopts the cluster id of a member whose request names this node's exact node id and
+//! directory id. A request may claim that the quorum was recovered without this node. The node doesn't trust that
+//! claim, but asks the other members and the configured voters.
 
 use std::io;
 use std::path::PathBuf;

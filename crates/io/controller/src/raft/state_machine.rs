@@ -1,4 +1,4 @@
-//! Applies committed entries to the image, in the same order on every node.
+//! Applies committed entries to the metadata image (the cluster's metadata in memory), in the same order on every node.
 //!
 //! An entry has the offset of the metadata image from which its records were computed. If the image has changed since,
 //! the entry is stale, and every node skips it (RAFT-3). A record that can't be applied stops the node, because an

@@ -1,4 +1,5 @@
-//! `klamm.incarnation`: the boot id and the broker epoch of the last process that wrote to a log directory.
+//! The file `klamm.incarnation`: the operating system's boot id and the broker epoch of the last process that wrote to
+//! a log directory.
 //!
 //! If the clean-shutdown marker is missing at startup, the broker uses this file to find out whether writes may be
 //! lost:

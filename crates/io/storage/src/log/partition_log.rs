@@ -7,8 +7,9 @@
 //! - LOG-1: the batches between log start and log end are complete, had a valid CRC when they were appended, and ascend
 //!   by offset.
 //! - LOG-2: everything below the recovery point survives a power cut. Everything below the log end survives `kill -9`.
-//! - LOG-3: after a failed write or sync the log is *poisoned*: it accepts no more changes (promise DISK). A write that
-//!   only found the disk full is undone instead.
+//! - LOG-3: after a failed write or sync the log is *poisoned*: it accepts no more changes, so a failed sync is never
+//!   retried (promise DISK in `docs/glossary.md`). A write that failed only because the disk is full is undone, and
+//!   doesn't poison the log.
 //! - LOG-4: indexes, epochs and producer states are derived from the batches. If one of their files is damaged, the log
 //!   only has to read more batches. The exception is `.txnindex`, which is trusted below the recovery point, as in
 //!   Kafka.
@@ -28,7 +29,7 @@
 //! | `aborted` | the aborted transactions |
 //! | `durability` | the recovery point, what flushes have to sync, whether the log is poisoned |
 //! | `tail` | the newest batches in memory |
-//! | `reads` | positions that reads have found |
+//! | `reads` | the file positions where earlier reads ended |
 //! | `cleaner` | the offset up to which the log is compacted |
 
 use std::path::Path;

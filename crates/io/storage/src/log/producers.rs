@@ -1,9 +1,10 @@
 //! A log's producer states. They are saved in Kafka's `<offset>.snapshot` files, and restored by replaying the batches
 //! after a snapshot.
 //!
-//! A snapshot is written when a segment is rolled, with some flushes, and at a clean shutdown. The newest three are
-//! kept. So is the newest one at or below the high watermark (LSO-2). A damaged snapshot is removed, and the one before
-//! it is loaded.
+//! A snapshot is written when a segment is rolled, and at a clean shutdown. A flush writes one too, if many bytes were
+//! appended since the last one. The newest three are kept. The newest one at or below the high watermark is also kept,
+//! because later ones can't show which transaction markers are uncommitted (LSO-2). A damaged snapshot is removed, and
+//! the one before it is loaded.
 
 use bytes::Bytes;
 use partition::producer_state::{CompletedTransaction, ProducerStates, decode_snapshot, encode_snapshot};

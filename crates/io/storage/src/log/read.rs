@@ -1,8 +1,8 @@
 //! Reads whole batches. The newest batches (the tail) come from memory, and older ones from a segment file.
 //!
-//! - READ-1: a read returns whole batches in offset order, all of them below its `up_to` offset. It is prepared under
-//!   the log's lock, and may run without it. A concurrent truncation can only shorten the result, because offsets below
-//!   `up_to` are never truncated.
+//! - READ-1: a read returns whole batches in offset order, all below the limit that the caller sets (`up_to`). The read
+//!   is prepared under the log's lock, and may run without the lock. A concurrent truncation can only shorten the
+//!   result, because offsets below `up_to` are never truncated.
 //! - READ-2: preparing a read never waits for the disk, not even to open a file.
 //!
 //! READ-3, about cached file positions, is described in `read_cache`.

@@ -1,16 +1,16 @@
 //! Moves a log to another log directory while it is in use (KIP-113). The log is copied in the background, and then
-//! switches to the copy. Kafka calls the copy the future replica.
+//! switches to the copy. Kafka calls the copy the future replica. The steps, from left to right:
 //!
 //! ```text
 //! copy to `-future` directory | writers wait: copy the rest, sync | mark the old log | rename the copy | continue there
 //! ```
 //! - MOVE-1: a copy is valid as long as the log was neither truncated nor compacted. After a truncation or compaction,
 //!   copying starts over.
-//! - MOVE-2: the copy gets the partition's name only when all its bytes and names are durable. Until then it has a
-//!   `-future` name, and the next startup removes it.
+//! - MOVE-2: the copy gets the partition's name only when the content and the names of all its files are durable. Until
+//!   then it has a `-future` name, and the next startup removes it.
 //! - MOVE-3: before the copy is renamed, a durable marker file is written in the old log. If startup finds two logs of
-//!   a partition, it uses the one without the marker. It uses a marked log only if every log directory is readable and
-//!   none has another log of the partition.
+//!   a partition, it uses the one without the marker. Startup uses a marked log only if every log directory is readable
+//!   and none has another log of the partition.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

@@ -1,14 +1,14 @@
-//! The newest batches of a log, kept in memory for followers and for consumers at the log end.
+//! The tail of a log: its newest batches, kept in memory for followers and for consumers at the log end.
 //!
 //! ```text
 //! | files only ...  | tail: in files and in memory |
 //!    start of the tail ^                     log end ^
 //! ```
 //! - TAIL-1: the tail is contiguous, and ends at the log end. Its size is limited.
-//! - TAIL-2: while the tails of all logs exceed their common budget, each append drops batches of its own log. So with
-//!   thousands of busy partitions, reads fall back to the segment files.
+//! - TAIL-2: while the tails of all logs exceed their common memory limit, each append drops batches from its own log's
+//!   tail. So with thousands of busy partitions, reads fall back to the segment files.
 //! - TAIL-3: the leader caches a batch longer while it hasn't sent the batch to every follower. Without this, a few
-//!   large batches would force it to read from files for its followers.
+//!   large batches would force the leader to read from files for its followers.
 //!
 //! A cached batch is a slice that keeps its whole buffer alive, and that buffer may be much larger. So the broker drops
 //! the cached batches of idle logs.

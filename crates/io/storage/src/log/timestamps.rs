@@ -4,9 +4,10 @@
 //! position before the matching batch. The search scans headers from there, and decodes the matching batch to find the
 //! record.
 //!
-//! TIME-1: some batches were stored with a MaxTimestamp that is lower than their newest record's timestamp. The search
-//! uses the first record's timestamp for such a batch. It also decodes the last such batch before a match. So the
-//! result is exact if the records are in the order of their timestamps.
+//! TIME-1: a stored batch's MaxTimestamp may be too low, because older versions of the client Sarama don't set it. For
+//! such a batch, the search compares the first record's timestamp instead. It also decodes the last such batch that it
+//! skipped, because a later record in that batch may match. So the result is exact if the records are in the order of
+//! their timestamps.
 
 use records::Batch;
 use types::{Offset, TimestampMs};

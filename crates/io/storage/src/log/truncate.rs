@@ -5,13 +5,13 @@
 //! | kept ...... | removed .......................... |
 //!               ^ offset: the new log end            ^ old log end
 //! ```
-//! - TRUNC-1: after a crash at any moment the log opens as the new one, or as a prefix of the old one. So segments are
-//!   removed newest first.
+//! - TRUNC-1: after a crash at any moment the reopened log is either the result of the truncation, or a prefix of the
+//!   log before it. To ensure that, segments are removed newest first.
 //! - TRUNC-2: the file's length, the leader epochs and the directory are synced before the call returns, because
 //!   offsets below the old recovery point may be written again. For the same reason the caller has to checkpoint a
 //!   lowered recovery point before the next append.
-//! - TRUNC-3: a damaged batch header below the offset fails the truncation before any change. Ending the log at the
-//!   damage would remove acknowledged records from a replica that may still be elected as the leader.
+//! - TRUNC-3: a damaged batch header below the truncation offset fails the truncation before any change. Ending the log
+//!   at the damage would remove acknowledged records from a replica that may still be elected as the leader.
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -1,8 +1,8 @@
 //! The timestamps of a closed segment. They are read from the disk on demand, never under the log's lock.
 //!
-//! Kafka's `LogSegment.largestTimestamp` trusts the time index. Klamm also reads the newest batch headers when the
-//! result depends on them, because some batches were stored without a MaxTimestamp. The time index has no entry for
-//! such a batch, or only that of an older batch.
+//! Kafka's `LogSegment.largestTimestamp` trusts the time index. But a batch may be stored without a MaxTimestamp, and
+//! then the time index may lack that batch's timestamps. So Klamm also reads the batch headers after the last entry of
+//! the offset index, when it needs their timestamps.
 
 use std::sync::{Arc, OnceLock};
 

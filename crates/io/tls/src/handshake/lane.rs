@@ -1,4 +1,5 @@
-//! The threads that run the cryptography of TLS handshakes (TLS-2).
+//! The two threads that run the cryptography of TLS handshakes: one for Kafka clients, and one for nodes (TLS-2). A
+//! `Lane` selects one of them, or the caller's own task.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread;

@@ -1,7 +1,8 @@
 //! Encrypts TLS records with aws-lc or ring, whichever is faster on this processor.
 //!
-//! aws-lc uses the vector AES instructions only together with AVX-512. ring also uses them with AVX2, which is all
-//! that AMD's Zen 3 and many of Intel's desktop processors have. Remove ring when aws-lc does the same.
+//! aws-lc uses the vector AES instructions only together with AVX-512. ring also uses them with AVX2. AMD's Zen 3 and
+//! many of Intel's desktop processors have AVX2, but not AVX-512. Remove ring when aws-lc uses these instructions with
+//! AVX2, too.
 
 use ::ring::aead as ring;
 use aws_lc_rs::aead as aws;

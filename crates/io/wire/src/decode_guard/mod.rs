@@ -6,8 +6,8 @@
 //!
 //! - DECODE-1: every valid body within the limits is accepted. Guard and codec then read the same number of bytes.
 //! - DECODE-2: for an accepted body, the codec allocates at most a constant times the body's length.
-//! - DECODE-3: a handler may copy or hash a name once for each element below it, such as a topic's name for each
-//!   partition. For an accepted body, that costs at most [`REPEATED_BYTES_MAX`] bytes.
+//! - DECODE-3: a handler may copy or hash a name once for each array element nested under it, such as a topic's name
+//!   for each partition. For an accepted body, these repeated names add up to at most [`REPEATED_BYTES_MAX`] bytes.
 //!
 //! In the broker, only `request` calls the guard. `schemas/` has one file for each family of APIs.
 

@@ -1,7 +1,7 @@
 //! Validates dynamic changes of security settings. Only changes to the keystore and truststore of one broker's listener
 //! take effect at run time.
 //!
-//! A change of another security key is refused if the node has a listener with TLS or SASL. On a node without such a
+//! A change of any other security key is refused if the node has a listener with TLS or SASL. On a node without such a
 //! listener, the change is stored with a warning.
 
 use super::TlsConfig;

@@ -1,8 +1,8 @@
 //! The syntax of JAAS, as Java's `StreamTokenizer` reads it.
 //!
 //! ```text
-//! KafkaServer {                            // only a file has sections
-//!     a.LoginModule required key="value";  /* a key has one such module */
+//! KafkaServer {                            // sections exist only in a login file
+//!     a.LoginModule required key="value";  /* sasl.jaas.config holds exactly one such module */
 //! };
 //! ```
 //!

@@ -1,4 +1,5 @@
-//! Settings that Kafka leaves to Java: system properties, and the names of classes.
+//! Reads the security settings that are specific to Java: system properties (`-Dname=value`), and keys whose value is
+//! the name of a Java class.
 
 use super::view::View;
 use crate::sources::providers::ProviderSources;

@@ -1,7 +1,7 @@
 //! The settings of TLS, SASL and authorization, for a node and for a client.
 //!
-//! `node`, `client`, `tls` and `oauth` have the types. The `read_*` modules fill them through a `view` of the
-//! properties.
+//! The modules `node`, `client`, `tls` and `oauth` define the types, and the `read_*` modules fill them. The module
+//! `view` looks up the properties that apply to one listener, SASL mechanism or client.
 
 mod changes;
 mod client;

@@ -1,7 +1,8 @@
 //! A node's configuration, typed and checked as a whole.
 //!
 //! The binary reads it once at startup, and each component gets its own struct. Settings that can change at run time
-//! are metadata records, layered over `BrokerDefaults`. All errors are reported together.
+//! are stored as metadata records. They override the values read at startup, and `BrokerDefaults` holds both. All
+//! configuration errors are reported together.
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -1,7 +1,8 @@
 //! Decodes text files that users wrote: configuration, JSON, CSV.
 //!
-//! Editors and shells save text as UTF-8, with or without a byte-order mark, or as UTF-16 with one. Java reads
-//! `.properties` as Latin-1 (`Properties.load(InputStream)`). Records are binary and never decoded here.
+//! Editors and shells save text as UTF-8, with or without a byte-order mark, or as UTF-16 with one. All three are
+//! accepted. In a `.properties` file, a line that isn't UTF-8 is read as Latin-1, as Java does
+//! (`Properties.load(InputStream)`). Kafka records are binary and never decoded here.
 
 use thiserror::Error;
 

@@ -1,6 +1,6 @@
 //! A node's properties from all sources, and where each was set, so that a message can name the file and line.
 //!
-//! Overrides win over the environment, and the environment wins over the file.
+//! `--override` arguments win over the environment, and the environment wins over the file.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;

@@ -1,4 +1,4 @@
-//! The sources of a configuration: files, the environment, and providers of variables.
+//! The sources of a configuration: files, the environment, and the `config.providers` that replace `${...}` in values.
 
 pub(crate) mod encoding;
 pub(crate) mod environment;

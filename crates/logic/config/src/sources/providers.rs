@@ -1,8 +1,9 @@
 //! `config.providers` (KIP-297, KIP-421): replaces `${PROVIDER:[PATH:]KEY}` in values by environment variables or parts
 //! of files.
 //!
-//! Klamm has Kafka's three providers, with the rules of `ConfigTransformer` and `AbstractConfig`. A variable that can't
-//! be replaced stays in the value, as in Kafka, and causes a warning. The caller reads the environment and the files.
+//! Klamm implements Kafka's `EnvVarConfigProvider`, `FileConfigProvider` and `DirectoryConfigProvider`, with the rules
+//! of Kafka's `ConfigTransformer` and `AbstractConfig`. A variable that can't be replaced stays in the value, as in
+//! Kafka, and causes a warning. The caller reads the environment and the files.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;

@@ -1,4 +1,5 @@
-//! The group coordinator's shard: classic groups, consumer groups (KIP-848) and committed offsets.
+//! The group coordinator: classic groups, consumer groups (KIP-848) and committed offsets. Its state for one partition
+//! of `__consumer_offsets` is called a shard.
 
 mod classic;
 mod config;

@@ -1,10 +1,10 @@
-//! The table of the requests that a [`GroupShard`] handles, each with its response type.
+//! The table of the requests that the group coordinator ([`GroupShard`]) handles, each with its response type.
 //!
 //! A new request needs:
 //! - a file with the request, the response (a [`CoordinatorResponse`]) and the method that handles it. The file belongs
 //!   in `shard/`, or in its folder `classic/`, `consumer/` or `offsets/`;
 //! - its declaration and exports in that folder's `mod.rs` and in `shard/mod.rs`, and a row in this table;
-//! - the API's handler in the broker. The broker's coordinator needs no change.
+//! - the API's handler in the broker. The broker's code that runs the coordinators needs no change.
 
 use types::{ErrorCode, TimestampMs};
 

@@ -1,7 +1,7 @@
 //! Offsets committed in open transactions. They take effect when the producer's commit marker is replayed.
 //!
-//! Of two commits for a partition, the later record in the log wins, whatever the order of the markers (KAFKA-5247).
-//! Compaction keeps the same record, so a compacted log replays to the same offsets.
+//! If a group commits two offsets for one partition, the later record in the log wins, whatever the order of the
+//! transaction markers (KAFKA-5247). Compaction keeps the same record, so a compacted log replays to the same offsets.
 
 use std::collections::{BTreeMap, BTreeSet};
 

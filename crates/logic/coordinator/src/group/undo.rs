@@ -1,4 +1,4 @@
-//! How a shard rolls back its in-memory state when the records of an operation couldn't be appended.
+//! How the group coordinator rolls back its in-memory state when the records of an operation couldn't be appended.
 
 use super::classic::{ClassicGroup, GroupId};
 

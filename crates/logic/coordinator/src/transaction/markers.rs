@@ -1,4 +1,5 @@
-//! The markers that must be written after a transaction is committed or aborted (TXCO-2).
+//! The markers that must be written after a transaction is committed or aborted. The transaction is complete only when
+//! each of its partitions has a marker (TXCO-2).
 
 use std::sync::Arc;
 

@@ -1,18 +1,22 @@
 //! The transaction coordinator (KIP-98, KIP-890): the transactional ids of one partition of `__transaction_state`.
 //!
+//! Each row shows a state of a transactional id, and the states that can follow it, with the cause in parentheses. `*`
+//! stands for Commit or Abort.
+//!
 //! ```text
 //! Empty, Complete* → Empty (InitProducerId) | Ongoing (partitions added) | PrepareAbort (no partitions) | removed (expired)
 //! Ongoing          → Ongoing (more partitions) | Prepare* (EndTxn) | PrepareAbort (timeout, InitProducerId)
 //! Prepare*         → Complete* (every marker is written)
 //! ```
-//! - TXCO-1: every response and every marker waits until all earlier records are committed. This includes error
-//!   responses.
+//! - TXCO-1: every response and every marker waits until all earlier records of the coordinator's log are committed.
+//!   This includes error responses.
 //! - TXCO-2: a transaction is complete only when each of its partitions has a marker. A new coordinator sends all
 //!   markers again.
 //! - TXCO-3: an abort that the producer didn't request raises the producer epoch.
-//! - TXCO-4: requests wait while markers are written, and are then decided in order of arrival. Kafka makes clients
-//!   retry instead.
-//! - TXCO-5: no client gets the epoch 32767. It is kept for the markers of a producer id's last transaction.
+//! - TXCO-4: requests for a transactional id wait while its markers are written, and are then decided in order of
+//!   arrival. Kafka makes clients retry instead.
+//! - TXCO-5: no client gets the producer epoch 32767. That epoch is reserved for the markers of a producer id's last
+//!   transaction.
 
 mod add_partitions;
 mod describe;

@@ -1,4 +1,4 @@
-//! The requests that a transaction shard decides, and its responses.
+//! The requests that the transaction coordinator handles, and its responses.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! The state of a transaction shard, and how the shard handles a request.
+//! The state of a transaction shard (the transactional ids of one partition of `__transaction_state`), and how the
+//! shard handles a request.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! The timers of a transaction shard. They complete transactions, decide waiting requests, abort transactions that time
-//! out, and remove expired transactional ids.
+//! The timers of the transaction coordinator. They complete transactions, decide waiting requests, abort transactions
+//! that time out, and remove expired transactional ids.
 //!
 //! Each transactional id has at most one timer. It is set to the id's next deadline, so a timeout is exact to the
 //! millisecond.

@@ -1,5 +1,5 @@
-//! No record is read before it was sent: the first half of ACK-4. The module `log` checks the second half, that a
-//! refused record isn't in the log.
+//! Checks that no record is read before it was sent. This is one half of the guarantee ACK-4. The module `log` checks
+//! the other half, that a refused record isn't in the log.
 
 use crate::ledger::Ledger;
 use crate::state::Seen;

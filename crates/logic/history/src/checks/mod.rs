@@ -1,5 +1,5 @@
-//! The checks of a history, with one file per property. `log` has ACK-1 to ACK-4, because a single pass over the final
-//! log checks all four.
+//! The checks of a history (the recorded events of a test run), with one file per guarantee. The module `log` checks
+//! ACK-1 to ACK-4, because a single pass over the final log checks all four.
 
 pub(crate) mod ack_4;
 pub(crate) mod grp_1;

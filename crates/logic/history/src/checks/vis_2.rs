@@ -1,5 +1,5 @@
 //! Once a record has been read, it stays in the log (VIS-2). All later readers, and the final reader, find it at the
-//! same offset.
+//! same offset. The final reader is the consumer that reads the log back after the test run.
 
 use crate::event::ReaderKind;
 use crate::ledger::Ledger;

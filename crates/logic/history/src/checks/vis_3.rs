@@ -1,4 +1,4 @@
-//! No reader receives a record at or above the final end of the log (VIS-3).
+//! No reader receives a record at or above the offset where the log ends after the test run (VIS-3).
 
 use crate::state::{Partition, Seen};
 use crate::violations::{Property, Violations};

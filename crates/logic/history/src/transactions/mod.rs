@@ -1,4 +1,4 @@
-//! The part of a history that is about transactions: its events, and the state that the checks `txn_*` read.
+//! The part of a test run's history that is about transactions: its events, and the state that the checks `txn_*` read.
 
 mod event;
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The state of all transactions of a history. Transactional clients send few records, so every record and read is
+//! The state of all transactions of a test run. Transactional clients send few records, so every record and read is
 //! kept.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,15 +1,16 @@
-//! Turns many controller requests into one batch of metadata records. Each decision sees the records before it.
+//! Turns many controller requests into one batch of metadata records. Each request is decided on the metadata as the
+//! earlier records of the batch have changed it.
 //!
 //! A refused or invalid request never affects the others. The controller's metadata writer calls this module. The
 //! writer commits the records as one Raft entry, and then sends the responses.
 //!
-//! BATCH-1: one request may need several entries, for example to fence a broker with 100,000 partitions. They are
-//! committed in sequence, without other records between them. If the controller dies before the last one, the image is
-//! still valid (see [`Decision`]). In the example, the next controller finds the broker unfenced and without a session,
-//! and fences it.
+//! BATCH-1: one request may need several Raft entries, for example to fence a broker with 100,000 partitions. They are
+//! committed in sequence, without other records between them. If the controller dies before the last one, the metadata
+//! is still valid (see [`Decision`]). In the example, the next controller finds the broker unfenced and without a
+//! session, and fences it.
 //!
-//! BATCH-2: a topic and its partitions must appear together, and so must the ACLs or credentials of one request. They
-//! are in one entry, or the request is refused, as in Kafka.
+//! BATCH-2: a topic and its partitions must appear together, and so must the ACLs or credentials of one request. Their
+//! records go into one Raft entry. If they don't fit, the request is refused, as in Kafka.
 
 use types::ErrorCode;
 

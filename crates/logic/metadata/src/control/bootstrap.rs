@@ -1,4 +1,5 @@
-//! The first records of a new cluster: its id, its format level and its first users.
+//! The first records of a new cluster: its id, its format level and its first users. The format level names the set of
+//! formats that all nodes write.
 
 use types::ErrorCode;
 

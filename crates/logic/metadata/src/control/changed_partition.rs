@@ -1,4 +1,4 @@
-//! The state that a partition will have when a decided record is replayed.
+//! The state that a partition will have once a change record that the controller has just built is replayed.
 
 use crate::image::PartitionRegistration;
 use crate::proto::MetadataRecord;

@@ -1,5 +1,5 @@
-//! The result of a controller's decision, and the context that a decision needs besides the metadata image and the
-//! request.
+//! The result of a controller's decision, and the context that a decision needs besides the current metadata (the
+//! image) and the request.
 
 use std::fmt;
 

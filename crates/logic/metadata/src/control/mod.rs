@@ -1,4 +1,5 @@
-//! The decisions of the active controller, each in its own file. A decision never changes the metadata image directly.
+//! The decisions of the active controller, each in its own file. A decision handles one request. It never directly
+//! changes the image, which is the cluster's metadata in memory.
 //!
 //! A decision reads the image (with the records of the batch so far), the request and the context. It returns records
 //! and a response. The controller's metadata writer combines many decisions into one batch ([`decide_batch`]) and

@@ -1,4 +1,5 @@
-//! Finishes an upgrade: raises the cluster's format level if every node supports the new one (LEVEL-2).
+//! Finishes an upgrade: raises the cluster's format level if every node supports the new one (LEVEL-2). The format
+//! level names the set of formats that all nodes write: metadata records, calls between nodes, and files.
 
 use crate::image::MetadataImage;
 use crate::levels::{Level, Release};

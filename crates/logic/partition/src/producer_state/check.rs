@@ -1,13 +1,17 @@
 //! The check of a batch's epoch and sequence, like Kafka's `ProducerAppendInfo`.
 //!
 //! ```text
-//! known epoch e, last sequence s      batch of epoch < e   InvalidProducerEpoch
-//!                                     batch of epoch > e   first sequence must be 0
-//!                                     batch of epoch = e   equal to one of the last five: Duplicate
-//!                                                          first sequence s + 1 (or 0 after i32::MAX): Append
-//!                                                          else OutOfOrderSequence
-//! unknown producer                    first sequence must be 0, unless its state may have been removed (PID-5)
+//! producer   batch's epoch   batch's sequences                                   result
+//! known      older           any                                                 InvalidProducerEpoch
+//! known      newer           start at 0                                          Append
+//! known      the same        equal those of one of the last five batches         Duplicate
+//! known      the same        start at the last sequence + 1 (0 after i32::MAX)   Append
+//! unknown    any             start at 0                                          Append
+//! unknown    any             any, if its state may have been removed (PID-5)     Append
 //! ```
+//!
+//! The batch's epoch is compared with the producer's last known epoch. Any other sequence gets OutOfOrderSequence.
+//! While the producer's transaction is open, a new batch must also be transactional and have the same epoch.
 
 use records::{BatchHeader, EndTransactionMarker, NO_SEQUENCE};
 use thiserror::Error;

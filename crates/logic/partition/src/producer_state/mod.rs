@@ -6,9 +6,9 @@
 //! - PID-3: once a producer id has written with a newer epoch, its older epochs can't write.
 //! - PID-4: the number of producers is bounded. The one that has been idle for longest is removed first. One with an
 //!   open transaction is never removed, because the last stable offset depends on it.
-//! - PID-5: an unknown producer must start at sequence 0, unless its state may have been removed. The state can't have
-//!   been removed if the producer id was allocated after this replica opened its log and after it last removed a
-//!   producer.
+//! - PID-5: an unknown producer must start at sequence 0, unless its state may have been removed. Removal is ruled out
+//!   if the producer id was allocated after this replica opened its log, and is higher than every id that the replica
+//!   has removed.
 //!
 //! PID-5 is stricter than Kafka, which accepts any sequence from an unknown producer. In Kafka, a new leader may accept
 //! a producer's second batch while the first is still in flight to the unresponsive old leader. librdkafka then counts

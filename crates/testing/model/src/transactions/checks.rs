@@ -1,4 +1,7 @@
-//! Checks the guarantees TXN-1 to TXN-3, TXN-5 and TXN-6 of docs/reliability.md against the plain lists of records.
+//! Checks the guarantees of transactions against the list of records that the model keeps for each partition.
+//!
+//! They cover atomicity (TXN-1), isolation (TXN-2), the fencing of older producers (TXN-3), the last stable offset
+//! (TXN-5), and equal reads from every leader (TXN-6). docs/reliability.md defines them.
 
 use coordinator::transaction::TransactionState::{Ongoing, PrepareAbort, PrepareCommit};
 use types::{Offset, ProducerIdAndEpoch};

@@ -1,5 +1,5 @@
-//! Checks the promise VIS from the clients' side. When a broker returns a high watermark or a partition's latest
-//! offset, all records below that offset must really be committed.
+//! Checks that clients see only committed offsets (promise VIS). When a broker returns a high watermark or a
+//! partition's latest offset, all records below that offset must really be committed.
 
 use std::sync::Arc;
 

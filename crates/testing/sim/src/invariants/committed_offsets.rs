@@ -1,5 +1,6 @@
-//! A committed offset never goes back (GRP-1). After a response with an offset, no later fetch returns a lower offset,
-//! and no commit of a lower offset succeeds. An offset that no member committed is never returned.
+//! A committed offset never goes back (GRP-1). Once the coordinator has returned or confirmed an offset, no later
+//! OffsetFetch returns a lower one, and no later commit of a lower one succeeds. An offset that no member committed is
+//! never returned.
 
 use super::Violation;
 use crate::history::History;

@@ -1,5 +1,5 @@
-//! Checks TXN-5 on every replica. The last stable offset passes a transaction only when its marker is below the
-//! replica's high watermark. The last stable offset never goes back within a leadership.
+//! Checks TXN-5 on every replica. The last stable offset passes a transaction only when the transaction's marker is
+//! below the replica's high watermark. A leader's last stable offset never goes back within a leader epoch.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,6 @@
 //! UPGRADE: the cluster's level is the set of formats that its nodes write. The metadata uses only formats of that
-//! level, and every serving node supports the level. The digests (checksums) of the nodes' metadata images agree.
+//! level, and every serving node supports the level. The checksums of the nodes' metadata images (their copies of the
+//! cluster's metadata) agree.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! META: the committed metadata is one sequence, which every node applies. Each metadata image satisfies
-//! `metadata::invariants`.
+//! META: every node applies the same committed metadata records in the same order. Each resulting state of the metadata
+//! (an image) passes the checks in `metadata::invariants`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,6 @@
-//! Checks the promise ACK from the clients' side. An acknowledged record is in the log once, at its offset, in the
-//! producer's order. A refused record isn't in the log. A consumer reads exactly the records in the log.
+//! Compares what the clients wrote and read with the committed logs (the ACK guarantees). An acknowledged record is in
+//! the log once, at its offset, in the producer's order. A refused record isn't in the log. Each record that a consumer
+//! read is in the log at the same offset.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

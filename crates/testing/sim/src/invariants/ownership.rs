@@ -1,4 +1,4 @@
-//! OWNER-1: a partition has one owner in a generation of its group.
+//! OWNER-1: within one generation of a consumer group, a partition is assigned to at most one member.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! The simulated applications that run transactions. They sometimes abandon a transaction or become zombies.
+//! The simulated applications that run transactions. They sometimes abandon a transaction or become zombies. A zombie
+//! continues its transaction while the next producer with the same transactional id starts.
 
 use std::sync::atomic::Ordering;
 

@@ -1,6 +1,7 @@
 //! Checks the history of the transactional clients at the end of a run, after every replica was read.
 //!
-//! A transaction counts as committed if its commit was confirmed, or any part of it was visible. Every fetch must agree with that.
+//! A transaction counts as committed if its commit was confirmed, or a read_committed fetch or an OffsetFetch returned
+//! any part of it. Every fetch is checked against this set of committed transactions.
 
 use std::collections::BTreeMap;
 

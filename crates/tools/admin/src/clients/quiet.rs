@@ -1,4 +1,4 @@
-//! A silent context for librdkafka's consumers, and the list of temporary errors.
+//! Turns off the log of librdkafka's consumers, and lists the errors from which librdkafka recovers by itself.
 
 use rdkafka::client::ClientContext;
 use rdkafka::config::RDKafkaLogLevel;

@@ -1,11 +1,12 @@
-//! Plans where the replicas of a drained broker go. It does no I/O: it takes the cluster's state and returns the new
-//! replica lists.
+//! Plans how to drain a broker, which means moving all its replicas to other brokers. It does no I/O: it takes the
+//! cluster's state and returns the new replica lists.
 //!
 //! The new replica takes the old one's place in the replica list. So if the drained broker is the preferred leader,
 //! the broker with the new replica becomes the preferred leader.
 //!
-//! Candidates are compared by these rules, in this order: a rack without a replica of the partition; the fewest
-//! replicas (or preferred leaderships, for a preferred leader); the most free space; the lowest id.
+//! A broker in a rack without another replica of the partition is chosen first. Ties go to the broker with the fewest
+//! replicas, then the most free space, then the lowest id. When a preferred leader is replaced, the number of preferred
+//! leaderships is compared before the number of replicas.
 
 use std::collections::{BTreeMap, BTreeSet};
 

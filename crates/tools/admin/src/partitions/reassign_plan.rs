@@ -1,4 +1,4 @@
-//! A plan of reassignments, from the command line or from a JSON file for Kafka's own tool.
+//! A plan of reassignments, from the command line or from a JSON file in the format of `kafka-reassign-partitions`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

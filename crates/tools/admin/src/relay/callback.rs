@@ -1,4 +1,5 @@
-//! Replaces each socket of a librdkafka client by one end of a socket pair, in its `connect_cb`.
+//! Replaces each socket of a librdkafka client by one end of a socket pair, in librdkafka's callback `connect_cb`. The
+//! other end goes to a relay, which adds TLS and SASL.
 //!
 //! The `rdkafka` crate has no way to set this callback. So the client is created without broker addresses, and they are
 //! added once the callback is installed. Check the SAFETY notes against librdkafka's source when its version changes.

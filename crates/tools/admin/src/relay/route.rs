@@ -1,4 +1,4 @@
-//! Opens the secured connection for a socket of librdkafka, and runs its relay.
+//! Opens the secured connection to a broker for a socket of librdkafka, and relays the bytes between the two.
 
 use std::io;
 use std::os::unix::net;

@@ -1,4 +1,5 @@
-//! `klamm acl check`: applies the brokers' own rules to the cluster's ACLs. Kafka's protocol has no request for this.
+//! `klamm acl check`: shows whether a user may perform an operation on a resource. Kafka's protocol has no request for
+//! this, so the command fetches the ACLs and runs the brokers' authorizer code on them.
 
 use std::net::{IpAddr, Ipv4Addr};
 

@@ -1,6 +1,9 @@
-//! `klamm cluster safe-to-stop`: checks whether a node can be stopped, as in a rolling restart (STOP-1).
+//! `klamm cluster safe-to-stop`: checks whether a node can be stopped, as in a rolling restart. Without the node, every
+//! partition must keep `min.insync.replicas` in-sync replicas, and the caught-up voters must still be a majority of the
+//! metadata quorum (STOP-1).
 //!
-//! It uses only Kafka's protocol, so it also works with Apache Kafka. The exit code is 0 when stopping is safe.
+//! The command uses only Kafka's protocol, so it also works with Apache Kafka. The exit code is 0 when stopping is
+//! safe.
 
 use std::collections::BTreeSet;
 

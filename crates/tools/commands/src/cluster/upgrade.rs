@@ -1,4 +1,5 @@
-//! `klamm cluster upgrade finish`.
+//! `klamm cluster upgrade finish`: ends a rolling upgrade, so that the nodes write the new release's formats. After
+//! that, a downgrade is impossible.
 
 use std::io;
 

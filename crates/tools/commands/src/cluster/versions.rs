@@ -1,4 +1,4 @@
-//! `klamm cluster versions`.
+//! `klamm cluster versions`: shows each node's release and the progress of a rolling upgrade.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! The APIs in the client of the Kafka release that these tools imitate: number, name, oldest and newest version.
+//! The APIs that Apache Kafka's Java client knows, in the release that these tools imitate. Each has its key, its name,
+//! and its oldest and newest version.
 
 /// An API, as in Kafka's `ApiKeys`.
 #[derive(Debug, Clone, Copy)]

@@ -1,5 +1,5 @@
-//! Describes a group like Kafka's admin client: with ConsumerGroupDescribe if it uses the new protocol (KIP-848), else
-//! with DescribeGroups.
+//! Describes a group like Kafka's admin client: with ConsumerGroupDescribe if the group uses the new protocol
+//! (KIP-848), else with DescribeGroups.
 
 use std::collections::BTreeMap;
 

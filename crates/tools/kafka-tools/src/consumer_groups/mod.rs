@@ -1,6 +1,6 @@
 //! `kafka-consumer-groups` (`ConsumerGroupCommand`).
 //!
-//! Like Kafka's tool, it prints errors of the cluster to standard output and exits with 0.
+//! Like Apache Kafka's tool, Klamm's version prints errors of the cluster to standard output and exits with 0.
 
 mod checks;
 mod command;

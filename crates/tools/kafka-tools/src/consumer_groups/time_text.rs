@@ -1,7 +1,8 @@
 //! Parses the values of `--to-datetime` and `--by-duration` like Java's `SimpleDateFormat` and `Duration`.
 //!
-//! The calendar is `chrono`'s, which the binary has anyway. The syntax is parsed here, because Java's differs from
-//! ISO 8601 and from the libraries: `.5` means 5 ms, and each part of a duration may have its own sign.
+//! The crate `chrono` computes the dates, since the binary contains it anyway. The syntax is parsed here, because
+//! Java's syntax differs from ISO 8601 and from the libraries. In Java, `.5` means 5 ms, and each part of a duration
+//! may have its own sign.
 
 use anyhow::{Context as _, Result, bail};
 use chrono::NaiveDate;

@@ -1,4 +1,4 @@
-//! Reads the batches of a `.log` file by position, and collects the faults in a segment's files.
+//! Reads the batches of a `.log` file by position, and collects the problems found in a segment's files.
 
 use std::collections::BTreeMap;
 use std::fs::File;

@@ -1,7 +1,7 @@
 //! `kafka-reassign-partitions --generate`: proposes a plan that distributes topics over given brokers.
 //!
-//! Kafka's tool starts at a random broker. This one chooses the least loaded brokers, so repeating the command gives
-//! the same plan.
+//! Apache Kafka's tool starts at a random broker. Klamm's version chooses the least loaded brokers, so repeating the
+//! command gives the same plan.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

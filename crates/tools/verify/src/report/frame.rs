@@ -1,4 +1,4 @@
-//! The time axis and the faults, which all charts share.
+//! Draws the parts that all charts share: the time axis and the injected faults.
 
 use std::fmt::Write as _;
 

@@ -1,7 +1,8 @@
 //! `report.html`: a single file without scripts. It shows throughput, latency, faults and unavailable partitions over
 //! time.
 //!
-//! * `page`: the text and the tables. `chart`: curves over time. `gaps`: the gaps of each partition.
+//! * `page`: the text and the tables. `chart`: curves over time. `gaps`: the times when each partition was unavailable
+//!   for writes.
 //! * `frame`: the time axis and the faults, which all charts share.
 
 mod chart;

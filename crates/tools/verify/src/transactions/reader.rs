@@ -1,4 +1,5 @@
-//! A consumer of the topic that the transactional clients write. It reads a fixed range of partitions, starting at 0.
+//! A consumer of the topic that the transactional clients write. It is assigned a fixed range of partitions, from
+//! partition 0 up.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};

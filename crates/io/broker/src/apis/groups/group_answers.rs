@@ -1,4 +1,5 @@
-//! Common code of the group APIs: sends requests to the group's coordinator, and converts text.
+//! Common code of the group APIs: sends requests to the group's coordinator, and converts strings from and to the
+//! protocol's types.
 
 use access::{Operation, Resource};
 use coordinator::OffsetCommitResponse;

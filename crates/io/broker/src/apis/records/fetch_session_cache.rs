@@ -1,10 +1,12 @@
-//! Incremental fetch sessions (KIP-227): a consumer names all its partitions once, and then only changes.
+//! Incremental fetch sessions (KIP-227): a consumer names all its partitions once, and afterwards only those that
+//! changed.
 //!
 //! SESSION-1: the numbers of sessions and of their partitions are limited. A client without a session (id 0) names all
 //! partitions in each request, as the protocol allows.
-//! SESSION-2: each request increments the session's epoch. A request with another epoch is refused.
-//! SESSION-3: a session is evicted only if it is idle, or if the new session has more partitions. A recently created
-//! session is never evicted, because consumers that start together would evict each other's sessions.
+//! SESSION-2: an incremental request must carry the epoch that the session expects, or it is refused. Each accepted
+//! request increments that epoch.
+//! SESSION-3: a full cache evicts a session only if that session is idle, or has fewer partitions than the new one. A
+//! recently created session is never evicted, because consumers that start together would evict each other's sessions.
 //! SESSION-4: only the user that created a session can use it. Otherwise other users could see its topics, or close it.
 
 use std::collections::{BTreeSet, HashMap};

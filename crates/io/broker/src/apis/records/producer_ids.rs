@@ -1,7 +1,8 @@
 //! Allocates ids for idempotent producers. The controller hands them to this broker process in blocks.
 //!
-//! PID-6: a producer receives its id at most [`BLOCK_AGE`] after the controller allocated it. So a recently allocated
-//! id proves to a partition that the producer's state can't have expired yet (PID-5 in `producer_state`).
+//! PID-6: a producer receives its id at most [`BLOCK_AGE`] after the controller allocated it. Partitions rely on this:
+//! if an unknown producer's id is recent, its state can't have expired, so it must start at sequence 0 (PID-5 in
+//! `producer_state`).
 //! PID-7: an id is never allocated twice in a cluster. If the controller's reply is lost, the block stays unused.
 
 use std::ops::Range;

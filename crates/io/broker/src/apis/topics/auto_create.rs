@@ -1,8 +1,8 @@
 //! Creates missing topics that a request refers to: for Metadata with `auto.create.topics.enable`, and the topics of
 //! coordinators.
 //!
-//! The controller answers when every unfenced broker has applied the topic, so clients can use it at once (see "promise
-//! META" in `docs/glossary.md`).
+//! The controller answers when every unfenced broker has applied the topic, so clients can use it at once. It waits up
+//! to 1 s for the brokers ("promise META" in `docs/glossary.md`).
 
 use std::time::Duration;
 

@@ -2,7 +2,8 @@
 //!
 //! - COLD-1: the replication stream keeps sending other partitions during a read. It reads one partition at a time from
 //!   each log directory. A hanging disk delays only the partitions that must be read from it.
-//! - COLD-2: the result is sent before the next read begins. So a stream holds one result per directory in memory.
+//! - COLD-2: the records of one read are sent before the next read from that directory begins. So a stream holds the
+//!   records of one read per directory in memory.
 
 use std::collections::HashMap;
 

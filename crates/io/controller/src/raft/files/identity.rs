@@ -5,8 +5,8 @@
 //! (RAFT-6).
 //!
 //! The file also counts the forced recoveries of the quorum (RAFT-7). A voter that the recovery removed may return with
-//! its old disk, and must then neither vote nor lead. Only its lower count reveals such a voter, because a recovery
-//! keeps the cluster id.
+//! its old disk, and must then neither vote nor lead. A recovery keeps the cluster id, so such a voter is recognised
+//! only by its lower count of recoveries.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! The position of each log entry in its segment, and the latest entries themselves.
+//! The in-memory index of the Raft log: the position of each entry in its segment, and a cache of the latest entries.
 
 use std::collections::VecDeque;
 

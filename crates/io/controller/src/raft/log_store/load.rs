@@ -1,8 +1,8 @@
-//! Loads the log at startup. It checks every frame, truncates unsynced frames at the end, and fails if a synced frame
-//! is damaged (RAFT-4).
+//! Loads the log at startup. It checks every frame (an entry on disk), truncates unsynced frames at the end, and fails
+//! if a synced frame is damaged (RAFT-4).
 //!
 //! The last frames may exist only in the page cache. Either the process ended before their sync, or the sync failed.
-//! After a failed sync, later ones succeed without writing the data. So these frames are written again and synced
+//! After a failed sync, later syncs may succeed without writing the data. So these frames are written again and synced
 //! (RAFT-1).
 
 use std::collections::BTreeMap;

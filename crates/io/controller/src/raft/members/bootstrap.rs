@@ -1,9 +1,10 @@
 //! How a node joins a cluster or creates one (RAFT-6), and how it remains a member.
 //!
-//! A blank node, which has no metadata yet, asks every listed voter for its identity. If any voter has a cluster, the
-//! node joins that cluster. The node creates a cluster only if all listed voters answered, all are blank, and it has
-//! the lowest id. The voters are exactly the (node, directory) pairs that answered. If some listed voters don't answer,
-//! the node waits and logs them, because one of them might have a cluster.
+//! A blank node, which has no metadata yet, asks every voter listed in its configuration for its identity. If any voter
+//! belongs to a cluster, the node joins that cluster. The node creates a cluster only if all listed voters answered,
+//! all are blank, and it has the lowest id. The new cluster's voters are exactly the (node id, directory id) pairs that
+//! answered. If some listed voters don't answer, the node waits and logs them, because one of them might belong to a
+//! cluster.
 //!
 //! A member without contact to a leader also asks the listed voters. It may have been removed without knowing it, or
 //! the other members may have an outdated address for it.

@@ -1,4 +1,4 @@
-//! Learners whose vote is in a higher term than the leader's (RAFT-9).
+//! Lets a learner (a member that doesn't vote) catch up although its term is higher than the leader's (RAFT-9).
 //!
 //! A voter without contact to the others may vote in a term that never gets a leader. If it is removed meanwhile, it
 //! returns as a learner. Then it refuses the leader's appends, because their term is lower.
@@ -8,10 +8,11 @@
 //! for it at once, as in a leadership transfer.
 //!
 //! A learner's response isn't trusted (ANSWER-1). So learners cause at most one election per [`ELECTION_INTERVAL`], and
-//! each raises the term by little more than [`MAX_TERMS_AHEAD`]. The term can't reach its maximum this way.
+//! each election raises the term by little more than [`MAX_TERMS_AHEAD`]. So a faulty learner can't drive the term to
+//! its maximum value.
 //!
-//! The leader first checks that a majority still follows it, so a deposed leader can't disrupt the quorum. If the
-//! leader crashes during these steps, an ordinary election follows.
+//! The leader first checks that a majority still accepts it as the leader, so a deposed leader can't disrupt the
+//! quorum. If the leader crashes during these steps, an ordinary election follows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -5,7 +5,8 @@
 //! other members' addresses on its own first listener, even without a leader. So the Raft log stores the addresses.
 //!
 //! Nodes of Klamm 0.1 drop the listeners from the membership, so the listeners may never be stored. A member therefore
-//! doesn't wait for that. It keeps announcing them until its own log has them.
+//! works without waiting for them to be stored. It keeps announcing its listeners to the leader until its own log has
+//! them.
 
 use crate::raft::members::bootstrap::JOIN_DEADLINE;
 use crate::raft::node::Node;

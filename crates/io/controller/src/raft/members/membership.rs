@@ -1,16 +1,16 @@
 //! Admits nodes to the quorum, first as a learner and then as a voter, one change at a time.
 //!
 //! The new node repeats its request (see `bootstrap`). Each request advances the admission by one step with a timeout,
-//! so a dead learner blocks nothing. A node's new directory replaces its old one in the same change, so the number of
-//! voters stays the same. That happens only if no process with the old directory id has been in contact recently
-//! (RAFT-2).
+//! so a dead learner blocks nothing. A voter may return with a new directory id, for example after a disk loss. Then a
+//! single change replaces the old voter with the new one, so the number of voters stays the same. That happens only if
+//! no process with the old directory id has been in contact recently (RAFT-2).
 //!
 //! The rules for an operator's changes hold here, too (VOTER-1, VOTER-2). The new node must answer with its identity,
-//! and a majority must answer after the change.
+//! and a majority of the resulting voters must be reachable.
 //!
-//! ADMIT-1: `admissions` is locked while a change is being committed, but not while nodes are asked for their identity.
-//! Otherwise an address that doesn't answer would block all changes. So a change is committed only if the membership
-//! hasn't changed since the decision.
+//! ADMIT-1: the lock `admissions` is held while a change is being committed, but not while nodes are asked for their
+//! identity. Otherwise an address that doesn't answer would block all changes. Another change may happen during those
+//! requests. So a change is committed only if the membership that it was checked against is still current.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -6,7 +6,7 @@
 //! and the member can't notice that by itself. So each message to a member repeats the newest promise that the sender
 //! has received from it.
 //!
-//! A member that has lost promised data still honours the promise in elections. It doesn't vote in a term in which it
+//! A member that learns this way of a lost promise still honours it in elections. It doesn't vote in a term in which it
 //! may have voted already, nor for a candidate whose log lacks the promised entries. It doesn't stand for election
 //! until it has caught up.
 

@@ -1,12 +1,13 @@
 //! A voter whose disk was restored from an older copy joins again with another directory id (RAFT-8).
 //!
 //! A disk can be restored only while its process is down. So a starting voter first asks the others what it has voted
-//! and acknowledged before. If its log lacks that data, it asks the leader for permission to replace its directory. The
-//! leader agrees if every other voter answers and has caught up. Then the quorum doesn't depend on this voter, and no
-//! two are replaced at once. The node empties its directory and joins like a node with a blank disk.
+//! and acknowledged before. If its log lacks that data, it asks the leader for permission to join again with an empty
+//! directory. The leader agrees if every other voter answers and has caught up. Then the quorum doesn't depend on this
+//! voter, and no two voters are replaced at once. With permission, the node empties its directory and joins like a node
+//! with a blank disk.
 //!
 //! Without permission the node remains a voter, and the leader sends the missing entries again. Until it has caught up,
-//! its voting is restricted (see `promises`).
+//! the node doesn't stand for election, and votes only for candidates that have those entries (see `promises`).
 
 use std::collections::BTreeSet;
 use std::time::Duration;

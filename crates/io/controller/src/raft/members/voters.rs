@@ -1,11 +1,12 @@
-//! Adds and removes voters at an operator's request, one at a time. A change that would lose the majority is refused.
+//! Adds and removes voters at an operator's request, one at a time. A change is refused if it would leave the quorum
+//! without a reachable majority.
 //!
-//! VOTER-1: a new node must answer with its identity first. Then it follows as a learner, and becomes a voter when it
-//! has caught up. If it dies meanwhile, the request times out and the voters are unchanged.
+//! VOTER-1: a new node must answer with its identity first. Then it replicates the log as a learner, and becomes a
+//! voter when it has caught up. If it dies meanwhile, the request times out and the voters are unchanged.
 //!
-//! VOTER-2: a majority of the voters must answer after a change. The leader asks each of them first, because a voter
-//! that has just died would still seem alive by its last contact. Without such a majority the change could neither be
-//! committed nor reverted. So it is refused, and the error names the silent voters.
+//! VOTER-2: a majority of the voters that result from a change must be reachable. The leader asks each of them before
+//! the change, because a voter that has just died would still seem alive by its last contact. Without such a majority
+//! the change could neither be committed nor reverted. So it is refused, and the error names the silent voters.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

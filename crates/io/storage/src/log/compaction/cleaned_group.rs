@@ -1,10 +1,11 @@
 //! Replaces a group of segments with the single segment that compaction produced from them.
 //!
 //! ```text
-//! 1. `0.log.cleaned` is written and synced         0.log   7.log   12.log      the old segments are valid
-//! 2. it is renamed to `0.log.swap`                 0.log   7.log   12.log      the new segment is valid
-//! 3. the others are renamed to `.deleted`          0.log
-//! 4. `0.log.swap` is renamed to `0.log`            0.log
+//! step (for the old segments 0, 7 and 12)           files after the step                     used after a crash
+//! 1. write and sync the new `0.log.cleaned`         0.log.cleaned  0.log  7.log  12.log      the old segments
+//! 2. rename `0.log.cleaned` to `0.log.swap`         0.log.swap     0.log  7.log  12.log      the new segment
+//! 3. rename `7.log` and `12.log` to `.deleted`      0.log.swap     0.log                     the new segment
+//! 4. rename `0.log.swap` to `0.log`                 0.log                                    the new segment
 //! ```
 //! SWAP-1: after a crash at any moment, startup finds either all old segments or the new one. If it finds a `.swap`
 //! file, it finishes steps 3 and 4. This relies on the file system's journal, which makes renames durable in order.

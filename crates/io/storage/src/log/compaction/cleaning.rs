@@ -1,4 +1,4 @@
-//! Compaction: rewrites closed segments without the records that a later record of the same key has replaced.
+//! Compaction: rewrites closed segments, and leaves out each record that a later record with the same key has replaced.
 //!
 //! A pass ([`Cleaning`]) is planned under the log's lock and runs outside it, in steps. It rewrites each group of
 //! neighbouring segments into one ([`CleanedGroup`]), which the caller installs under the lock.

@@ -4,8 +4,8 @@
 //! Invariants, checked by `violated_invariant`:
 //! - SHARD-5: a group has members unless it is Empty or PreparingRebalance, and its leader is one of them.
 //! - SHARD-6: each instance id belongs to exactly one member.
-//! - SHARD-7: `supported` counts the members that support each protocol, and all members have at least one protocol in
-//!   common.
+//! - SHARD-7: the field `supported` counts the members that support each protocol, and all members have at least one
+//!   protocol in common.
 //! - SHARD-8: a member waits for a JoinGroup response only in PreparingRebalance, and for a SyncGroup response only in
 //!   CompletingRebalance.
 

@@ -1,8 +1,8 @@
 //! The rebalance of a classic group: the join phase, the choice of protocol and leader, and the assignment. The
 //! behaviour follows Kafka's `GroupMetadataManager`.
 //!
-//! The shard's operations and timers call these functions. They don't write to the log, but add records to the effects
-//! that `Turn` collects.
+//! The group coordinator calls these functions for requests and timers. The functions don't write to the log. They add
+//! records and replies to a `Turn`, which collects the results of one request or timer.
 
 use bytes::Bytes;
 use types::{ErrorCode, Offset, TimestampMs};

@@ -1,4 +1,4 @@
-//! The part of the cluster's metadata that a shard of groups needs.
+//! The part of the cluster's metadata that the group coordinator needs.
 
 use types::{TopicId, TopicName};
 

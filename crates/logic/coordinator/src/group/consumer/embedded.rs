@@ -1,5 +1,6 @@
-//! Subscriptions and assignments of the classic consumer protocol, v0 to v3. They are opaque bytes to a classic
-//! group's coordinator.
+//! Subscriptions and assignments of the classic consumer protocol, v0 to v3. JoinGroup and SyncGroup carry them as
+//! opaque bytes. The coordinator decodes them where it needs their content, as for a classic member of a consumer group
+//! (KIP-848).
 
 use bytes::Bytes;
 use types::{PartitionIndex, TopicName};

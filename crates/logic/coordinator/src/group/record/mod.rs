@@ -1,4 +1,5 @@
-//! The records of `__consumer_offsets`, in Kafka's own format. Kafka's tools, Burrow and MirrorMaker read them.
+//! The records of `__consumer_offsets`, in Kafka's own format. So Apache Kafka's tools, Burrow and MirrorMaker can read
+//! them.
 //!
 //! A key starts with an i16 version that names its kind:
 //! - 0 and 1: a committed offset;
@@ -7,7 +8,7 @@
 //! - others, such as those of share and streams groups, are skipped.
 //!
 //! A value starts with its own version. Like Kafka 4, Klamm writes offsets and classic groups as v3, and an offset with
-//! a client's expiry time as v1. It reads v0 to v4. Decoding never panics, and its allocations are bounded by the
+//! a client's expiry time as v1. Klamm reads v0 to v4. Decoding never panics, and its allocations are bounded by the
 //! record's size.
 
 mod consumer_group;

@@ -1,4 +1,4 @@
-//! The members and committed offsets of all groups of one shard, for metrics.
+//! The members and committed offsets of all groups of one partition of `__consumer_offsets`, for metrics.
 
 use std::collections::BTreeSet;
 

@@ -1,15 +1,18 @@
-//! The groups of one partition of `__consumer_offsets`.
+//! A group shard: the state of the groups of one partition of `__consumer_offsets`.
 //!
-//! Durable state (`metadata`, `offsets`, `pending_offsets`) changes only by replay. All other state is rebuilt from the
-//! durable state when another broker becomes the coordinator. Invariants, checked by `check_invariants`:
+//! Durable state (`metadata`, `offsets`, `pending_offsets`) changes only when the partition's records are replayed. All
+//! other state is rebuilt from the durable state when another broker becomes the coordinator. Invariants, checked by
+//! `check_invariants`:
 //! - SHARD-1: a group's generation is never below the one in its last record.
 //! - SHARD-2: the committed offset of a partition is that of its last record outside of open and aborted transactions.
 //!   Every committed or pending offset belongs to an existing group.
-//! - SHARD-3: every request that waits in a group gets exactly one reply, and no two of them have the same reply token.
-//! - SHARD-4: members of a Stable group have exactly the assignment of the group's last record, of the same generation.
+//! - SHARD-3: every request that waits in a group gets exactly one reply, and no two of them have the same reply token
+//!   (the id that the broker gives to an unanswered request).
+//! - SHARD-4: a Stable group's last record has the group's current generation, and every member has exactly the
+//!   assignment in that record.
 //! - SHARD-5 to SHARD-8 are in `group/classic/classic_group.rs`.
-//! - SHARD-9: the shard's timer never runs out later than the timer of any group.
-//! - SHARD-10: an id belongs to a classic group or to a consumer group, never to both.
+//! - SHARD-9: the shard's timer never fires later than the next deadline of any group.
+//! - SHARD-10: a group id belongs to a classic group or to a consumer group, never to both.
 //! - CGR-1 to CGR-4 are in `group/consumer/consumer_group.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};

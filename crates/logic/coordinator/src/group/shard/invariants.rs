@@ -1,4 +1,5 @@
-//! Checks the invariants of the shard. Tests run these checks after every step.
+//! Checks the invariants of a group shard (the groups of one partition of `__consumer_offsets`). Tests run these checks
+//! after every step.
 
 use std::collections::BTreeSet;
 

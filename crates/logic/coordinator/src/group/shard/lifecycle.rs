@@ -1,5 +1,5 @@
-//! The calls from the broker's runtime to a group shard. They handle loading, requests, commits, refused appends,
-//! unloading and deleted topics.
+//! The calls from the broker to a group shard (the groups of one partition of `__consumer_offsets`). They handle
+//! loading, requests, commits, refused appends, unloading and deleted topics.
 
 use std::collections::{BTreeMap, BTreeSet};
 

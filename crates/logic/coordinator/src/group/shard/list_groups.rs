@@ -1,4 +1,4 @@
-//! ListGroups: the groups of one shard.
+//! ListGroups: the groups of one partition of `__consumer_offsets`.
 
 use types::ErrorCode;
 

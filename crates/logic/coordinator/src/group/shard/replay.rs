@@ -1,4 +1,5 @@
-//! Applies the records of `__consumer_offsets` to a shard's state, while the log is loaded and after each append.
+//! Applies the records of `__consumer_offsets` to the group coordinator's state, while the log is loaded and after each
+//! append.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

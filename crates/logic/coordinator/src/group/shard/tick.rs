@@ -1,4 +1,4 @@
-//! Handles the expired timers of a group shard.
+//! Handles the expired timers of the groups of one partition of `__consumer_offsets`.
 
 use types::TimestampMs;
 

@@ -1,9 +1,9 @@
 //! Registers a broker (KIP-631, KIP-966).
 //!
-//! When a new process (incarnation) registers, the same decision removes the broker's leaderships and raises their
-//! leader epochs. This happens even if the old process was never fenced. Otherwise records that only the old process
-//! had would seem to belong to the current leader epoch. After an unclean shutdown, the broker also leaves ISR and ELR,
-//! because its log may lack acknowledged records.
+//! When a restarted broker registers (a new incarnation), the controller also removes the broker's leaderships and
+//! raises their leader epochs. This happens even if the old process was never fenced. Without new epochs, records that
+//! only the old process had would seem to belong to the current leader epoch. After an unclean shutdown, the broker
+//! also leaves ISR and ELR, because its log may lack acknowledged records.
 
 use std::collections::BTreeSet;
 

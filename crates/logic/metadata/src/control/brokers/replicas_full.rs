@@ -1,8 +1,8 @@
 //! Handles log directories of a broker that are full, or have room again. Replicas in a full directory ("full
 //! replicas") lose their leaderships.
 //!
-//! A Kafka broker with a full disk stops instead. A full replica can still be read, so it stays leader if no other ISR
-//! member has room (META-11). Preferred leaders return when they have room again.
+//! An Apache Kafka broker with a full disk stops instead. In Klamm a full replica can still be read, so it stays leader
+//! if no other ISR member has room (META-11). A preferred replica becomes leader again when its directory has room.
 
 use std::collections::BTreeSet;
 

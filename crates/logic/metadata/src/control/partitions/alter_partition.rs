@@ -1,12 +1,12 @@
 //! Changes the ISR of partitions at their leader's request (KIP-497, KIP-841, KIP-903, KIP-704).
 //!
-//! The request must have the current partition epoch. New members must be active, and registered with the broker epoch
-//! that the leader knows. So a replica can't join if it has restarted since the leader saw it catch up. Its log may
-//! have lost records.
+//! The request must have the current partition epoch. New members must be active (neither fenced nor in controlled
+//! shutdown), and registered with the broker epoch that the leader knows. So a replica can't join if it has restarted
+//! since the leader saw it catch up, because the restart may have lost records.
 //!
 //! ISR-4: refusing a proposed ISR member also raises the partition epoch. After the refusal, the leader advances the
 //! high watermark without that member. A delayed copy of the request must then not be accepted, even if the member has
-//! become eligible. Kafka's leader relies on the response alone.
+//! become eligible. Apache Kafka doesn't raise the epoch, and its leader relies on the response alone.
 //!
 //! A replica with a full log directory can't join while another member has room, because it couldn't store the records
 //! that the leader appends (META-11).

@@ -1,8 +1,8 @@
 //! The effect of a changed `min.insync.replicas` on the ELR (KIP-966).
 //!
 //! With a lower value, the high watermark can advance with a smaller ISR. Replicas outside the ISR may then lack
-//! records that consumers have seen. So the same decision clears the ELR. These partition changes precede the
-//! configuration record.
+//! records that consumers have seen. So the controller clears the ELR of each partition whose ISR is large enough for
+//! the new value. The records that clear it precede the configuration record.
 
 use types::{TopicIdPartition, TopicName};
 

@@ -1,19 +1,22 @@
 //! Builds the change of a partition: its leader, ISR and ELR after replicas fail, return or are reassigned.
 //!
-//! All decisions about partitions use this builder, so the rules apply to each of them. They are those of Kafka's
-//! PartitionChangeBuilder with KIP-966:
+//! All decisions about partitions use this builder, so the following rules hold for all of them. The rules are those of
+//! Kafka's PartitionChangeBuilder with KIP-966:
 //! - META-1: the leader is a member of the ISR. It was elected from the ISR or the ELR, or the election was unclean.
 //! - META-3: the ISR only becomes empty if an unclean shutdown removes its last member. Then the partition has no
-//!   leader. Kafka moves the last member to the ELR when it is fenced, while Klamm keeps it in the ISR. In both cases
-//!   it can be elected.
-//! - META-4: at its election, the leader is active, and the log directory of its replica is online.
-//! - META-5: ISR, ELR and last known ELR have no common members. The ELR only has members while the ISR is smaller than
-//!   `min.insync.replicas`. The high watermark doesn't advance then, so a replica that leaves the ISR has every record
-//!   that consumers have seen.
-//! - META-10: an unreachable broker is only elected if no reachable replica of the ISR or ELR is active.
+//!   leader. Kafka moves the last member to the ELR when it is fenced, while Klamm keeps it in the ISR. In both systems
+//!   that replica can be elected.
+//! - META-4: at its election, the leader is active (neither fenced nor in controlled shutdown), and the log directory
+//!   of its replica is online.
+//! - META-5: ISR, ELR and last known ELR have no common members. The last known ELR holds replicas that lost their
+//!   eligibility in an unclean shutdown. The ELR only has members while the ISR is smaller than `min.insync.replicas`.
+//!   The high watermark doesn't advance then, so a replica that leaves the ISR has every record that consumers have
+//!   seen.
+//! - META-10: a broker is unreachable if the controller can't connect to its inter-broker address. Such a broker is
+//!   only elected if no reachable replica of the ISR or ELR is active.
 //! - META-11: a replica with a full log directory is only elected if no other active and reachable member of the ISR
-//!   has room. It stays in the ISR until it misses a record that the leader has. Then its leader proposes an ISR
-//!   without it (rule ISR-5 in the crate `partition`).
+//!   has room. The full replica stays in the ISR until it lacks a record that the leader has. Then the leader proposes
+//!   an ISR without that replica (rule ISR-5 in the crate `partition`).
 
 use types::{BrokerId, TopicIdPartition};
 

@@ -1,9 +1,9 @@
 //! `uniform`: if all members have the same subscription, their partition counts differ by at most one. Otherwise the
 //! counts are as even as the subscriptions allow. Members keep their partitions as far as possible.
 //!
-//! There are two steps. First, each member keeps its previous partitions, up to its share. Then each unassigned
-//! partition goes to the member with the fewest partitions. With different subscriptions, a third step moves partitions
-//! from members with many to members with few.
+//! First, each member keeps its previous partitions, up to its share. Then each unassigned partition goes to the member
+//! with the fewest partitions. With different subscriptions, a third step moves partitions from members with many to
+//! members with few.
 
 use std::collections::{BTreeMap, BTreeSet};
 

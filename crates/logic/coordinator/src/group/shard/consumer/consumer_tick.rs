@@ -1,4 +1,4 @@
-//! The timers of a consumer group. They remove members whose session has ended, and members that don't revoke
+//! The timers of a consumer group. They remove members whose session has expired, and members that don't revoke
 //! partitions in time.
 
 use std::borrow::Cow;

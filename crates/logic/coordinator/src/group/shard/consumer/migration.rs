@@ -1,6 +1,6 @@
-//! Online migration of a group between the protocols (KIP-848). The first member of the consumer protocol turns a
-//! classic group of consumers into a consumer group. When the last such member has left, the remaining members form a
-//! classic group again.
+//! Online migration of a group between the classic and the consumer protocol (KIP-848). A classic group of consumers
+//! becomes a consumer group when the first member joins with the consumer protocol. When the last such member has left,
+//! the remaining members form a classic group again.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;

@@ -1,6 +1,6 @@
-//! OffsetCommit. Members of a classic group must commit with the current generation. Other clients may only commit
-//! while the group is empty. Members of a consumer group may commit with an older member epoch, for partitions that
-//! they have held since that epoch (KIP-1251).
+//! OffsetCommit. Members of a classic group must commit with the current generation. Clients that aren't members may
+//! only commit while the group is empty. Members of a consumer group may commit with an older member epoch, for
+//! partitions that they have held since that epoch (KIP-1251).
 
 use types::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicName};
 

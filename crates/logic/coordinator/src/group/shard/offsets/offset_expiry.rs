@@ -1,11 +1,11 @@
 //! Expires committed offsets, and empty groups that have no offsets left (KIP-211).
 //!
-//! An offset with its own expiry timestamp expires at that time. For all other offsets, the retention period counts:
-//! - for a group that only stores offsets: from the commit;
-//! - for an empty classic group: from the time when it became empty;
-//! - for a stable classic group of consumers: from the commit, in topics that no member is subscribed to;
-//! - for a consumer group (KIP-848): from the commit, in topics that no member is subscribed to;
-//! - for any other group: never.
+//! An offset with its own expiry timestamp expires at that time. For all other offsets, the retention period starts:
+//! - for a group that only stores offsets: at the commit;
+//! - for an empty classic group: when the group becomes empty;
+//! - for a stable classic group of consumers: at the commit, but only for topics that no member is subscribed to;
+//! - for a consumer group (KIP-848): at the commit, but only for topics that no member is subscribed to;
+//! - for any other group: never, so its offsets don't expire.
 //!
 //! While an open transaction has an offset for a partition, neither that partition's committed offset nor the group
 //! expires (KAFKA-19163).
