@@ -2,10 +2,10 @@
 //!
 //! tokio wakes another worker as soon as two tasks are ready. With few cores, that costs more time than it saves. With
 //! one active worker instead of four, the brokers needed a fifth less CPU time per GB, and a single record took a fifth
-//! less time. But one worker is too few for a large machine, or while a call to a stalled disk blocks it. So the
-//! runtime starts the full number of workers, and this module suspends those that aren't needed. A separate thread, the
-//! load monitor, measures the load every few milliseconds, and suspends or resumes workers.
-//! `klamm.suspend.idle.threads.enable=false` keeps all workers active.
+//! less time. But one worker is too few for a large machine, or while a call to a stalled disk blocks it (promise DISK
+//! in docs/glossary.md). So the runtime starts the full number of workers, and this module suspends those that aren't
+//! needed. A separate thread, the load monitor, measures the load every few milliseconds, and suspends or resumes
+//! workers. `klamm.suspend.idle.threads.enable=false` keeps all workers active.
 //!
 //! * CREW-1: at least one worker is active.
 //! * CREW-2: if the active workers are busy or blocked, suspended ones are resumed. That takes at most 0.1 s if the

@@ -35,7 +35,7 @@ pub enum NodeError {
     #[error(transparent)]
     Quorum(QuorumError),
     /// The controller's listeners can't be served.
-    #[error("can't serve the controller's listeners")]
+    #[error("can't start accepting connections on the controller's listeners")]
     Serve(#[source] io::Error),
     /// The log directories can't be used.
     #[error(transparent)]

@@ -21,8 +21,8 @@ pub struct PortError {
     pub source: io::Error,
 }
 
-/// Binds a node's listeners and serves them. The node calls `serve_broker` or `serve_controller` as soon as that role
-/// has started, so an implementation also learns which roles are running.
+/// Binds a node's listeners and accepts connections on them. The node calls `serve_broker` as soon as its broker has
+/// started, and `serve_controller` as soon as its controller has started.
 pub trait Ports: Debug + Send + Sync + 'static {
     /// Listeners that are bound, but not served yet: their connections wait.
     type Bound: Send + 'static;

@@ -5,8 +5,8 @@
 //!    ↘     ↓
 //!      offline           offline: a read, write or sync failed or hangs; this lasts until the process restarts
 //! ```
-//! - HEALTH-1: offline is final. A failed or hanging write may have lost bytes, so it is never retried (Klamm's
-//!   guarantee DISK). After such a write, the file `klamm.incarnation` is removed. That file tells a broker that
+//! - HEALTH-1: offline is final. A failed or hanging write may have lost bytes, so it is never retried (promise DISK in
+//!   docs/glossary.md). After such a write, the file `klamm.incarnation` is removed. That file tells a broker that
 //!   restarts without a reboot of the machine that no writes are lost. If the disk refuses the removal,
 //!   [`DirectoryHealth::is_wrongly_marked`] is true.
 //! - HEALTH-2: a directory is marked as full before its reserved disk space is freed, so that records can't use that

@@ -5,8 +5,9 @@
 //! - ADM-3: a retried batch is answered with the offset that it got when it was first appended.
 //! - ADM-4: an unknown producer's batches are appended in order. As in Kafka, the producer may start with any sequence
 //!   if its state may have expired (PID-5). But its first batch may just have failed with a retriable error while later
-//!   batches were in flight. The later batches must not overtake the retry. So for 5 s after an election, or after any
-//!   retriable error of the partition, such a producer's batches with a sequence above 0 get a retriable error.
+//!   batches were in flight. The later batches must not overtake the retry. So for 5 s after an election, or after the
+//!   partition refused any batch for too few in-sync replicas or a full disk, such a producer's batches with a sequence
+//!   above 0 get a retriable error.
 //! - ADM-5: in the same 5 s, a gap in the sequences gets a retriable error, too. OUT_OF_ORDER_SEQUENCE_NUMBER would
 //!   make librdkafka start a new producer epoch for all its partitions. It would then write the unacknowledged batches
 //!   of other partitions a second time.

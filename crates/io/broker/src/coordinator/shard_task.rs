@@ -1,5 +1,5 @@
-//! The task that owns one shard, a coordinator's state for one partition of its topic. The task handles one event at a
-//! time, such as a request or a timer.
+//! The task that owns one shard, a coordinator's state for one partition of its topic. The task waits for one event at
+//! a time, such as a request or a timer, and handles it without awaiting anything.
 //!
 //! `CoordinatorRuntime` starts the task when this broker becomes the partition's leader. The task ends when the broker
 //! loses the leadership, or when the task's handle is dropped.

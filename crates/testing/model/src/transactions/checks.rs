@@ -1,7 +1,8 @@
 //! Checks the guarantees of transactions against the list of records that the model keeps for each partition.
 //!
 //! They cover atomicity (TXN-1), isolation (TXN-2), the fencing of older producers (TXN-3), the last stable offset
-//! (TXN-5), and equal reads from every leader (TXN-6). docs/reliability.md defines them.
+//! (TXN-5), and that a coordinator that replays its log reaches the live coordinator's state (part of TXN-6).
+//! docs/reliability.md defines them.
 
 use coordinator::transaction::TransactionState::{Ongoing, PrepareAbort, PrepareCommit};
 use types::{Offset, ProducerIdAndEpoch};

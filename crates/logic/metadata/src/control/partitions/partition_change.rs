@@ -12,7 +12,7 @@
 //!   eligibility in an unclean shutdown. The ELR only has members while the ISR is smaller than `min.insync.replicas`.
 //!   The high watermark doesn't advance then, so a replica that leaves the ISR has every record that consumers have
 //!   seen.
-//! - META-10: a broker is unreachable if the controller can't connect to its inter-broker address. Such a broker is
+//! - META-10: a broker is unreachable if its inter-broker address refuses the controller's connection. Such a broker is
 //!   only elected if no reachable replica of the ISR or ELR is active.
 //! - META-11: a replica with a full log directory is only elected if no other active and reachable member of the ISR
 //!   has room. The full replica stays in the ISR until it lacks a record that the leader has. Then the leader proposes
