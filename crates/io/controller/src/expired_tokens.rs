@@ -7,7 +7,7 @@ use metadata::proto::control_request::Request;
 
 use crate::service::Controller;
 
-/// Kafka's default check interval. A controller may lack token settings, because only brokers need the secret key.
+/// The interval between checks for expired tokens, if the controller has no token settings. It is Kafka's default.
 const DEFAULT_INTERVAL: Duration = Duration::from_secs(3_600);
 
 impl Controller {

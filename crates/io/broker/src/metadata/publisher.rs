@@ -52,7 +52,8 @@ pub struct MetadataPublisher {
     applied: watch::Sender<MetadataOffset>,
     /// Set once the metadata has shown this process's registration. Until then the replicas aren't changed (PUB-1).
     live: AtomicBool,
-    /// The last partition whose log end offset a heartbeat has reported.
+    /// Each heartbeat reports the log end offsets of some leaderless partitions. The next one continues after this
+    /// partition.
     last_reported: Mutex<Option<TopicIdPartition>>,
 }
 
