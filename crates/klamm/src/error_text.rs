@@ -1,7 +1,6 @@
 //! Errors that the operator can fix by changing a configuration key. For errors from the operating system, the message
 //! includes advice.
 
-use std::fmt;
 use std::io;
 
 use admin::explain::{add_user, causes, explain, io_kind};
@@ -10,21 +9,14 @@ use admin::explain::{add_user, causes, explain, io_kind};
 const DENIED: &str = "Permission denied (os error 13)";
 
 /// An error that the operator can fix by changing one configuration key.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, thiserror::Error)]
+#[error("{key}: {what}")]
 pub(crate) struct SettingError {
     /// The name of the configuration key to change.
     pub(crate) key: &'static str,
     /// What is wrong with the key's value.
     pub(crate) what: String,
 }
-
-impl fmt::Display for SettingError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.key, self.what)
-    }
-}
-
-impl std::error::Error for SettingError {}
 
 /// The error for a port that can't be bound. `key` is the configuration key of the port.
 pub(crate) fn port_error(key: &'static str, error: &anyhow::Error) -> anyhow::Error {

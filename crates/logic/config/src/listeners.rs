@@ -129,7 +129,8 @@ impl fmt::Display for Endpoint {
 }
 
 /// A listener, or its advertised address.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, derive_more::Display)]
+#[display("{name}://{endpoint}")]
 pub struct Listener {
     /// The listener's name, in upper case.
     pub name: String,
@@ -137,12 +138,6 @@ pub struct Listener {
     pub endpoint: Endpoint,
     /// The security protocol of its connections.
     pub protocol: SecurityProtocol,
-}
-
-impl fmt::Display for Listener {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}://{}", self.name, self.endpoint)
-    }
 }
 
 /// A node's listeners.

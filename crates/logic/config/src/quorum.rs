@@ -4,8 +4,6 @@
 //! has addresses where a node can ask for the voters (KIP-853). One of the two is required. Later changes of the voters
 //! are in the metadata log, not here.
 
-use std::fmt;
-
 use types::BrokerId;
 
 use crate::listeners::Endpoint;
@@ -13,18 +11,13 @@ use crate::reader::Reader;
 use crate::server::ProcessRoles;
 
 /// One of the initial voters in `controller.quorum.voters`.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, derive_more::Display)]
+#[display("{id}@{endpoint}")]
 pub struct QuorumVoter {
     /// The voter's `node.id`.
     pub id: BrokerId,
     /// The address of the voter's controller listener.
     pub endpoint: Endpoint,
-}
-
-impl fmt::Display for QuorumVoter {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}@{}", self.id, self.endpoint)
-    }
 }
 
 /// The keys about the metadata quorum.

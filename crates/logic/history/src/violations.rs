@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 const NAMED: usize = 20;
 
 /// A guarantee that a test run checks. It is serialized as its id, such as `ACK-1`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, derive_more::Display)]
+#[display("{}", self.id())]
 pub enum Property {
     /// An acknowledged record is in the log exactly once.
     #[serde(rename = "ACK-1")]
@@ -138,12 +139,6 @@ impl Property {
             Self::Txn6 => "all readers with read_committed get the same records, from any leader",
             Self::Txn7 => "no transactions read from each other in a cycle",
         }
-    }
-}
-
-impl fmt::Display for Property {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.id())
     }
 }
 

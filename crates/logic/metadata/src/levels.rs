@@ -8,8 +8,6 @@
 //! - LEVEL-2: the level rises only when every node supports the new one, and never falls.
 //! - LEVEL-3: a node that doesn't support the cluster's level is refused.
 
-use std::fmt;
-
 use thiserror::Error;
 
 use crate::proto::{self, SupportedFeature};
@@ -31,7 +29,7 @@ const LEVELS: &[(&str, &str)] = &[
 ];
 
 /// A version number for the formats that nodes write: metadata records, calls between nodes and files on disk.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, derive_more::Display)]
 pub struct Level(pub u32);
 
 impl Level {
@@ -73,12 +71,6 @@ impl Level {
 impl Default for Level {
     fn default() -> Self {
         Self::FIRST
-    }
-}
-
-impl fmt::Display for Level {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
     }
 }
 

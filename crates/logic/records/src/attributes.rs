@@ -5,8 +5,6 @@
 //!      unused   | delete horizon | control | transactional | timestamp type | compression
 //! ```
 
-use std::fmt;
-
 use crate::BatchError;
 
 const COMPRESSION_MASK: i16 = 0x07;
@@ -20,7 +18,8 @@ const DELETE_HORIZON: i16 = 0x40;
 pub struct Attributes(pub i16);
 
 /// How the records of a batch are compressed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default, derive_more::Display)]
+#[display("{}", self.name())]
 pub enum Compression {
     /// Not compressed.
     #[default]
@@ -83,12 +82,6 @@ impl Compression {
             Self::Lz4 => "lz4",
             Self::Zstd => "zstd",
         }
-    }
-}
-
-impl fmt::Display for Compression {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
     }
 }
 

@@ -1,12 +1,10 @@
 //! Offsets and times.
 
-use std::fmt;
-
 use crate::LeaderEpoch;
 
 /// The offset of a record in its partition. `high_watermark`, `last_stable_offset` and `log_end_offset` are exclusive
 /// ends.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, derive_more::Display)]
 pub struct Offset(pub i64);
 
 impl Offset {
@@ -26,14 +24,8 @@ impl Offset {
     }
 }
 
-impl fmt::Display for Offset {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
 /// Milliseconds since 1970. The crates in `logic` never read a clock, so their callers supply the current time.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, derive_more::Display)]
 pub struct TimestampMs(pub i64);
 
 impl TimestampMs {
@@ -53,12 +45,6 @@ impl TimestampMs {
     #[must_use]
     pub fn plus_timeout(self, timeout_ms: i32) -> Self {
         self.plus_ms(timeout_ms.max(0).into())
-    }
-}
-
-impl fmt::Display for TimestampMs {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
     }
 }
 

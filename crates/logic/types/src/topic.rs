@@ -1,7 +1,6 @@
 //! Topics and partitions by name and by id.
 
 use std::borrow::Borrow;
-use std::fmt;
 use std::sync::Arc;
 
 use thiserror::Error;
@@ -9,17 +8,11 @@ use thiserror::Error;
 use crate::TopicId;
 
 /// The number of a partition in its topic.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, derive_more::Display)]
 pub struct PartitionIndex(pub i32);
 
-impl fmt::Display for PartitionIndex {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
 /// The name of a topic. It is cheap to clone.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
 pub struct TopicName(Arc<str>);
 
 /// The reason why Kafka's rules reject a topic name.
@@ -90,12 +83,6 @@ impl TopicName {
     }
 }
 
-impl fmt::Display for TopicName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
 impl Borrow<str> for TopicName {
     fn borrow(&self) -> &str {
         &self.0
@@ -109,7 +96,8 @@ impl From<&str> for TopicName {
 }
 
 /// A partition by the name of its topic, as in older versions of the protocol.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
+#[display("{topic}-{partition}")]
 pub struct TopicPartition {
     /// The topic.
     pub topic: TopicName,
@@ -117,25 +105,14 @@ pub struct TopicPartition {
     pub partition: PartitionIndex,
 }
 
-impl fmt::Display for TopicPartition {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}", self.topic, self.partition)
-    }
-}
-
 /// A partition by the id of its topic, as in messages between nodes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::Display)]
+#[display("{topic_id}-{partition}")]
 pub struct TopicIdPartition {
     /// The topic.
     pub topic_id: TopicId,
     /// The partition.
     pub partition: PartitionIndex,
-}
-
-impl fmt::Display for TopicIdPartition {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}", self.topic_id, self.partition)
-    }
 }
 
 #[cfg(test)]

@@ -37,18 +37,13 @@ pub(super) fn log_id(term: u64, index: u64) -> LogId {
 }
 
 /// The records that the active controller proposes.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, derive_more::Display)]
+#[display("{} bytes decided on {decided_on}", records.len())]
 pub(super) struct Proposal {
     /// Offset of the metadata image from which the records were computed.
     pub(super) decided_on: MetadataOffset,
     /// The encoded metadata records, each prefixed by its length.
     pub(super) records: Bytes,
-}
-
-impl std::fmt::Display for Proposal {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} bytes decided on {}", self.records.len(), self.decided_on)
-    }
 }
 
 /// The result of applying an entry. It is the same on every node.
@@ -61,7 +56,8 @@ pub(super) enum Outcome {
 }
 
 /// A member of the quorum. The directory id distinguishes a voter from the same node on a new disk.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, derive_more::Display)]
+#[display("{node_id}@{host}:{port} (directory {directory_id})")]
 pub(super) struct Member {
     pub(super) node_id: BrokerId,
     pub(super) directory_id: DirectoryId,
@@ -89,16 +85,6 @@ impl Member {
             host: host.clone(),
             port,
         }
-    }
-}
-
-impl std::fmt::Display for Member {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(
-            f,
-            "{}@{}:{} (directory {})",
-            self.node_id, self.host, self.port, self.directory_id
-        )
     }
 }
 

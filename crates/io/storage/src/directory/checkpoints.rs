@@ -2,8 +2,6 @@
 //!
 //! Each file is replaced as a whole every few seconds. An outdated offset only slows down the next startup.
 
-use std::fmt;
-
 use types::{Offset, PartitionIndex, TopicName, TopicPartition};
 
 use crate::atomic_file::{read_text_leniently, write_file_atomically};
@@ -46,22 +44,13 @@ impl Checkpoint {
 }
 
 /// One partition's line in a checkpoint file.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, derive_more::Display)]
+#[display("{} {} {offset}", partition.topic, partition.partition)]
 pub struct CheckpointEntry {
     /// The partition.
     pub partition: TopicPartition,
     /// The partition's checkpointed offset, such as its recovery point or high watermark.
     pub offset: Offset,
-}
-
-impl fmt::Display for CheckpointEntry {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "{} {} {}",
-            self.partition.topic, self.partition.partition, self.offset
-        )
-    }
 }
 
 fn parse(line: &str) -> Option<CheckpointEntry> {

@@ -17,18 +17,13 @@ use types::{EpochEnd, LeaderEpoch, Offset};
 use crate::checkpoint_file;
 
 /// One epoch's first offset.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, derive_more::Display)]
+#[display("{epoch} {start_offset}")]
 pub struct EpochEntry {
     /// The leader epoch.
     pub epoch: LeaderEpoch,
     /// Its first offset in this log.
     pub start_offset: Offset,
-}
-
-impl std::fmt::Display for EpochEntry {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} {}", self.epoch, self.start_offset)
-    }
 }
 
 /// The epochs of one log, oldest first.

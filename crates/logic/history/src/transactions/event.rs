@@ -4,12 +4,11 @@
 //! copies the writers' records, and commits its offsets in the same transaction. Partition numbers refer to the
 //! separate topic that transactions use.
 
-use std::fmt;
-
 use serde::{Deserialize, Serialize};
 
 /// The identity of a transaction.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, derive_more::Display)]
+#[display("transaction {number} of client {client}")]
 pub struct TransactionId {
     /// The number of the test client that runs the transaction.
     pub client: u16,
@@ -17,14 +16,9 @@ pub struct TransactionId {
     pub number: u32,
 }
 
-impl fmt::Display for TransactionId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "transaction {} of client {}", self.number, self.client)
-    }
-}
-
 /// The identity of a record in a transaction.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, derive_more::Display)]
+#[display("record {index} of {transaction} in partition {partition}")]
 pub struct RecordId {
     /// The transaction.
     pub transaction: TransactionId,
@@ -32,16 +26,6 @@ pub struct RecordId {
     pub index: u32,
     /// The partition.
     pub partition: u32,
-}
-
-impl fmt::Display for RecordId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "record {} of {} in partition {}",
-            self.index, self.transaction, self.partition
-        )
-    }
 }
 
 /// How a client ends a transaction.

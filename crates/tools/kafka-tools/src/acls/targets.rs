@@ -1,7 +1,6 @@
 //! The resources and entries that the options of `kafka-acls` name, in the text form of Java's classes.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 use access::{Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, Resource, ResourceType, WILDCARD};
 use admin::acls::{check_operation, parse_operation};
@@ -40,7 +39,8 @@ const ROLES: [(&str, ResourceType, &[Operation]); 5] = [
 const LITERAL: PatternFilter = PatternFilter::Only(PatternType::Literal);
 
 /// Java's `ResourcePatternFilter`.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, derive_more::Display)]
+#[display("ResourcePattern(resourceType={}, name={name}, patternType={})", kind.name(), name_of(*matching))]
 pub(super) struct Pattern {
     kind: ResourceType,
     name: String,
@@ -48,7 +48,8 @@ pub(super) struct Pattern {
 }
 
 /// Java's `AccessControlEntry`.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, derive_more::Display)]
+#[display("(principal={principal}, host={host}, operation={}, permissionType={})", operation.name(), permission.name())]
 pub(super) struct Entry {
     principal: String,
     host: String,
@@ -197,31 +198,6 @@ impl Entry {
             operation: acl.operation,
             permission: acl.permission,
         }
-    }
-}
-
-impl fmt::Display for Pattern {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "ResourcePattern(resourceType={}, name={}, patternType={})",
-            self.kind.name(),
-            self.name,
-            name_of(self.matching)
-        )
-    }
-}
-
-impl fmt::Display for Entry {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "(principal={}, host={}, operation={}, permissionType={})",
-            self.principal,
-            self.host,
-            self.operation.name(),
-            self.permission.name()
-        )
     }
 }
 

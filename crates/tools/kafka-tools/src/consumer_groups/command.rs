@@ -114,16 +114,9 @@ async fn execute(options: &Options, connection: &Connection) -> Result<()> {
 }
 
 /// An error to print with the Java exception's name in front. Kafka's tool prints wrapped exceptions that way.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{0:#}")]
 pub(super) struct Wrapped(pub(super) Error);
-
-impl std::fmt::Display for Wrapped {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{:#}", self.0)
-    }
-}
-
-impl std::error::Error for Wrapped {}
 
 pub(super) fn wrapped(error: Error) -> Error {
     Error::new(Wrapped(error))

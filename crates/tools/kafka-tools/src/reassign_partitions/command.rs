@@ -103,16 +103,9 @@ async fn execute(options: &Options) -> Result<()> {
 }
 
 /// An error that is printed without "Error: " before it.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
 pub(super) struct Terse(pub(super) String);
-
-impl std::fmt::Display for Terse {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for Terse {}
 
 /// The connections to the brokers, and the Metadata response from the start of the command.
 pub(super) struct ClusterState {

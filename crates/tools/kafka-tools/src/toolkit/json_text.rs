@@ -5,7 +5,8 @@ use std::fmt;
 use serde_json::Value;
 
 /// A JSON object, stored as the serialized text of each field.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, derive_more::Display)]
+#[display("{{{}}}", _0.join(","))]
 pub(crate) struct Object(Vec<String>);
 
 /// Starts a JSON object with one field.
@@ -31,11 +32,5 @@ impl Object {
     pub(crate) fn with_json(mut self, name: &str, json: impl fmt::Display) -> Self {
         self.0.push(format!("\"{name}\":{json}"));
         self
-    }
-}
-
-impl fmt::Display for Object {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{{{}}}", self.0.join(","))
     }
 }

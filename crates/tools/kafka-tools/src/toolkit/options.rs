@@ -2,7 +2,6 @@
 //!
 //! Other arguments keep their order. Some tools take a command such as `describe`, with options before and after it.
 
-use std::fmt;
 use std::str::FromStr;
 
 use anyhow::{Error, Result};
@@ -80,7 +79,8 @@ const COMMON: [OptionSpec; 2] = [
 ];
 
 /// An invalid command line. The tool prints the message to standard error, followed by its options.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
 pub(crate) struct UsageError(String);
 
 impl UsageError {
@@ -88,14 +88,6 @@ impl UsageError {
         Error::new(Self(message.into()))
     }
 }
-
-impl fmt::Display for UsageError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
-    }
-}
-
-impl std::error::Error for UsageError {}
 
 /// The parsed command line.
 #[derive(Debug)]

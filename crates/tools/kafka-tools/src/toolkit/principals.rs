@@ -1,14 +1,13 @@
 //! Principals in options, as `type:name`.
 
-use std::fmt;
-
 use anyhow::{Context as _, Result};
 use wire::protocol::StrBytes;
 
 use super::options::Options;
 
 /// Java's `KafkaPrincipal`.
-#[derive(Debug)]
+#[derive(Debug, derive_more::Display)]
+#[display("{kind}:{name}")]
 pub(crate) struct KafkaPrincipal {
     pub(crate) kind: StrBytes,
     pub(crate) name: StrBytes,
@@ -26,10 +25,4 @@ pub(crate) fn principals(options: &Options, option: &str) -> Result<Vec<KafkaPri
         })
     });
     parsed.collect()
-}
-
-impl fmt::Display for KafkaPrincipal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.kind, self.name)
-    }
 }

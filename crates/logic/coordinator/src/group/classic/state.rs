@@ -1,7 +1,5 @@
 //! The states of a classic group.
 
-use std::fmt;
-
 /// The state of a classic group.
 ///
 /// ```text
@@ -12,7 +10,8 @@ use std::fmt;
 ///                                  │                                       │ assignment committed
 ///                                  └──── a member joins or leaves ── Stable ◄
 /// ```
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, derive_more::Display)]
+#[display("{}", self.name())]
 pub enum GroupState {
     /// No members. The group may have offsets.
     Empty,
@@ -37,11 +36,5 @@ impl GroupState {
             Self::Stable => "Stable",
             Self::Dead => "Dead",
         }
-    }
-}
-
-impl fmt::Display for GroupState {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
     }
 }
