@@ -62,13 +62,13 @@ pub trait File: Debug + Send + Sync {
     /// The disk's error.
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize>;
 
-    /// As [`File::read_at`], without waiting for the disk. A short read doesn't mean the end of the file: Linux 5.9 and
-    /// 5.10 return 0 for bytes that aren't in memory (readv(2), BUGS).
+    /// Reads up to `length` bytes at `position` into a new buffer, without waiting for the disk. A short read doesn't
+    /// mean the end of the file: Linux 5.9 and 5.10 return 0 for bytes that aren't in memory (readv(2), BUGS).
     ///
     /// # Errors
     /// `WouldBlock` if some bytes aren't in memory, or if the system doesn't support non-blocking reads. Otherwise the
     /// disk's error.
-    fn read_cached_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize>;
+    fn read_cached_at(&self, length: usize, position: u64) -> io::Result<Vec<u8>>;
 
     /// Writes all of `bytes` at `position`, extending the file where needed.
     ///

@@ -139,9 +139,9 @@ impl File for GuardedFile {
             .read("read in", None, || self.inner.read_at(buffer, position))
     }
 
-    fn read_cached_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
+    fn read_cached_at(&self, length: usize, position: u64) -> io::Result<Vec<u8>> {
         self.health
-            .read("read in", None, || self.inner.read_cached_at(buffer, position))
+            .read("read in", None, || self.inner.read_cached_at(length, position))
     }
 
     fn write_all_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {

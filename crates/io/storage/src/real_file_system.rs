@@ -1,8 +1,6 @@
 //! The operating system's file system. I/O is positional, so that many readers share a handle.
 
 use std::fs;
-#[cfg(target_os = "linux")]
-use std::io::IoSliceMut;
 use std::io::{self, IoSlice};
 use std::os::unix::fs::{FileExt, PermissionsExt};
 use std::path::Path;
@@ -11,8 +9,6 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rustix::fs::{FallocateFlags, FlockOperation};
 use rustix::io::Errno;
-#[cfg(target_os = "linux")]
-use rustix::io::ReadWriteFlags;
 use types::TimestampMs;
 
 use crate::file_system::{File, FileLock, FileStat, FileSystem, OpenMode};
@@ -50,24 +46,23 @@ impl File for RealFile {
     }
 
     #[cfg(target_os = "linux")]
-    fn read_cached_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
-        let mut done = 0;
-        while let Some(rest) = buffer.get_mut(done..).filter(|rest| !rest.is_empty()) {
-            let at = position + done as u64;
-            match rustix::io::preadv2(&self.0, &mut [IoSliceMut::new(rest)], at, ReadWriteFlags::NOWAIT) {
+    fn read_cached_at(&self, length: usize, position: u64) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::with_capacity(length);
+        while bytes.len() < length {
+            let (rest, at) = (length - bytes.len(), position + bytes.len() as u64);
+            match append_cached(&self.0, &mut bytes, rest, at) {
                 Ok(0) => break,
-                Ok(read) => done += read,
-                Err(Errno::INTR) => {}
+                Ok(_) | Err(Errno::INTR) => {}
                 // `OPNOTSUPP` and `NOSYS` mean that the system doesn't support non-blocking reads.
                 Err(Errno::AGAIN | Errno::OPNOTSUPP | Errno::NOSYS) => return Err(io::ErrorKind::WouldBlock.into()),
                 Err(error) => return Err(error.into()),
             }
         }
-        Ok(done)
+        Ok(bytes)
     }
 
     #[cfg(not(target_os = "linux"))]
-    fn read_cached_at(&self, _buffer: &mut [u8], _position: u64) -> io::Result<usize> {
+    fn read_cached_at(&self, _length: usize, _position: u64) -> io::Result<Vec<u8>> {
         Err(io::ErrorKind::WouldBlock.into())
     }
 
@@ -108,6 +103,29 @@ impl File for RealFile {
     fn len(&self) -> io::Result<u64> {
         Ok(self.0.metadata()?.len())
     }
+}
+
+/// Appends up to `length` bytes from the page cache to `bytes`, and returns their number. The kernel writes into the
+/// vector's spare capacity. Zeroing that memory first would cost an eighth of the CPU time for serving a consumer.
+#[cfg(target_os = "linux")]
+#[expect(unsafe_code, reason = "rustix's preadv2 accepts only initialized memory")]
+fn append_cached(file: &fs::File, bytes: &mut Vec<u8>, length: usize, position: u64) -> Result<usize, Errno> {
+    use std::os::fd::AsRawFd;
+
+    // preadv2 treats the position -1 as the file's current position, so `position` must not wrap around.
+    let position = libc::off_t::try_from(position).map_err(|_| Errno::INVAL)?;
+    let spare = bytes.spare_capacity_mut();
+    let target = libc::iovec {
+        iov_len: length.min(spare.len()),
+        iov_base: spare.as_mut_ptr().cast(),
+    };
+    // SAFETY: `target` lies within the vector's spare capacity, which nothing else uses during the call.
+    let read = unsafe { libc::preadv2(file.as_raw_fd(), &raw const target, 1, position, libc::RWF_NOWAIT) };
+    let read =
+        usize::try_from(read).map_err(|_| Errno::from_io_error(&io::Error::last_os_error()).unwrap_or(Errno::IO))?;
+    // SAFETY: the kernel has initialized the first `read` bytes of `target`, and `read` is at most `iov_len`.
+    unsafe { bytes.set_len(bytes.len() + read) };
+    Ok(read)
 }
 
 /// Reserves disk space by writing bytes, on file systems without `fallocate`. The bytes are random, because zeroes take

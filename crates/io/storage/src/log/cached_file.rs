@@ -11,18 +11,19 @@ use crate::log::read_only_file::ReadAt;
 pub(crate) struct CachedFile(pub(crate) Arc<dyn File>);
 
 impl ReadAt for CachedFile {
-    /// Callers only ask for bytes within the file. So a short read means that the rest isn't in the page cache, and
-    /// never that the file has ended.
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
-        let read = self.0.read_cached_at(buffer, position)?;
-        if read < buffer.len() {
-            return Err(io::ErrorKind::WouldBlock.into());
-        }
-        Ok(read)
+        buffer.copy_from_slice(&self.read_cached_at(buffer.len(), position)?);
+        Ok(buffer.len())
     }
 
-    fn read_cached_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
-        self.0.read_cached_at(buffer, position)
+    /// Callers only ask for bytes within the file. So a short read means that the rest isn't in the page cache, and
+    /// never that the file has ended.
+    fn read_cached_at(&self, length: usize, position: u64) -> io::Result<Vec<u8>> {
+        let bytes = self.0.read_cached_at(length, position)?;
+        if bytes.len() != length {
+            return Err(io::ErrorKind::WouldBlock.into());
+        }
+        Ok(bytes)
     }
 
     fn len(&self) -> io::Result<u64> {

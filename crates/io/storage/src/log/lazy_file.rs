@@ -68,9 +68,9 @@ impl ReadAt for LazyFile {
         self.file()?.read_at(buffer, position)
     }
 
-    fn read_cached_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
+    fn read_cached_at(&self, length: usize, position: u64) -> io::Result<Vec<u8>> {
         match self.file.get() {
-            Some(file) => file.read_cached_at(buffer, position),
+            Some(file) => file.read_cached_at(length, position),
             None => Err(io::ErrorKind::WouldBlock.into()),
         }
     }

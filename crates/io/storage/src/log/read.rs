@@ -232,6 +232,16 @@ impl FileRead {
         lookup_file(self.files.fs(), &path, self.index_entries, key)
     }
 
+    fn read_bytes(&self, length: usize, position: u64) -> io::Result<Vec<u8>> {
+        if self.cached_only {
+            return self.file.read_cached_at(length, position);
+        }
+        let mut bytes = vec![0; length];
+        let read = self.file.read_at(&mut bytes, position)?;
+        bytes.truncate(read);
+        Ok(bytes)
+    }
+
     fn read_from(&self, first: &Located) -> Result<ReadOutcome, LogError> {
         let request = &self.request;
         let mut outcome = ReadOutcome::empty(request.from);
@@ -240,12 +250,8 @@ impl FileRead {
             return Ok(outcome);
         }
         let left = usize::try_from(self.size_bytes.saturating_sub(first.position)).unwrap_or(usize::MAX);
-        let mut buffer = vec![0; request.max_bytes.max(first_bytes).min(left)];
-        let read = self
-            .file
-            .read_at(&mut buffer, first.position)
-            .during("read", &self.path())?;
-        buffer.truncate(read);
+        let length = request.max_bytes.max(first_bytes).min(left);
+        let mut buffer = self.read_bytes(length, first.position).during("read", &self.path())?;
         let mut end = 0;
         while let Some(Ok(header)) = buffer
             .get(end..)

@@ -8,7 +8,7 @@ use crate::file_system::File;
 /// The reads of a [`ReadOnlyFile`], as [`File`] describes them.
 pub(crate) trait ReadAt: Debug + Send + Sync {
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize>;
-    fn read_cached_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize>;
+    fn read_cached_at(&self, length: usize, position: u64) -> io::Result<Vec<u8>>;
     fn len(&self) -> io::Result<u64>;
 }
 
@@ -25,8 +25,8 @@ impl<R: ReadAt> File for ReadOnlyFile<R> {
         self.0.read_at(buffer, position)
     }
 
-    fn read_cached_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
-        self.0.read_cached_at(buffer, position)
+    fn read_cached_at(&self, length: usize, position: u64) -> io::Result<Vec<u8>> {
+        self.0.read_cached_at(length, position)
     }
 
     fn len(&self) -> io::Result<u64> {

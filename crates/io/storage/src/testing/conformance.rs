@@ -56,13 +56,15 @@ pub fn file_system_conformance(fs: &dyn FileSystem, root: &Path) {
         0,
         "nothing is read past the end"
     );
-    match other.read_cached_at(&mut buffer, 7) {
-        Ok(read) => assert_eq!(
-            (read, &buffer[..5]),
-            (5, &b"world"[..]),
-            "the page cache has the same bytes as the disk"
-        ),
-        Err(error) => assert_eq!(error.kind(), ErrorKind::WouldBlock),
+    for (length, position, expected) in [(0, 0, ""), (3, 7, "wor"), (99, 7, "world"), (5, 12, ""), (5, 99, "")] {
+        match other.read_cached_at(length, position) {
+            Ok(bytes) => assert_eq!(
+                bytes,
+                expected.as_bytes(),
+                "the page cache has the same bytes as the disk"
+            ),
+            Err(error) => assert_eq!(error.kind(), ErrorKind::WouldBlock),
+        }
     }
     file.set_len(3).expect("cut");
     file.set_len(5).expect("extend");

@@ -45,7 +45,7 @@ impl File for MemoryFile {
         Ok(count)
     }
 
-    fn read_cached_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
+    fn read_cached_at(&self, length: usize, position: u64) -> io::Result<Vec<u8>> {
         let cached = {
             let state = self.disk.state.lock();
             if state.is_stalled(&self.path) {
@@ -53,12 +53,15 @@ impl File for MemoryFile {
             }
             state.cached_reads
         };
-        let bytes = match cached {
-            CachedReads::Whole => buffer.len(),
-            CachedReads::Half => buffer.len() / 2,
+        let length = match cached {
+            CachedReads::Whole => length,
+            CachedReads::Half => length / 2,
             CachedReads::Nothing => 0,
         };
-        self.read_at(&mut buffer[..bytes], position)
+        let mut bytes = vec![0; length];
+        let read = self.read_at(&mut bytes, position)?;
+        bytes.truncate(read);
+        Ok(bytes)
     }
 
     fn write_all_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
