@@ -158,7 +158,7 @@ impl Broker {
             writing: AtomicUsize::new(0),
             limit_warned_at: AtomicI64::new(0),
             any_full: AtomicBool::new(false),
-            metrics: Arc::new(BrokerMetrics::new()),
+            metrics: Arc::new(BrokerMetrics::default()),
         });
         let fetchers = ReplicaFetchers::new(
             Arc::clone(&shared),

@@ -67,7 +67,7 @@ impl CoordinatorKind for TransactionKind {
         } = self.metrics.clone();
         LoadMetrics {
             loading,
-            load_seconds,
+            load_seconds: load_seconds.0,
             loaded_records,
             entries: ids,
         }

@@ -22,7 +22,7 @@ pub struct ApiLabels {
 }
 
 /// A broker's metrics.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct BrokerMetrics {
     /// The number of requests, by API.
     pub requests: Family<ApiLabels, Counter>,
@@ -79,60 +79,23 @@ pub struct BrokerMetrics {
     /// Partitions of the offsets topic that are being loaded.
     pub group_shards_loading: Gauge,
     /// Seconds to load a partition of the offsets topic.
-    pub group_load_seconds: Histogram,
+    pub(crate) group_load_seconds: LoadSeconds,
     /// The number of records that were replayed to load partitions of the offsets topic.
     pub group_loaded_records: Counter,
     pub(crate) transactions: TransactionMetrics,
 }
 
-fn seconds() -> Histogram {
-    Histogram::new(exponential_buckets(0.000_25, 2.0, 16))
-}
+/// A histogram of how long a coordinator takes to load one partition of its topic.
+#[derive(Debug, Clone)]
+pub(crate) struct LoadSeconds(pub(crate) Histogram);
 
-impl Default for BrokerMetrics {
+impl Default for LoadSeconds {
     fn default() -> Self {
-        Self::new()
+        Self(Histogram::new(exponential_buckets(0.000_25, 2.0, 16)))
     }
 }
 
 impl BrokerMetrics {
-    /// Creates the broker's metrics, with all counters and gauges at zero.
-    #[must_use]
-    pub fn new() -> Self {
-        Self {
-            requests: Family::default(),
-            request_seconds: Family::default(),
-            topics: TrafficByTopic::default(),
-            listener_connections: Family::default(),
-            connections: Gauge::default(),
-            produced_bytes: Counter::default(),
-            produced_records: Counter::default(),
-            fetched_bytes: Counter::default(),
-            replicated_bytes: Counter::default(),
-            cleaner_read_bytes: Counter::default(),
-            cleaner_written_bytes: Counter::default(),
-            uncleanable_partitions: Gauge::default(),
-            group_count: Gauge::default(),
-            group_shards_loading: Gauge::default(),
-            group_load_seconds: seconds(),
-            transactions: TransactionMetrics::new(seconds()),
-            group_loaded_records: Counter::default(),
-            isr_shrinks: Counter::default(),
-            isr_expands: Counter::default(),
-            authorization_refusals: Counter::default(),
-            leader_count: Gauge::default(),
-            partition_count: Gauge::default(),
-            under_replicated_partitions: Gauge::default(),
-            under_min_isr_partitions: Gauge::default(),
-            offline_partitions: Gauge::default(),
-            purgatory_produce: Gauge::default(),
-            metadata_offset: Gauge::default(),
-            fenced: Gauge::default(),
-            offline_log_directories: Gauge::default(),
-            full_log_directories: Gauge::default(),
-        }
-    }
-
     /// Open client connections of one listener.
     pub(crate) fn connections_of(&self, listener: &str) -> Gauge {
         self.listener_connections.get_or_create_owned(&listener.to_owned())
@@ -142,29 +105,9 @@ impl BrokerMetrics {
     pub fn register(&self, registry: &mut Registry) {
         let mut gauge = |name: &str, text: &str, gauge: &Gauge| registry.register(name, text, gauge.clone());
         gauge(
-            "klamm_server_replica_manager_leaders",
-            "Partitions led here",
-            &self.leader_count,
-        );
-        gauge(
-            "klamm_server_replica_manager_partitions",
-            "Replicas hosted here",
-            &self.partition_count,
-        );
-        gauge(
             "klamm_server_replica_manager_under_replicated_partitions",
             "Partitions led here whose ISR lacks a replica",
             &self.under_replicated_partitions,
-        );
-        gauge(
-            "klamm_server_replica_manager_under_min_isr_partitions",
-            "Partitions led here whose ISR is below min.insync.replicas",
-            &self.under_min_isr_partitions,
-        );
-        gauge(
-            "klamm_controller_offline_partitions",
-            "Partitions of the cluster without a leader",
-            &self.offline_partitions,
         );
         gauge(
             "klamm_network_connections",
@@ -187,16 +130,6 @@ impl BrokerMetrics {
             &self.fenced,
         );
         gauge(
-            "klamm_log_manager_offline_log_directories",
-            "Data directories that failed",
-            &self.offline_log_directories,
-        );
-        gauge(
-            "klamm_log_manager_full_log_directories",
-            "Data directories without room for records",
-            &self.full_log_directories,
-        );
-        gauge(
             "klamm_group_coordinator_groups",
             "Groups coordinated here",
             &self.group_count,
@@ -206,49 +139,52 @@ impl BrokerMetrics {
             "Partitions of the offsets topic that are being loaded",
             &self.group_shards_loading,
         );
-        gauge(
-            "klamm_log_cleaner_uncleanable_partitions",
-            "Replicas that are no longer compacted after an error",
-            &self.uncleanable_partitions,
-        );
-        for (old, name, gauge) in [
+        for (name, old_name, text, gauge) in [
             (
-                "klamm_server_replica_manager_leader_count",
                 "klamm_server_replica_manager_leaders",
+                "klamm_server_replica_manager_leader_count",
+                "Partitions led here",
                 &self.leader_count,
             ),
             (
-                "klamm_server_replica_manager_partition_count",
                 "klamm_server_replica_manager_partitions",
+                "klamm_server_replica_manager_partition_count",
+                "Replicas hosted here",
                 &self.partition_count,
             ),
             (
-                "klamm_server_replica_manager_under_min_isr_partition_count",
                 "klamm_server_replica_manager_under_min_isr_partitions",
+                "klamm_server_replica_manager_under_min_isr_partition_count",
+                "Partitions led here whose ISR is below min.insync.replicas",
                 &self.under_min_isr_partitions,
             ),
             (
-                "klamm_controller_offline_partitions_count",
                 "klamm_controller_offline_partitions",
+                "klamm_controller_offline_partitions_count",
+                "Partitions of the cluster without a leader",
                 &self.offline_partitions,
             ),
             (
-                "klamm_log_manager_offline_log_directory_count",
                 "klamm_log_manager_offline_log_directories",
+                "klamm_log_manager_offline_log_directory_count",
+                "Data directories that failed",
                 &self.offline_log_directories,
             ),
             (
-                "klamm_log_manager_full_log_directory_count",
                 "klamm_log_manager_full_log_directories",
+                "klamm_log_manager_full_log_directory_count",
+                "Data directories without room for records",
                 &self.full_log_directories,
             ),
             (
-                "klamm_log_cleaner_uncleanable_partitions_count",
                 "klamm_log_cleaner_uncleanable_partitions",
+                "klamm_log_cleaner_uncleanable_partitions_count",
+                "Replicas that are no longer compacted after an error",
                 &self.uncleanable_partitions,
             ),
         ] {
-            registry.register(old, format!("The same as {name}"), Untyped(gauge.clone()));
+            registry.register(name, text, gauge.clone());
+            registry.register(old_name, format!("The same as {name}"), Untyped(gauge.clone()));
         }
         let mut counter = |name: &str, text: &str, counter: &Counter| registry.register(name, text, counter.clone());
         counter(
@@ -304,7 +240,7 @@ impl BrokerMetrics {
         registry.register(
             "klamm_group_coordinator_load_seconds",
             "Seconds to load a partition of the offsets topic",
-            self.group_load_seconds.clone(),
+            self.group_load_seconds.0.clone(),
         );
         self.transactions.register(registry);
         registry.register("klamm_network_requests", "Requests by API", self.requests.clone());

@@ -2,11 +2,12 @@
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 
+use super::broker_metrics::LoadSeconds;
+
 /// The transaction coordinator's metrics, summed over the shards of this broker.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct TransactionMetrics {
     pub(crate) ids: Gauge,
     pub(crate) pending_markers: Gauge,
@@ -14,22 +15,10 @@ pub(crate) struct TransactionMetrics {
     pub(crate) aborts: Counter,
     pub(crate) loading: Gauge,
     pub(crate) loaded_records: Counter,
-    pub(crate) load_seconds: Histogram,
+    pub(crate) load_seconds: LoadSeconds,
 }
 
 impl TransactionMetrics {
-    pub(super) fn new(load_seconds: Histogram) -> Self {
-        Self {
-            ids: Gauge::default(),
-            pending_markers: Gauge::default(),
-            commits: Counter::default(),
-            aborts: Counter::default(),
-            loading: Gauge::default(),
-            loaded_records: Counter::default(),
-            load_seconds,
-        }
-    }
-
     pub(super) fn register(&self, registry: &mut Registry) {
         let (this, registry) = (
             self.clone(),
@@ -56,7 +45,7 @@ impl TransactionMetrics {
         registry.register(
             "load_seconds",
             "Seconds to load a partition of __transaction_state",
-            this.load_seconds,
+            this.load_seconds.0,
         );
     }
 }

@@ -88,7 +88,7 @@ impl Session {
             budget: budget.clone(),
         };
         let client_of = ClientConnection::new("PLAINTEXT", SocketAddr::from(([127, 0, 0, 1], 40_000)), 0);
-        let metrics = Arc::new(BrokerMetrics::new());
+        let metrics = Arc::new(BrokerMetrics::default());
         let connection = Connection::new(Arc::new(script.clone()), settings, metrics, client_of);
         let (source, sink) = tokio::io::split(server);
         let task = tokio::spawn(connection.run(source, sink, stopping));

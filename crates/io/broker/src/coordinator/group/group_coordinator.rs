@@ -61,7 +61,7 @@ impl CoordinatorKind for GroupKind {
     fn metrics(&self) -> LoadMetrics {
         LoadMetrics {
             loading: self.metrics.group_shards_loading.clone(),
-            load_seconds: self.metrics.group_load_seconds.clone(),
+            load_seconds: self.metrics.group_load_seconds.0.clone(),
             loaded_records: self.metrics.group_loaded_records.clone(),
             entries: self.metrics.group_count.clone(),
         }
