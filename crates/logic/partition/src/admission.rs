@@ -14,11 +14,12 @@
 
 use records::{BatchHeader, EndTransactionMarker};
 use thiserror::Error;
-use types::{LeaderEpoch, Offset, ProducerId, TimestampMs, TransactionMarker, TransactionVersion};
+use types::{LeaderEpoch, ProducerId, TimestampMs, TransactionMarker, TransactionVersion};
 
 use crate::epoch_check::{EpochMismatch, check_epoch};
 use crate::leader::LeaderState;
-use crate::producer_state::{ProducerStates, SequenceCheck, SequenceError};
+pub use crate::producer_state::Admission;
+use crate::producer_state::{ProducerStates, SequenceError};
 
 /// The acknowledgement that the producer waits for (`acks`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,22 +58,6 @@ pub struct ProduceAttempt<'a> {
     pub now: TimestampMs,
     /// When this partition last refused a batch with a retriable error.
     pub refused_at: Option<TimestampMs>,
-}
-
-/// The decision on an accepted batch.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Admission {
-    /// The batch is appended.
-    Append,
-    /// The log already has the batch. The response carries the original offsets, and is sent once they are committed.
-    Duplicate {
-        /// First offset of the batch.
-        base_offset: Offset,
-        /// Last offset of the batch.
-        last_offset: Offset,
-        /// Largest timestamp of the batch.
-        timestamp: TimestampMs,
-    },
 }
 
 /// The reason for refusing a batch.
@@ -166,27 +151,16 @@ pub fn admit(
     {
         return Err(AdmissionRefusal::MayOvertake(header.producer_id));
     }
-    let checked = producers.check(attempt.header, attempt.now);
+    let checked = producers.check(attempt.header);
     if unsettled && matches!(checked, Err(SequenceError::OutOfOrderSequence { .. })) {
         return Err(AdmissionRefusal::MayOvertake(header.producer_id));
     }
-    Ok(match checked? {
-        SequenceCheck::Append | SequenceCheck::NoProducer => Admission::Append,
-        SequenceCheck::Duplicate {
-            base_offset,
-            last_offset,
-            timestamp,
-        } => Admission::Duplicate {
-            base_offset,
-            last_offset,
-            timestamp,
-        },
-    })
+    Ok(checked?)
 }
 
 #[cfg(test)]
 mod tests {
-    use types::{BrokerEpoch, BrokerId, PartitionEpoch, ProducerEpoch};
+    use types::{BrokerEpoch, BrokerId, Offset, PartitionEpoch, ProducerEpoch};
 
     use super::*;
     use crate::LeadershipStart;

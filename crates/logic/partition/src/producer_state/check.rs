@@ -22,12 +22,12 @@ use super::{ProducerEntry, ProducerStates};
 /// The first transaction version whose coordinator raises the epoch with every transaction (KIP-890).
 const EPOCH_BUMP_TRANSACTION_VERSION: i16 = 2;
 
-/// The result of the epoch and sequence check for a batch that isn't refused.
+/// What the leader does with a produced batch that it doesn't refuse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum SequenceCheck {
-    /// The batch is the producer's next one.
+pub enum Admission {
+    /// Append the batch. It has its producer's next sequence number, or it has no producer id.
     Append,
-    /// The log has the batch already.
+    /// The log already has the batch. The response carries the original offsets, and is sent once they are committed.
     Duplicate {
         /// First offset of the batch.
         base_offset: Offset,
@@ -36,8 +36,6 @@ pub enum SequenceCheck {
         /// Largest timestamp of the batch. With `LogAppendTime` it is the time of the append.
         timestamp: TimestampMs,
     },
-    /// The batch has no producer id, so there is nothing to check.
-    NoProducer,
 }
 
 /// The reason for refusing a batch or marker.
@@ -104,14 +102,14 @@ impl ProducerStates {
     /// Checks a data batch before it is appended. A batch without a sequence comes from a group coordinator, and only
     /// its epoch is checked. For markers see [`ProducerStates::check_marker`].
     ///
-    /// `_now` is unused on purpose. As in Kafka, a producer stays known until [`ProducerStates::expire`] removes it. So
-    /// a clock jump can't cause a retried batch to be appended twice.
+    /// The check doesn't read the time, so a clock jump can't cause a retried batch to be appended twice. As in Kafka,
+    /// a producer stays known until [`ProducerStates::expire`] removes it.
     ///
     /// # Errors
     /// See [`SequenceError`].
-    pub fn check(&self, header: &BatchHeader, _now: TimestampMs) -> Result<SequenceCheck, SequenceError> {
+    pub fn check(&self, header: &BatchHeader) -> Result<Admission, SequenceError> {
         if !header.has_producer_id() {
-            return Ok(SequenceCheck::NoProducer);
+            return Ok(Admission::Append);
         }
         let Some(entry) = self.entry(header.producer_id) else {
             // An unknown producer must start at sequence 0, unless its state may have been removed (PID-5).
@@ -122,10 +120,10 @@ impl ProducerStates {
                     last_sequence: NO_SEQUENCE,
                 });
             }
-            return Ok(SequenceCheck::Append);
+            return Ok(Admission::Append);
         };
         if let Some(first_try) = entry.find_duplicate(header) {
-            return Ok(SequenceCheck::Duplicate {
+            return Ok(Admission::Duplicate {
                 base_offset: first_try.first_offset(),
                 last_offset: first_try.last_offset,
                 timestamp: first_try.timestamp,
@@ -147,7 +145,7 @@ impl ProducerStates {
                 producer_id: header.producer_id,
             });
         }
-        Ok(SequenceCheck::Append)
+        Ok(Admission::Append)
     }
 
     /// Checks a transaction marker before it is appended. `transaction_version` is the version that the coordinator

@@ -27,7 +27,7 @@ mod states;
 mod tests;
 
 pub(crate) use check::check_producer_epoch;
-pub use check::{SequenceCheck, SequenceError};
+pub use check::{Admission, SequenceError};
 pub use entry::{BATCHES_RETAINED, BatchMetadata, ProducerEntry};
 pub use snapshot::{SnapshotError, decode_snapshot, encode_snapshot};
 pub use states::{CompletedTransaction, MAX_PRODUCERS, ProducerStates};

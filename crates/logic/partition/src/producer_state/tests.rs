@@ -44,7 +44,7 @@ fn with(headers: &[BatchHeader]) -> ProducerStates {
     states
 }
 
-fn out_of_order(sequence: i32, last_sequence: i32) -> Result<SequenceCheck, SequenceError> {
+fn out_of_order(sequence: i32, last_sequence: i32) -> Result<Admission, SequenceError> {
     Err(SequenceError::OutOfOrderSequence {
         producer_id: ProducerId(PID),
         sequence,
@@ -57,7 +57,7 @@ fn batches_without_a_producer_id_are_not_tracked() {
     let plain = batch(-1, -1, -1, 1, 0);
     let states = with(&[plain]);
     assert!(states.is_empty());
-    assert_eq!(states.check(&plain, NOW), Ok(SequenceCheck::NoProducer));
+    assert_eq!(states.check(&plain), Ok(Admission::Append));
 }
 
 /// A producer's first batch is in flight to a hanging leader. If the new leader accepted the second one, librdkafka would count both as
@@ -66,12 +66,12 @@ fn batches_without_a_producer_id_are_not_tracked() {
 fn an_unknown_producer_starts_at_sequence_0_unless_its_state_may_have_been_removed() {
     let mut states = ProducerStates::new();
     let later = batch(PID, 3, 42, 1, 0);
-    assert_eq!(states.check(&later, NOW), out_of_order(42, -1));
-    assert_eq!(states.check(&batch(PID, 3, 0, 1, 0), NOW), Ok(SequenceCheck::Append));
+    assert_eq!(states.check(&later), out_of_order(42, -1));
+    assert_eq!(states.check(&batch(PID, 3, 0, 1, 0)), Ok(Admission::Append));
     states.may_have_forgotten_below(ProducerId(PID));
-    assert_eq!(states.check(&later, NOW), out_of_order(42, -1));
+    assert_eq!(states.check(&later), out_of_order(42, -1));
     states.may_have_forgotten_below(ProducerId(PID + 1));
-    assert_eq!(states.check(&later, NOW), Ok(SequenceCheck::Append));
+    assert_eq!(states.check(&later), Ok(Admission::Append));
 }
 
 #[test]
@@ -79,51 +79,51 @@ fn only_a_producer_with_an_older_id_than_the_last_removed_one_may_start_at_any_s
     let mut states = ProducerStates::new();
     states.on_append(&batch(PID, 0, 0, 1, 0), NOW);
     assert_eq!(states.expire(NOW.plus_ms(1_000), 1_000), 1);
-    assert_eq!(states.check(&batch(PID, 0, 1, 1, 0), NOW), Ok(SequenceCheck::Append));
-    assert!(states.check(&batch(PID + 1, 0, 1, 1, 0), NOW).is_err());
+    assert_eq!(states.check(&batch(PID, 0, 1, 1, 0)), Ok(Admission::Append));
+    assert!(states.check(&batch(PID + 1, 0, 1, 1, 0)).is_err());
 }
 
 #[test]
 fn a_gap_is_refused_and_the_next_sequence_is_accepted() {
     let states = with(&[batch(PID, 0, 0, 3, 10)]);
-    assert_eq!(states.check(&batch(PID, 0, 3, 1, 0), NOW), Ok(SequenceCheck::Append));
-    assert_eq!(states.check(&batch(PID, 0, 4, 1, 0), NOW), out_of_order(4, 2));
+    assert_eq!(states.check(&batch(PID, 0, 3, 1, 0)), Ok(Admission::Append));
+    assert_eq!(states.check(&batch(PID, 0, 4, 1, 0)), out_of_order(4, 2));
     // Clients repeat whole batches, so a part of a known batch is no retry.
-    assert_eq!(states.check(&batch(PID, 0, 1, 2, 0), NOW), out_of_order(1, 2));
+    assert_eq!(states.check(&batch(PID, 0, 1, 2, 0)), out_of_order(1, 2));
 }
 
 #[test]
 fn a_retry_is_answered_with_the_offsets_of_the_first_attempt() {
     let states = with(&[batch(PID, 0, 0, 3, 10), batch(PID, 0, 3, 2, 20)]);
-    let first_try = SequenceCheck::Duplicate {
+    let first_try = Admission::Duplicate {
         base_offset: Offset(10),
         last_offset: Offset(12),
         timestamp: TimestampMs(500),
     };
-    assert_eq!(states.check(&batch(PID, 0, 0, 3, 0), NOW), Ok(first_try));
+    assert_eq!(states.check(&batch(PID, 0, 0, 3, 0)), Ok(first_try));
 }
 
 #[test]
 fn a_retry_of_the_sixth_last_batch_is_refused() {
     let states = with(&(0..6).map(|at| batch(PID, 0, at, 1, i64::from(at))).collect::<Vec<_>>());
     assert!(matches!(
-        states.check(&batch(PID, 0, 1, 1, 0), NOW),
-        Ok(SequenceCheck::Duplicate { .. })
+        states.check(&batch(PID, 0, 1, 1, 0)),
+        Ok(Admission::Duplicate { .. })
     ));
-    assert_eq!(states.check(&batch(PID, 0, 0, 1, 0), NOW), out_of_order(0, 5));
+    assert_eq!(states.check(&batch(PID, 0, 0, 1, 0)), out_of_order(0, 5));
 }
 
 #[test]
 fn a_new_epoch_starts_at_sequence_zero_and_fences_the_old_one() {
     let states = with(&[batch(PID, 1, 0, 3, 0)]);
-    assert_eq!(states.check(&batch(PID, 2, 3, 1, 0), NOW), out_of_order(3, -1));
-    assert_eq!(states.check(&batch(PID, 2, 0, 1, 0), NOW), Ok(SequenceCheck::Append));
+    assert_eq!(states.check(&batch(PID, 2, 3, 1, 0)), out_of_order(3, -1));
+    assert_eq!(states.check(&batch(PID, 2, 0, 1, 0)), Ok(Admission::Append));
     let stale = SequenceError::InvalidProducerEpoch {
         producer_id: ProducerId(PID),
         epoch: ProducerEpoch(0),
         current: ProducerEpoch(1),
     };
-    assert_eq!(states.check(&batch(PID, 0, 0, 3, 0), NOW), Err(stale));
+    assert_eq!(states.check(&batch(PID, 0, 0, 3, 0)), Err(stale));
 }
 
 #[test]
@@ -131,22 +131,13 @@ fn after_the_largest_sequence_comes_zero() {
     let across = batch(PID, 0, i32::MAX - 1, 4, 100);
     assert_eq!(across.last_sequence(), 1);
     let mut states = with(&[across]);
-    assert!(matches!(
-        states.check(&across, NOW),
-        Ok(SequenceCheck::Duplicate { .. })
-    ));
-    assert_eq!(states.check(&batch(PID, 0, 2, 1, 0), NOW), Ok(SequenceCheck::Append));
+    assert!(matches!(states.check(&across), Ok(Admission::Duplicate { .. })));
+    assert_eq!(states.check(&batch(PID, 0, 2, 1, 0)), Ok(Admission::Append));
     states.on_append(&batch(PID, 0, 2, 1, 104), NOW);
     let mut at_the_end = with(&[batch(PID, 0, i32::MAX, 1, 0)]);
-    assert_eq!(
-        at_the_end.check(&batch(PID, 0, 0, 1, 0), NOW),
-        Ok(SequenceCheck::Append)
-    );
+    assert_eq!(at_the_end.check(&batch(PID, 0, 0, 1, 0)), Ok(Admission::Append));
     at_the_end.on_append(&batch(PID, 0, 0, 1, 1), NOW);
-    assert_eq!(
-        at_the_end.check(&batch(PID, 0, 1, 1, 0), NOW),
-        Ok(SequenceCheck::Append)
-    );
+    assert_eq!(at_the_end.check(&batch(PID, 0, 1, 1, 0)), Ok(Admission::Append));
 }
 
 #[test]
@@ -157,7 +148,7 @@ fn a_transaction_is_open_from_its_first_record_to_its_marker() {
     ]);
     states.on_append(&transactional(batch(PID, 0, 2, 1, 13)), NOW);
     assert_eq!(states.first_undecided_offset(), Some(Offset(10)));
-    let plain = states.check(&batch(PID, 0, 3, 1, 0), NOW);
+    let plain = states.check(&batch(PID, 0, 3, 1, 0));
     assert_eq!(
         plain,
         Err(SequenceError::InvalidTxnState {
@@ -180,11 +171,11 @@ fn a_transaction_is_open_from_its_first_record_to_its_marker() {
     assert_eq!(states.first_undecided_offset(), Some(Offset(12)));
     // The marker raised the epoch, so the next transaction starts at sequence 0.
     assert_eq!(
-        states.check(&transactional(batch(PID, 1, 0, 1, 0)), NOW),
-        Ok(SequenceCheck::Append)
+        states.check(&transactional(batch(PID, 1, 0, 1, 0))),
+        Ok(Admission::Append)
     );
     assert_eq!(
-        states.check(&transactional(batch(PID, 1, 3, 1, 0)), NOW),
+        states.check(&transactional(batch(PID, 1, 3, 1, 0))),
         out_of_order(3, -1)
     );
     assert_eq!(states.on_marker(&marker_header(PID, 1, 15), &marker, NOW), None);
@@ -279,12 +270,12 @@ fn a_producer_continues_after_its_state_was_loaded() {
     restored.load(decode_snapshot(&encode_snapshot(&states)).unwrap(), NOW);
     assert_eq!(restored.first_undecided_offset(), Some(Offset(105)));
     assert_eq!(
-        restored.check(&transactional(batch(PID, 2, 10, 1, 0)), NOW),
-        Ok(SequenceCheck::Append)
+        restored.check(&transactional(batch(PID, 2, 10, 1, 0))),
+        Ok(Admission::Append)
     );
     assert!(matches!(
-        restored.check(&transactional(batch(PID, 2, 5, 5, 0)), NOW),
-        Ok(SequenceCheck::Duplicate {
+        restored.check(&transactional(batch(PID, 2, 5, 5, 0))),
+        Ok(Admission::Duplicate {
             base_offset: Offset(105),
             ..
         })
@@ -303,16 +294,16 @@ fn all_batches_in_flight_are_recognised_as_retries_after_a_restart() {
     let mut restored = ProducerStates::new();
     restored.load(decode_snapshot(&encode_snapshot(&states)).unwrap(), NOW);
     assert!(matches!(
-        restored.check(&headers[0], NOW),
+        restored.check(&headers[0]),
         Err(SequenceError::OutOfOrderSequence { .. })
     ));
     for header in &headers[1..] {
-        let expected = SequenceCheck::Duplicate {
+        let expected = Admission::Duplicate {
             base_offset: header.base_offset,
             last_offset: header.last_offset(),
             timestamp: header.max_timestamp,
         };
-        assert_eq!(restored.check(header, NOW), Ok(expected));
+        assert_eq!(restored.check(header), Ok(expected));
     }
 }
 
@@ -382,13 +373,13 @@ impl World {
             self.sizes[number],
             self.log_end,
         );
-        match self.states.check(&header, NOW) {
-            Ok(SequenceCheck::Append) => {
+        match self.states.check(&header) {
+            Ok(Admission::Append) => {
                 self.states.on_append(&header, NOW);
                 self.log.push((producer, number));
                 self.log_end = header.next_offset().0;
             }
-            Ok(SequenceCheck::Duplicate {
+            Ok(Admission::Duplicate {
                 base_offset,
                 last_offset,
                 ..
@@ -396,7 +387,6 @@ impl World {
                 assert_eq!(last_offset.0 - base_offset.0 + 1, self.sizes[number] as i64);
                 assert!(last_offset.0 < self.log_end);
             }
-            Ok(SequenceCheck::NoProducer) => panic!("the batch has a producer id"),
             Err(_) => return,
         }
         if answered && number == self.acknowledged[producer] {
@@ -473,7 +463,7 @@ proptest! {
             if in_transaction && pid < 2 {
                 header = transactional(header);
             }
-            let _ = states.check(&header, NOW);
+            let _ = states.check(&header);
             states.on_append(&header, TimestampMs(at as i64));
             prop_assert!(states.len() <= 3 + 2);
         }

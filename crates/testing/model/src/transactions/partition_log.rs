@@ -2,7 +2,7 @@
 //! the checks.
 
 use coordinator::transaction::{AddPartitions, ProducerOperation};
-use partition::producer_state::{ProducerStates, SequenceCheck, SequenceError};
+use partition::producer_state::{Admission, ProducerStates, SequenceError};
 use partition::{TransactionGuards, UnreplicatedTransactions, VerificationGuard};
 use records::{Attributes, BatchHeader, EndTransactionMarker, NO_SEQUENCE};
 use types::TransactionVersion::{V1, V2};
@@ -68,7 +68,7 @@ impl PartitionLog {
 
     fn append(&mut self, batch: &Batch, guard: Option<VerificationGuard>) -> Result<(), SequenceError> {
         let header = self.next_header(batch.producer, batch.sequence);
-        if self.producers.check(&header, NOW)? == SequenceCheck::Append {
+        if self.producers.check(&header)? == Admission::Append {
             self.guards.check(&self.producers, &header, guard)?;
             self.guards.on_append(&header);
             self.producers.on_append(&header, NOW);
