@@ -9,7 +9,7 @@ use crate::logs::RecoveryThreads;
 /// Maximum blocking jobs that a pool runs at the same time. More concurrent jobs wouldn't make a disk faster.
 const POOL_JOBS: usize = 16;
 
-/// Runs blocking work.
+/// Runs work that blocks on the disk, so that it doesn't stall the async runtime.
 #[derive(Debug, Clone)]
 pub enum BlockingPool {
     /// Runs the work on threads of the runtime's blocking pool.

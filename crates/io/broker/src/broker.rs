@@ -42,11 +42,12 @@ const FLUSHES_DEPTH: usize = 16_384;
 /// Capacity of the queue of file deletions that wait for `file.delete.delay.ms`.
 const DELETIONS_DEPTH: usize = 16_384;
 /// Maximum bytes of recently appended batches that all logs together cache in memory. This is enough for 64 busy
-/// partitions. With thousands of busy partitions, followers are served from the page cache.
+/// partitions. With thousands of busy partitions, followers are served from the operating system's page cache instead.
 const TAILS_BYTES: usize = 64 << 20;
 
 /// A registration that is refused as a duplicate is retried for this many session timeouts. The session of a dead
-/// process expires after one timeout. A longer refusal means that another running process has this broker id.
+/// process expires after one timeout. If the refusals last longer, another running process must be using this broker
+/// id.
 const DUPLICATE_SESSIONS: u32 = 3;
 
 /// Everything that a broker needs from outside: disk, network, clock, configuration.
@@ -269,7 +270,7 @@ impl Broker {
         Arc::clone(&self.context.transaction_calls) as _
     }
 
-    /// A receiver that holds a fault once the process can't continue.
+    /// A receiver for fatal faults. Its value becomes `Some` when the process must exit.
     #[must_use]
     pub fn faults(&self) -> watch::Receiver<Option<Fault>> {
         self.faults.clone()
@@ -291,8 +292,8 @@ impl Broker {
         written.await.unwrap_or(Ok(()))
     }
 
-    /// Starts a controlled shutdown. [`crate::SessionState::may_stop`] turns true when the controller has moved the
-    /// leaderships.
+    /// Starts a controlled shutdown. [`crate::SessionState::may_stop`] turns true when the controller has moved this
+    /// broker's leaderships to other brokers.
     pub fn begin_shutdown(&self) {
         self.shutdown.send_replace(true);
     }

@@ -24,8 +24,8 @@ pub struct BrokerShared {
     pub clock: Arc<dyn Clock>,
     /// The newest cluster metadata that this broker has applied.
     pub image: ArcSwap<MetadataImage>,
-    /// Whether the metadata shows any replica in a full log directory. If not, appends skip the check for such
-    /// replicas.
+    /// Whether the metadata shows any replica in a full log directory. If none is, leaders skip the check that removes
+    /// such replicas from the ISR (ISR-5).
     pub any_full: AtomicBool,
     /// Reachability of the other brokers, as seen from here.
     pub peers: Peers,
@@ -46,7 +46,8 @@ pub struct BrokerShared {
     pub lease: SessionLease,
     /// Budget for the recently appended batches that all logs keep in memory.
     pub tails: TailBudget,
-    /// The number of threads that are writing batches to a log right now (WRITER-3).
+    /// The number of threads that are writing batches to a log right now. It is used to limit how many async runtime
+    /// threads block on the disk (WRITER-3).
     pub writing: AtomicUsize,
     /// When the warning about too many open files or too little memory was last logged, in milliseconds since 1970.
     pub limit_warned_at: AtomicI64,
@@ -59,7 +60,7 @@ pub struct BrokerShared {
 pub struct FlushRequest {
     /// The partition whose log needs an fsync.
     pub partition: TopicIdPartition,
-    /// The sync is due within this time from now.
+    /// The maximum delay before the fsync, measured from now.
     pub within: Duration,
 }
 
@@ -68,8 +69,8 @@ pub struct FlushRequest {
 const LIMIT_WARNING_MS: u64 = 10_000;
 
 impl BrokerShared {
-    /// Warns that the process has run out of file descriptors or memory. Clients just retry, so only this warning shows
-    /// the cause.
+    /// Warns that the process has run out of file descriptors or memory. Clients only get a retriable error, so this
+    /// warning is the only place that shows the cause.
     pub(crate) fn warn_of_limit(&self, error: &LogError) {
         let now = self.clock.now().0;
         let told = self.limit_warned_at.load(Ordering::Relaxed);

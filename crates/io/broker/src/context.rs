@@ -56,7 +56,7 @@ pub struct BrokerContext {
 }
 
 impl BrokerContext {
-    /// A function that returns this broker's current metadata, in which logins look up users.
+    /// Returns a function that yields this broker's current metadata image. The login code uses it to look up users.
     #[must_use]
     pub fn images(&self) -> Images {
         let shared = Arc::clone(&self.shared);
@@ -64,7 +64,7 @@ impl BrokerContext {
     }
 }
 
-/// A source of random ids. The simulator's is seeded.
+/// A source of random ids. The simulator uses a seeded implementation.
 pub trait NewUuid: std::fmt::Debug + Send + Sync + 'static {
     /// A new random id.
     fn new_uuid(&self) -> Uuid;
@@ -93,7 +93,8 @@ impl std::fmt::Debug for ApiRequest {
 /// A client's connection.
 #[derive(Debug)]
 pub struct ClientConnection {
-    /// The listener's name. Metadata returns addresses of the same listener.
+    /// The name of the listener that accepted the connection. Metadata responses return the brokers' addresses on this
+    /// listener.
     pub listener: String,
     /// The client's address.
     pub address: IpAddr,
@@ -107,11 +108,12 @@ pub struct ClientConnection {
     pub id: u64,
     /// When the connection was accepted.
     pub opened: Instant,
-    /// The client's software, if its ApiVersions request named it.
+    /// The client's software name and version, if its ApiVersions request included them.
     pub software: OnceLock<ClientSoftware>,
-    /// Nothing is read from the connection before this time.
+    /// The end of the client's throttle time. Until then, the broker reads nothing from the connection (KIP-219).
     pub muted_until: Mutex<Option<Instant>>,
-    /// Locked by a Produce request that waits for a transaction's coordinator before it appends (CONN-7).
+    /// Locked by a Produce request while it waits for the transaction coordinator before appending. The connection
+    /// reads no further request meanwhile, so appends stay in order (CONN-7).
     pub(crate) pending_append: tokio::sync::Mutex<()>,
 }
 
@@ -142,7 +144,7 @@ impl ClientConnection {
         }
     }
 
-    /// The client as the authorizer sees it.
+    /// The client's principal and address, for the authorizer.
     #[must_use]
     pub fn requester(&self) -> Requester<'_> {
         Requester {
@@ -151,7 +153,8 @@ impl ClientConnection {
         }
     }
 
-    /// The client as quotas see it. One connection may send several client ids.
+    /// The user and client id by which quotas are looked up. The client id is a parameter because it may differ between
+    /// the requests of one connection.
     pub(crate) fn quota_client<'a>(&'a self, client_id: Option<&'a str>) -> QuotaClient<'a> {
         QuotaClient {
             user: &self.principal.name,

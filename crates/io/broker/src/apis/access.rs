@@ -3,9 +3,10 @@
 //!
 //! ACCESS-1: a request that needs a permission on the cluster resource is checked before its handler runs. Every other
 //! handler asks [`RequestAccess`] for each topic, group or transactional id, and only then checks whether the resource
-//! exists. So a refusal doesn't reveal whether it exists.
+//! exists. So a refusal doesn't reveal whether the resource exists.
 //! ACCESS-2: with an authorizer, an operation that the table doesn't list for the API is refused.
-//! ACCESS-3: each check reads the current metadata image. So a deleted ACL also stops a request that is waiting.
+//! ACCESS-3: each check reads the current metadata image. So deleting an ACL also affects the later checks of a request
+//! that is already waiting.
 
 use access::{Action, Operation, Resource, ResourceType, Rule, StandardAuthorizer, Verdict};
 use metadata::proto::ConfigResourceType;

@@ -40,7 +40,8 @@ impl Refusals {
         let response = self.lone.ask(version, &request).await;
         assert_eq!(ErrorCode::from_code(code(&response)), error, "{}", api_name(T::KEY));
         self.keys.insert(T::KEY);
-        // If the response's version couldn't express the refusal, the broker would close the connection.
+        // Every version of the response must be able to encode the refusal. If encoding fails, the broker closes the
+        // connection.
         let api = served_api(T::KEY).unwrap();
         for version in api.min..=api.max.min(T::VERSIONS.max) {
             if request.encode(&mut Vec::new(), version).is_ok() {
@@ -304,7 +305,7 @@ async fn every_request_with_a_rule_is_refused_to_a_client_without_permissions() 
             r.error_code
         })
         .await;
-    // A list has no entry for a resource that the client may not describe, and no error.
+    // These three APIs never refuse a request. They omit the resources that the client may not describe.
     refusals.keys.insert(ApiKey::ListGroups as i16);
     refusals.keys.insert(ApiKey::DescribeDelegationToken as i16);
     refusals.keys.insert(ApiKey::ListTransactions as i16);

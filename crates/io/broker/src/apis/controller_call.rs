@@ -53,10 +53,10 @@ impl From<ControllerError> for ApiError {
 }
 
 /// Sends a request to the active controller. Returns after this broker has applied the change, so that the client's
-/// next request sees it.
+/// next request sees the new metadata.
 ///
 /// # Errors
-/// The request failed as a whole, or no answer came.
+/// The request failed as a whole, or the controller didn't respond.
 pub(super) async fn ask_controller(
     broker: &BrokerContext,
     request: Request,
@@ -153,8 +153,8 @@ pub(super) fn outcome_of(code: i32, message: &str) -> Outcome {
     }
 }
 
-/// Returns one outcome per entry. `checked` has this broker's checks of all entries. `decided` has the controller's
-/// outcomes for the entries that passed these checks, in the same order.
+/// Returns one outcome per entry of a request. `checked` holds the result of this broker's own validation for every
+/// entry. `decided` holds the controller's outcomes for the entries that passed validation, in the same order.
 pub(super) fn merge_outcomes<T>(
     checked: Vec<Result<T, ApiError>>,
     decided: Result<Vec<Outcome>, ApiError>,

@@ -13,7 +13,6 @@ use crate::partition::{AppendError, DeleteRecordsError, ReadError};
 
 /// An error with a Kafka error code.
 pub(crate) trait KafkaError {
-    /// The error code for the client.
     fn code(&self) -> ErrorCode;
 }
 
@@ -34,7 +33,8 @@ impl KafkaError for AdmissionRefusal {
         match self {
             Self::Epoch(mismatch) => mismatch.code(),
             Self::NotEnoughReplicas { .. } => ErrorCode::NotEnoughReplicas,
-            // An earlier batch is missing. Only NOT_LEADER_OR_FOLLOWER makes every client resend its batches in order.
+            // An earlier batch of the producer may be missing. NOT_LEADER_OR_FOLLOWER is the only error that makes
+            // every client resend its batches in order.
             Self::MayOvertake(_) => ErrorCode::NotLeaderOrFollower,
             Self::Sequence(error) => error.code(),
         }
@@ -57,8 +57,8 @@ impl KafkaError for BatchError {
     fn code(&self) -> ErrorCode {
         match self {
             Self::InvalidBatchLength(_) | Self::CrcMismatch { .. } => ErrorCode::CorruptMessage,
-            // Kafka reports an unknown newer format as CORRUPT_MESSAGE. A truncated batch gets INVALID_RECORD below,
-            // because Kafka doesn't recognize it as a batch.
+            // Kafka reports a batch with an unknown magic byte as CORRUPT_MESSAGE. A truncated batch gets
+            // INVALID_RECORD below, because Kafka doesn't recognize it as a batch.
             Self::UnsupportedMagic(magic) if !(0..2).contains(magic) => ErrorCode::CorruptMessage,
             Self::Truncated { .. }
             | Self::UnsupportedMagic(_)
@@ -139,8 +139,8 @@ impl KafkaError for DeleteRecordsError {
 }
 
 impl KafkaError for ControllerError {
-    /// If no controller was reached, nothing has changed and clients retry. If the response was lost, the change may
-    /// have been made.
+    /// If no controller was reached, the request had no effect, and clients retry on NOT_CONTROLLER. If the
+    /// controller's response was lost, the request may have taken effect, so clients get REQUEST_TIMED_OUT.
     fn code(&self) -> ErrorCode {
         match self {
             Self::NoController { .. } => ErrorCode::NotController,

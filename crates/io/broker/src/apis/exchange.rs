@@ -14,8 +14,8 @@ pub(crate) type Handled = Result<Option<ResponseFrame>, ApiFault>;
 /// The future of a request handler. It yields the handler's result.
 pub(crate) type Handling = BoxFuture<'static, Handled>;
 
-/// The reason why a connection is closed without a response. Kafka does the same where a response has no field for the
-/// error.
+/// The reason why a connection is closed without a response. Kafka also closes the connection if it can't report an
+/// error in a response.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub(crate) enum ApiFault {
     /// The request is malformed, or its API or version isn't supported.
@@ -30,12 +30,10 @@ pub(crate) enum ApiFault {
     UnacknowledgedFailure(String),
 }
 
-/// Decodes a request's body.
 pub(crate) fn decode<T: Request>(header: &RequestHeader, body: Bytes) -> Result<T, ApiFault> {
     Ok(decode_body(header.api_version, body)?)
 }
 
-/// Encodes a response.
 pub(crate) fn respond<T: Encodable + Message>(header: &RequestHeader, response: &T) -> Handled {
     Ok(Some(encode_response(
         header.api_key,
@@ -60,12 +58,12 @@ pub(crate) fn topic_name(name: &wire::messages::TopicName) -> TopicName {
     TopicName::new(name.0.as_str())
 }
 
-/// Converts a topic id from the wire. All zeros mean that there is none.
+/// Converts a topic id from the wire. Returns `None` for the all-zero id, which means that the id isn't set.
 pub(crate) fn topic_id(id: types::Uuid) -> Option<TopicId> {
     (!id.is_nil()).then_some(TopicId(id))
 }
 
-/// Converts a client's timeout. A negative one counts as zero.
+/// Converts a client's timeout to a `Duration`. A negative timeout becomes zero.
 pub(crate) fn timeout(timeout_ms: i32) -> Duration {
     Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0))
 }

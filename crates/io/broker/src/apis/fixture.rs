@@ -159,7 +159,7 @@ where
     answer::<T>(version, respond(&header, response))
 }
 
-/// Decodes a response. If `version` is newer than the codec knows, the codec's newest version is used. Both have the
+/// Decodes a response. If `version` is newer than the codec supports, the codec's newest version is used, which has the
 /// same encoding.
 pub(super) fn answer<T: Request>(version: i16, handled: Handled) -> T::Response
 where
@@ -181,7 +181,7 @@ fn connection(listener: &str) -> Arc<ClientConnection> {
     Arc::new(ClientConnection::new(listener, peer, 0))
 }
 
-/// Metadata with two unfenced brokers and the topics.
+/// Builds metadata with two unfenced brokers and the given topics.
 pub(crate) fn image(topics: &[&str]) -> MetadataImage {
     let listener = |name: &str, port| Listener {
         name: name.to_owned(),
@@ -246,8 +246,8 @@ impl NewUuid for Counter {
     }
 }
 
-/// A fake network that reaches no node. Given a `MetadataPublisher`, it answers controller requests itself, using this
-/// broker's metadata.
+/// A fake network that reaches no node. If it has a `MetadataPublisher`, it also acts as the controller and handles
+/// controller requests against this broker's metadata.
 #[derive(Debug)]
 pub(super) struct NoNetwork(pub(super) Option<Arc<MetadataPublisher>>);
 

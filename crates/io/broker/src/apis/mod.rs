@@ -4,7 +4,8 @@
 //! A handler decodes its request, calls the partitions, the metadata image or the controller, and encodes the response.
 //! Appends must keep the order of a connection's requests, so they happen before the handler's first await.
 //!
-//! API-1: the connection polls each handler once as its request arrives.
+//! API-1: the connection polls each handler once as soon as its request arrives. So the code before the first await
+//! runs in request order.
 
 mod configs;
 mod groups;

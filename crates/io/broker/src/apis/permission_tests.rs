@@ -16,7 +16,7 @@ fn topic(name: &str) -> TopicName {
     TopicName(text(name))
 }
 
-/// Opens a session for partition 0 of `a`.
+/// A Fetch request that opens a fetch session for partition 0 of `a`.
 fn fetch() -> FetchRequest {
     let fetched = fetch_request::FetchTopic::default()
         .with_topic(topic("a"))
@@ -28,14 +28,14 @@ fn in_session(id: i32, epoch: i32) -> FetchRequest {
     FetchRequest::default().with_session_id(id).with_session_epoch(epoch)
 }
 
-/// The client may read `a`, but not `b`.
+/// A broker whose client may read topic `a`, but not `b`.
 async fn reader() -> LoneBroker {
     let lone = LoneBroker::secured(&["a", "b"]).await;
     lone.allow(Read, Resource::topic("a")).await;
     lone
 }
 
-/// The client may also use every group. The clock must be paused.
+/// Like `reader`, but the client may also read every group. The test must pause tokio's clock.
 async fn member() -> LoneBroker {
     let lone = reader().await;
     lone.allow(Read, Resource::group("*")).await;

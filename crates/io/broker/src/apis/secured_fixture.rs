@@ -18,7 +18,7 @@ use crate::ClientConnection;
 use crate::metadata::{ControllerClient, MetadataPublisher};
 
 impl LoneBroker {
-    /// The client is `ann`, without permissions. `root` is a super user.
+    /// A broker with an authorizer. The client is user `ann`, who has no permissions. `root` is a super user.
     pub(super) async fn secured(topics: &[&str]) -> Self {
         let mut lone = Self::with_topics(topics).await;
         let context = lone.broker.context_mut().unwrap();
@@ -71,7 +71,7 @@ impl LoneBroker {
     }
 }
 
-/// Decides a request as the controller would, with the clock at 0.
+/// Handles a request as the controller would, with the clock at 0.
 pub(super) async fn decide(publisher: &MetadataPublisher, call: ControlCall) -> ControlReply {
     let image = publisher.shared().image.load_full();
     let mut batch = decide_batch(

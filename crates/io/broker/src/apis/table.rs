@@ -1,6 +1,7 @@
-//! The list of all supported APIs. ApiVersions derives from it, so every advertised API has a handler.
+//! The list of all supported APIs. The ApiVersions response is built from this table, so every advertised API has a
+//! handler.
 //!
-//! TABLE-1: the table is sorted by API key and has no duplicates. The crate `wire` knows every key in it.
+//! TABLE-1: the table is sorted by API key and has no duplicates. The crate `wire` supports every key in the table.
 
 use std::sync::Arc;
 
@@ -191,7 +192,8 @@ pub(crate) fn api_name(api_key: i16) -> &'static str {
     row(api_key).map_or("Unknown", |row| row.name)
 }
 
-/// Passes a request to its handler. The handler's first poll does everything that must keep the order of the requests.
+/// Passes a request to its handler. Work that must happen in request order, such as an append, is done during the first
+/// poll of the returned future.
 pub(crate) fn dispatch(broker: &Arc<BrokerContext>, request: ApiRequest) -> Handling {
     match admit(request.header.api_key, request.header.api_version) {
         Ok(row) => match row.refusal(broker, &request) {

@@ -84,8 +84,8 @@ pub(crate) struct Charge {
 }
 
 impl Charge {
-    /// Whether this is the client's only recent use of the quota. If such a request exceeds the quota, retrying it
-    /// later wouldn't help.
+    /// Whether this request is the client's only recent use of the quota. If the request exceeds the quota on its own,
+    /// a later retry would exceed it too.
     pub(crate) fn is_alone(&self) -> bool {
         self.is_alone
     }
@@ -162,8 +162,8 @@ impl ClientQuotas {
         client.quota(image, QuotaKind::Request).is_some()
     }
 
-    /// Charges a request's thread time to the client's quota, and returns the throttle time. As in Kafka, that is at
-    /// most one quota window.
+    /// Charges a request's thread time to the client's quota, and returns the throttle time. As in Kafka, the throttle
+    /// time is at most one quota window.
     pub(crate) fn charge_time(
         &self,
         image: &MetadataImage,
@@ -214,7 +214,7 @@ impl ClientQuotas {
     }
 
     /// Counts a new connection for one listener, or for the whole broker if `listener` is `None`. Returns the delay
-    /// that `max.connection.creation.rate` requires. As in Kafka, that is at most one quota window.
+    /// that `max.connection.creation.rate` requires. As in Kafka, the delay is at most one quota window.
     pub(crate) fn accept(&self, listener: Option<&str>, limit: f64, now: TimestampMs) -> Duration {
         let key = RateKey::Accepted(listener.map(|name| self.hasher.hash_one(name)));
         let (wait_ms, _) = self.record(key, 1.0, limit, now);
@@ -353,7 +353,7 @@ mod tests {
             assert_eq!(at(&image, here, 0), Ok(()));
         }
         assert_eq!(at(&image, here, 0), Err(Duration::from_secs(1)));
-        // A refused connection doesn't count.
+        // A refused connection isn't charged to the quota.
         assert_eq!(at(&image, here, 0), Err(Duration::from_secs(1)));
         assert_eq!(at(&image, here, 11_000), Ok(()));
         for _ in 0..20 {

@@ -1,7 +1,7 @@
 //! Metrics that clients push (KIP-714). The last push of each client appears in `/metrics`, beside the broker's own
 //! metrics.
 //!
-//! Kafka passes the pushes to a plugin instead.
+//! Kafka passes the pushes to a metrics reporter plugin instead.
 
 use std::fmt;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use types::{ClientInstanceId, Clock, ErrorCode};
 
 use crate::blocking::BlockingPool;
 
-/// Maximum decompressed bytes of a push. Parsing may need thirty times as much memory for a moment.
+/// Maximum decompressed bytes of a push. Parsing a push may briefly need thirty times its size in memory.
 const PUSH_BYTES_MAX: usize = 2 << 20;
 /// The Prometheus help text for all pushed metrics. Clients send no help text of their own.
 const HELP: &str = "Pushed by a client";
@@ -111,7 +111,8 @@ impl ClientTelemetry {
 
 fn read(codec: Compression, payload: &Bytes) -> Result<Vec<Sample>, ErrorCode> {
     let plain = decompress(codec, payload, PUSH_BYTES_MAX).map_err(|error| match error {
-        // With this error, the client drops the push and continues at the next interval. It may have less data then.
+        // After TELEMETRY_TOO_LARGE, the client drops this push but pushes again at the next interval. The next push
+        // may be small enough.
         BatchError::DecompressedTooLarge { .. } => ErrorCode::TelemetryTooLarge,
         _ => ErrorCode::InvalidRecord,
     })?;
@@ -203,8 +204,8 @@ impl State {
         self.configs = image.client_metrics().cloned().collect();
         let texts = |config: &Arc<ConfigMap>| {
             let texts = config.iter().map(|(key, text)| (key.as_str(), text.as_str()));
-            // Skips a subscription that can't be parsed. The controller has validated it, so it must come from a later
-            // release.
+            // Skips a subscription that can't be parsed. The controller has validated the subscription, so it must use
+            // syntax from a newer Klamm release.
             ClientMetricsSubscription::parse(texts).ok()
         };
         let subscriptions = self.configs.iter().filter_map(texts).collect();

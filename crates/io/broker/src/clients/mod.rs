@@ -1,5 +1,4 @@
-//! What the broker keeps about its clients: how much of their quotas they have used, and the metrics that they push
-//! (KIP-714).
+//! Per-client state: quota usage, and the metrics that clients push (KIP-714).
 
 mod client_quotas;
 mod client_telemetry;

@@ -12,7 +12,8 @@ use super::shard_metrics::LoadMetrics;
 /// A kind of coordinator: the group coordinator or the transaction coordinator. Each kind has its own internal topic,
 /// state per partition, and settings.
 pub(super) trait CoordinatorKind: Debug + Send + Sync + 'static {
-    /// The coordinator's state for one partition of its topic. It decides that partition's requests.
+    /// The coordinator's state for one partition of its topic. A shard handles the requests whose key maps to that
+    /// partition.
     type Shard: CoordinatorShard;
 
     /// The topic that holds the coordinator's records.
@@ -21,20 +22,21 @@ pub(super) trait CoordinatorKind: Debug + Send + Sync + 'static {
     /// Creates an empty shard, into which the log is then replayed. `leader_epoch` becomes its coordinator epoch.
     fn new_shard(&self, leader_epoch: LeaderEpoch) -> Self::Shard;
 
-    /// The view of the cluster metadata that this coordinator uses to decide requests.
+    /// The view of the cluster metadata that this coordinator needs to handle requests.
     fn cluster(image: &ImageView) -> &<Self::Shard as CoordinatorShard>::Cluster;
 
-    /// How long a response may wait for the records that it depends on to be committed. It also limits a request's wait
-    /// for room in the shard's queue.
+    /// How long a response may wait until the records that it depends on are committed. The same timeout limits a
+    /// request's wait for room in the shard's queue.
     fn commit_timeout(&self) -> Duration;
 
     /// The metrics that this coordinator's shards update.
     fn metrics(&self) -> LoadMetrics;
 
-    /// Called when the shard has seen a new high watermark. Starts the work that had to wait for the commit.
+    /// Called when the high watermark of the shard's partition has advanced. Starts the work that was waiting for
+    /// records to be committed.
     fn on_committed(&self, _partition: PartitionIndex, _shard: &mut Self::Shard) {}
 
-    /// Whether the request only reads the shard for metrics, and is answered at once.
+    /// Whether the request comes from a metrics scrape. Such a request only reads the shard, and is answered at once.
     fn is_scrape(_request: &Request<Self>) -> bool {
         false
     }

@@ -52,10 +52,10 @@ impl<Kind: CoordinatorKind> CoordinatorRuntime<Kind> {
         &self.creation
     }
 
-    /// The partition that holds `key`.
+    /// The partition of the coordinator's topic that `key` maps to.
     ///
     /// # Errors
-    /// NOT_COORDINATOR while the topic doesn't exist: FindCoordinator creates it.
+    /// NOT_COORDINATOR while the topic doesn't exist. The client then sends FindCoordinator, which creates the topic.
     pub(super) fn partition_of(&self, key: &str) -> Result<PartitionIndex, ErrorCode> {
         let image = self.replicas.shared().image.load();
         let topic = image.topic(Kind::TOPIC).ok_or(ErrorCode::NotCoordinator)?;

@@ -1,5 +1,5 @@
-//! A coordinator's replies that wait until their records are committed (CO-2). A later reply never waits for a lower
-//! offset or has an earlier deadline. So replies leave the queue in the order in which they entered it.
+//! A queue of coordinator replies that wait until their records are committed (CO-2). The required offsets and the
+//! deadlines never decrease along the queue. So replies are always released in FIFO order.
 
 use std::collections::VecDeque;
 
@@ -47,7 +47,7 @@ impl<Response> HeldReplies<Response> {
             .map(|held| held.reply)
     }
 
-    /// Takes the next reply whose deadline has passed.
+    /// Removes and returns the oldest reply, if its deadline has passed.
     pub(super) fn take_expired(&mut self, now: Instant) -> Option<Reply<Response>> {
         self.queue
             .pop_front_if(|held| held.deadline <= now)

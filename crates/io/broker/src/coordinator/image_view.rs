@@ -1,4 +1,4 @@
-//! The cluster metadata that the coordinators use to decide requests.
+//! The cluster metadata that the coordinators use to handle requests.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -7,9 +7,9 @@ use metadata::MetadataImage;
 
 use crate::broker_shared::BrokerShared;
 
-/// Supplies the newest image to shards.
+/// Supplies the newest metadata image to a coordinator's shards.
 pub(super) trait ImageSource: Debug + Send + Sync {
-    /// The image that this broker has applied.
+    /// The newest metadata image that this broker has applied.
     fn image(&self) -> Arc<MetadataImage>;
 }
 
@@ -19,8 +19,9 @@ impl ImageSource for BrokerShared {
     }
 }
 
-/// The newest metadata image, with the metadata offset at which topics or ACLs last changed. Most changes concern only
-/// leaders and ISRs, and after those a group needn't check its subscribed topics again.
+/// The newest metadata image, with the metadata offset at which topics or ACLs last changed (`topics_since`). Most
+/// metadata changes concern only leaders and ISRs. They don't advance that offset, so groups needn't check their
+/// subscribed topics again.
 #[derive(Debug, Default)]
 pub(super) struct ImageView {
     pub(super) image: Arc<MetadataImage>,

@@ -1,8 +1,9 @@
 //! Loads a shard, a coordinator's state for one partition of its topic, by replaying that partition's log.
 //!
 //! LOAD-1: a shard replays all records that the log had when this broker became leader, and waits for each to be
-//! committed. The shard can't stop at the high watermark, because the previous leader may have acknowledged later
-//! records to a client. Under this leader only the shard's task appends to the log, so the shard misses no record.
+//! committed. The shard can't stop at the high watermark, because the previous leader may have acknowledged records
+//! above it to a client. While this broker leads, only the shard's task appends to the log, so the shard misses no
+//! record.
 
 use coordinator::CoordinatorShard;
 use records::{Tail, batches};
@@ -84,7 +85,7 @@ pub(super) async fn load<Kind: CoordinatorKind>(
             });
         }
         at = next;
-        // A partition may hold millions of records: other tasks must run meanwhile.
+        // Yields between reads, because a partition may hold millions of records and loading would starve other tasks.
         tokio::task::yield_now().await;
     }
     // The leadership may have ended during the last read.

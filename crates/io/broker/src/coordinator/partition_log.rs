@@ -18,7 +18,7 @@ use crate::partition::{AppendError, Appended, Partition, ReadWaiter};
 /// shard's own memory.
 const LOAD_CHUNK_BYTES: usize = 4 << 20;
 
-/// A partition in one leader epoch.
+/// The log of a coordinator's partition. It is valid only while this broker leads the partition in `leader_epoch`.
 #[derive(Debug)]
 pub(super) struct PartitionLog {
     partition: Arc<Partition>,

@@ -1,5 +1,5 @@
-//! The clock of a shard, a coordinator's state for one partition of its topic. It shows the wall clock time when the
-//! shard started, plus the monotonic time since then. If shards read the wall clock directly, a forward jump would
+//! The clock of a shard, a coordinator's state for one partition of its topic. Its time is the wall clock time at the
+//! shard's start, plus the monotonic time since then. If shards read the wall clock directly, a forward jump would
 //! expire every member's session at once.
 
 use std::time::Duration;

@@ -24,7 +24,7 @@ pub(super) enum Phase {
     Over,
 }
 
-/// State that the task shares with its handles.
+/// State that a shard's task shares with its `ShardHandle`s.
 #[derive(Debug)]
 pub(super) struct ShardState<Kind: CoordinatorKind> {
     phase: AtomicU8,
@@ -131,7 +131,8 @@ impl<Kind: CoordinatorKind> ShardHandle<Kind> {
         responded.await.map_err(|_| ErrorCode::NotCoordinator)
     }
 
-    /// Makes the shard remove its records about deleted topics. A shard that is loading does so afterwards.
+    /// Makes the shard remove its records about deleted topics. If the shard is still loading, it removes them once it
+    /// is loaded.
     pub(super) fn on_topics_deleted(&self, topics: &[Topic<Kind>]) {
         self.state.deleted_topics.lock().extend_from_slice(topics);
         self.state.wake.notify_one();

@@ -38,10 +38,11 @@ pub(crate) struct InTransaction {
 
 /// The log of one partition of a coordinator's topic. It is valid for one leader epoch in which this broker leads.
 pub(crate) trait ShardLog: Debug + Send + Sync + 'static {
-    /// The log's offsets, or `None` when the leadership is over (CO-1).
+    /// The log's offsets, or `None` once this broker no longer leads the partition in this leader epoch (CO-1).
     fn offsets(&self) -> Option<LogOffsets>;
 
-    /// Appends a batch that all in-sync replicas must commit, and returns the offset of its first record.
+    /// Appends a batch with acks=all semantics, and returns the offset of its first record. It doesn't wait for the
+    /// commit.
     ///
     /// # Errors
     /// Nothing was written. The code is the one that Produce would return.
@@ -53,10 +54,10 @@ pub(crate) trait ShardLog: Debug + Send + Sync + 'static {
     /// As [`ShardLog::append`].
     fn append_marker(&self, marker: &TransactionMarker) -> Result<Offset, ErrorCode>;
 
-    /// Reads committed batches from an offset on. The chunk is empty if there are none.
+    /// Reads committed batches, starting at offset `from`. The chunk is empty if there are none.
     ///
     /// # Errors
-    /// The log can't be read, with the reason.
+    /// The log can't be read. The string gives the reason.
     fn read(&self, from: Offset) -> BoxFuture<'_, Result<ReadChunk, String>>;
 
     /// Starts to watch the high watermark and the replica's role. A later change wakes [`ShardLog::woken`].

@@ -28,7 +28,7 @@ pub(super) struct ShardMetrics {
 }
 
 impl ShardMetrics {
-    /// Counts a shard that begins to load.
+    /// Increments the gauge of loading shards, for a shard that begins to load.
     pub(super) fn new(metrics: LoadMetrics) -> Self {
         metrics.loading.inc();
         Self {

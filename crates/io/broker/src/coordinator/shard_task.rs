@@ -28,7 +28,7 @@ use super::shard_metrics::ShardMetrics;
 const QUEUED_OPERATIONS: usize = 1_024;
 /// Maximum requests that a shard handles before it reads the high watermark again.
 const OPERATIONS_PER_STEP: usize = 64;
-/// Maximum tombstones in one batch. Each has about 100 bytes, so the batch stays far below any size limit.
+/// Maximum tombstones in one batch. A tombstone is about 100 bytes, so the batch stays far below any size limit.
 const TOMBSTONES_PER_BATCH: usize = 4_000;
 /// Pause before the shard retries loading, after its log couldn't be read.
 const RELOAD_PAUSE: Duration = Duration::from_secs(1);
@@ -62,7 +62,7 @@ pub(super) struct ShardTask<Kind: CoordinatorKind> {
 }
 
 impl<Kind: CoordinatorKind> ShardTask<Kind> {
-    /// Creates the task for one leadership of a partition, and its handle.
+    /// Creates the task that runs a partition's shard for one leader epoch, and the task's handle.
     pub(super) fn new(
         kind: Arc<Kind>,
         partition: PartitionIndex,
@@ -156,7 +156,8 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         );
     }
 
-    /// Waits for one event and applies it. Returns false when the leadership is over.
+    /// Waits for one event and handles it. Returns false if the task must stop, for example because this broker lost
+    /// the leadership.
     async fn step(&mut self) -> bool {
         self.log.arm();
         let Some(offsets) = self.log.offsets() else {
@@ -180,8 +181,8 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
                     let is_scrape = Kind::is_scrape(&operation.request);
                     self.decide(operation);
                     if is_scrape {
-                        // A request for metrics changes nothing, so the rest of this step is skipped. That part takes
-                        // the partition's lock. Metrics must never wait for that lock (SCRAPE-1).
+                        // A metrics scrape changes nothing, so the loop just waits for the next event. Starting a new
+                        // step would take the partition's lock, and a scrape must never wait for that lock (SCRAPE-1).
                         continue;
                     }
                     for _ in 1..OPERATIONS_PER_STEP {
@@ -265,7 +266,8 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
         self.execute_as(Write::Records, effects);
     }
 
-    /// Carries out a shard's decision: appends its records, replays them into the shard, and replies.
+    /// Carries out the `effects` that the shard returned: appends the records, replays them into the shard, and
+    /// replies.
     fn execute_as(&mut self, write: Write, effects: ShardEffects<Kind::Shard>) {
         let appended = match write {
             Write::Records => self.append(&effects.records, None),
@@ -349,7 +351,7 @@ impl<Kind: CoordinatorKind> ShardTask<Kind> {
 
     fn send(&mut self, token: ReplyToken, response: Response<Kind>) {
         if let Some(waiting) = self.waiting.remove(&token) {
-            // Sending fails if the client's connection is closed. Then there is nothing left to do.
+            // Sending fails only if the client no longer waits for the response, so the error is ignored.
             let _ = waiting.send(response);
         }
     }

@@ -24,8 +24,8 @@ use crate::transactions::TransactionCalls;
 /// The topic that holds the transactional ids.
 pub(crate) const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 
-/// How long a response may wait for its `__transaction_state` record to be committed. A dead follower leaves the ISR
-/// within this time.
+/// How long a response may wait for its `__transaction_state` record to be committed. This is long enough for a dead
+/// follower to be removed from the ISR.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
@@ -87,7 +87,7 @@ impl CoordinatorKind for TransactionKind {
     }
 }
 
-/// The coordinator of the transactional ids whose partition this broker leads.
+/// Coordinates the transactional ids whose `__transaction_state` partition this broker leads.
 #[derive(Debug)]
 pub(crate) struct TransactionCoordinator {
     runtime: CoordinatorRuntime<TransactionKind>,
@@ -141,7 +141,7 @@ impl TransactionCoordinator {
         transactional_id: &str,
         request: TransactionRequest,
     ) -> Result<TransactionResponse, ErrorCode> {
-        // The id must fit into a record's key, where a string's length has 16 bits.
+        // The transactional id must fit into a record key, which stores a string's length in 16 bits.
         if transactional_id.is_empty() || i16::try_from(transactional_id.len()).is_err() {
             return Err(ErrorCode::InvalidRequest);
         }
@@ -180,7 +180,8 @@ impl TransactionCoordinator {
             .collect()
     }
 
-    /// The partition that holds a transactional id. NOT_COORDINATOR while the topic doesn't exist.
+    /// The `__transaction_state` partition that holds a transactional id. Fails with NOT_COORDINATOR while the topic
+    /// doesn't exist.
     pub(crate) fn partition_of(&self, transactional_id: &str) -> Result<PartitionIndex, ErrorCode> {
         self.runtime.partition_of(transactional_id)
     }

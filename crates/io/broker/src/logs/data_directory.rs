@@ -111,7 +111,7 @@ pub(crate) struct LoadedDirectory {
     pub(crate) previous_epoch: Option<BrokerEpoch>,
 }
 
-/// What the directory's files say about how the previous broker process ended.
+/// How the previous broker process shut down, according to the directory's files.
 #[derive(Debug, Clone, Copy)]
 struct LastEnd {
     /// The directory has the clean-shutdown marker.
@@ -156,8 +156,9 @@ pub(crate) fn load(
         );
     }
     let mut loaded = LoadedDirectory {
-        // The incarnation file is written when the broker registers. Without that file, the clean-shutdown marker
-        // proves nothing: a wiped directory may have the marker if the broker stopped before registering.
+        // The incarnation file (boot id and broker epoch) is written when the broker registers. Without that file, the
+        // clean-shutdown marker isn't trusted. A wiped directory may have the marker too, if the broker stopped before
+        // registering.
         synced_only: incarnation
             .as_ref()
             .is_none_or(|last| is_copy || (!last_end.clean && last.boot_id != *boot)),
@@ -175,7 +176,7 @@ pub(crate) fn load(
     let logs = on_threads(threads, &places, |place| {
         open_place(directory, place, &checkpoints, last_end, now)
     })?;
-    // A directory without a topic id counts as missing: its files may have been deleted.
+    // A partition directory without a topic id is treated as missing, because its files may have been deleted.
     let with_id = places.iter().filter(|place| place.topic_id.is_some());
     let present: HashSet<_> = with_id.map(|place| place.partition.clone()).collect();
     let mut recovered = Vec::new();
@@ -215,8 +216,8 @@ pub(crate) fn load(
         };
         loaded.synced_only = unmark_after_loss(directory, &lost)?;
     }
-    // A lowered recovery point must be durable before the next append. The clean-shutdown marker is removed, so that a
-    // crash from here on isn't mistaken for a clean shutdown.
+    // Recovery may have lowered a recovery point, and the new value must be durable before the next append. The
+    // clean-shutdown marker is removed, so that a crash from here on isn't mistaken for a clean shutdown.
     match directory.write_checkpoint(Checkpoint::RecoveryPoint, &recovered) {
         // A full directory accepts no appends until the checkpoint is written (HEALTH-3).
         Err(error) if error.is_full() => directory.health().note_full(),
@@ -226,10 +227,10 @@ pub(crate) fn load(
     Ok(loaded)
 }
 
-/// If `lost` names any log, removes the incarnation file (boot id and broker epoch). Returns whether it did.
+/// Removes the incarnation file (boot id and broker epoch) if `lost` isn't empty. Returns whether it removed the file.
 ///
-/// Call this before the checkpoints are replaced, because they are the only evidence of the loss. Without the file,
-/// every startup assumes an unclean shutdown until the broker has registered.
+/// Call this before the checkpoints are replaced, because they are the only evidence that the logs in `lost` have lost
+/// records. Without the incarnation file, every startup assumes an unclean shutdown until the broker has registered.
 fn unmark_after_loss(directory: &LogDirectory, lost: &[&TopicPartition]) -> Result<bool, DirectoryError> {
     let Some(first) = lost.iter().min() else {
         return Ok(false);
@@ -249,7 +250,7 @@ fn unmark_after_loss(directory: &LogDirectory, lost: &[&TopicPartition]) -> Resu
 struct OpenedPlace {
     id: TopicIdPartition,
     remembered: UnopenedLog,
-    /// `None` if the disk was too full to open it.
+    /// `None` if the disk was too full to open the log.
     log: Option<Log>,
 }
 
@@ -310,7 +311,7 @@ fn open_log(
 }
 
 impl Checkpoints {
-    /// The logs that are missing or shorter than at the clean shutdown (UNCLEAN-2).
+    /// The logs that are missing, or shorter than they were at the clean shutdown (UNCLEAN-2).
     fn lost_since_clean_shutdown(&self, recovered: &[CheckpointEntry]) -> Vec<&TopicPartition> {
         let ends = by_partition(recovered.to_vec());
         let lost = self
@@ -325,7 +326,8 @@ impl Checkpoints {
         lost.map(|(partition, _)| partition).collect()
     }
 
-    /// The logs with committed records that aren't `present` (UNCLEAN-3).
+    /// The logs that have committed records according to the high watermark checkpoint, but aren't in `present`
+    /// (UNCLEAN-3).
     fn missing_since_kill(&self, present: &HashSet<TopicPartition>) -> Vec<&TopicPartition> {
         let listed = self.high_watermarks.iter();
         let missing = listed.filter(|(partition, offset)| **offset > Offset::ZERO && !present.contains(partition));

@@ -6,8 +6,8 @@ use types::{BootId, ProducerId, TimestampMs};
 
 use super::{FoundLog, FoundLogs, LogManager, LogManagerError, RecoveryThreads, data_directory, on_threads};
 
-/// The search for the highest producer id in the logs ignores ids from this limit on. No cluster has allocated so many,
-/// and a client that invents a huge id must not exhaust the id range.
+/// The search for the highest producer id in the logs ignores ids at or above this limit. No cluster allocates so many
+/// ids. Without the limit, a client that invents a huge id could make the controller skip nearly all ids.
 const PLAUSIBLE_PRODUCER_IDS: ProducerId = ProducerId(1 << 48);
 
 impl FoundLogs {
@@ -22,10 +22,10 @@ impl FoundLogs {
 }
 
 impl LogManager {
-    /// Opens every log, recovers the unclean ones, and finds out what the last shutdown lost (UNCLEAN-1). Blocks on the
-    /// disk.
+    /// Opens every log, recovers the unclean ones, and determines whether the last shutdown may have lost records
+    /// (UNCLEAN-1). Blocks on the disk.
     ///
-    /// Topic settings arrive later with the metadata. Until then the logs delete nothing.
+    /// Topic settings arrive later with the metadata. Until then, no records are deleted from the logs.
     ///
     /// # Errors
     /// See [`Self::check_usable`].

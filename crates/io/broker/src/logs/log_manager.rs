@@ -11,10 +11,10 @@
 //! been acknowledged, because that high watermark lags behind the leader's. The exception is a log that ends below its
 //! checkpointed high watermark: only its own partition is unclean (UNCLEAN-1).
 //!
-//! UNCLEAN-3: after a kill, a shorter log proves nothing, because the broker may have truncated it since the
-//! checkpoint. A missing log does prove a loss: the broker takes a replica out of the high watermark checkpoint before
-//! it deletes the replica's directory. So a log that has committed records in that checkpoint, but no directory, makes
-//! the whole broker unclean.
+//! UNCLEAN-3: after the process was killed, a log that is shorter than its checkpoint doesn't prove data loss. The
+//! broker may have truncated the log since the checkpoint. A missing log does prove data loss, because the broker
+//! removes a replica from the high watermark checkpoint before it deletes the replica's directory. So a log that has
+//! committed records in that checkpoint, but no directory, makes the whole broker unclean.
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
@@ -115,10 +115,11 @@ impl LogManager {
         Ok(logs)
     }
 
-    /// Checks whether enough data directories are online for this process to continue (promise DISK).
+    /// Checks whether enough data directories are online for this process to continue (see "promise DISK" in
+    /// `docs/glossary.md`).
     ///
     /// # Errors
-    /// All directories are offline, or the one with the metadata log is.
+    /// All directories are offline, or the directory with the metadata log is offline.
     pub fn check_usable(&self) -> Result<(), LogManagerError> {
         let unusable = |directory: &DataDirectory, why| LogManagerError::Unusable {
             path: directory.health.path().to_owned(),
@@ -172,7 +173,7 @@ impl LogManager {
             .collect()
     }
 
-    /// Whether a directory is offline.
+    /// Whether any data directory is offline.
     #[must_use]
     pub fn any_offline(&self) -> bool {
         self.directories.iter().any(|directory| directory.health.is_offline())
@@ -263,7 +264,8 @@ impl LogManager {
         })
     }
 
-    /// Chooses the directory for a new partition: the one with the fewest partitions, full ones last.
+    /// Chooses the online directory with the fewest partitions for a new partition, and increments that directory's
+    /// count. A full directory is chosen only if all online directories are full.
     #[must_use]
     pub fn choose(&self) -> usize {
         let mut counts = self.partitions.lock();

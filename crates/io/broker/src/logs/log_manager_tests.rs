@@ -1,4 +1,4 @@
-//! Whether a start finds its log directories clean, after different ends of the earlier process (UNCLEAN-1), and after
+//! Tests whether a startup treats its log directories as clean, after different kinds of shutdown (UNCLEAN-1) and after
 //! interrupted moves between directories (MOVE-3).
 
 use std::collections::BTreeMap;
@@ -18,8 +18,8 @@ use types::{
 
 use crate::logs::{FoundLogs, LogManager, RecoveryThreads};
 
-/// Starts and stops a broker on the directory, with or without a registration and a clean shutdown. Returns whether the start
-/// found the directory unclean.
+/// Starts and stops a broker on the directory. The broker registers if `registered` is set, and shuts down cleanly if
+/// `ends_well` is true. Returns whether the startup found the directory unclean.
 fn life(folder: &tempfile::TempDir, boot: &str, registered: Option<i64>, ends_well: bool) -> bool {
     let file_system: Arc<dyn FileSystem> = Arc::new(RealFileSystem);
     let path = folder.path().join("data");
@@ -92,7 +92,8 @@ fn a_file_belongs_to_the_innermost_directory_around_it() {
     assert_eq!(directories, [Some(0), Some(1), Some(2), None]);
 }
 
-/// A copied directory lacks later records, but has the incarnation of the original.
+/// A copy of a directory in use lacks the records written after the copy. But it has the original's incarnation file,
+/// so its boot id still matches.
 #[test]
 fn a_copy_of_a_directory_in_use_is_unclean_in_the_same_boot() {
     let boot = BootId("boot".to_owned());
@@ -169,7 +170,7 @@ fn directories_are_recovered_side_by_side_each_with_its_threads() {
     });
 }
 
-/// After a failed sync the page cache holds records that the disk lacks, and later syncs don't write them.
+/// After a failed sync, the page cache holds records that aren't on disk. Later syncs don't write these records.
 #[test]
 fn a_directory_in_which_a_sync_failed_is_unclean_in_the_same_boot_and_what_is_kept_of_it_reaches_the_disk() {
     let disk = MemoryFileSystem::new();
@@ -206,7 +207,7 @@ fn a_directory_in_which_a_sync_failed_is_unclean_in_the_same_boot_and_what_is_ke
     assert_eq!(found.logs[&id].log.log_end_offset(), end);
 }
 
-/// The disk is reset and mounted again. Writes that its journal didn't hold are lost, without a reboot.
+/// The disk is reset and mounted again without a reboot. Writes that weren't in the file system's journal are lost.
 #[test]
 fn a_directory_that_failed_and_is_mounted_anew_in_the_same_boot_is_unclean() {
     for seed in 0..16 {
@@ -337,7 +338,7 @@ fn an_emptied_partition_directory_is_unclean_after_a_kill() {
     assert_unclean_until_registered(&disk);
 }
 
-/// The name of a renamed directory has only the beginning of a long topic name.
+/// When a removed replica's directory is renamed, a long topic name is truncated in the new directory name.
 #[test]
 fn a_kill_after_the_removal_of_a_replica_with_a_long_name_is_clean() {
     let disk = stopped_cleanly(Offset(5));
@@ -356,7 +357,8 @@ fn a_kill_after_the_removal_of_a_replica_with_a_long_name_is_clean() {
     assert!(!two_directories(&disk).1.unclean);
 }
 
-/// The checkpoints list a removed replica until they are written again, which happens before its files are deleted.
+/// The checkpoints still list a removed replica until they are rewritten. The broker rewrites them before it deletes
+/// the replica's files.
 #[test]
 fn a_kill_after_the_removal_of_a_replica_is_clean() {
     let disk = stopped_cleanly(Offset(5));

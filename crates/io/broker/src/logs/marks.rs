@@ -1,5 +1,5 @@
 //! Writes and removes a data directory's incarnation file, which holds the boot id and the broker epoch. At the next
-//! startup, the broker uses it to tell whether the directory may have lost writes (UNCLEAN-1).
+//! startup, the broker uses the file to determine whether the directory may have lost writes (UNCLEAN-1).
 //!
 //! MARK-1: when a directory has lost writes, its incarnation file is removed, so that the next startup assumes an
 //! unclean shutdown. If the disk hangs or is read-only, the other directories' files are removed instead. One missing
@@ -11,8 +11,9 @@ use types::{BootId, BrokerEpoch};
 use super::{LogManager, LogManagerError};
 
 impl LogManager {
-    /// Writes the boot id and broker epoch to each directory, after the controller has committed the registration. A
-    /// full directory gets them later. Until then a restart treats it as unclean, which is safe.
+    /// Writes the boot id and broker epoch to each directory's incarnation file, after the controller has committed the
+    /// registration. A full directory gets the file later. Until then, a restart treats that directory as unclean,
+    /// which is safe.
     ///
     /// # Errors
     /// A disk error.

@@ -48,7 +48,7 @@ impl LogManager {
     /// path.
     ///
     /// # Errors
-    /// A disk error: the copy keeps its name.
+    /// A disk error. The future replica's directory then keeps its old name.
     pub fn adopt(&self, at: usize, copy: &Path, partition: &TopicPartition) -> Result<PathBuf, LogManagerError> {
         let adopted = self.open_directory(at)?.adopt(copy, partition)?;
         self.take_place(at);
@@ -63,11 +63,12 @@ impl LogManager {
         Ok(self.open_directory(at)?.sync_names()?)
     }
 
-    /// Completes or undoes moves that a previous process didn't finish (MOVE-3 of `storage`).
+    /// Completes or undoes the moves between data directories that a previous process didn't finish (MOVE-3 of
+    /// `storage`).
     ///
-    /// A move marks the old log as moved away. If another directory holds the new copy, the old log is deleted. If none
-    /// does, the mark is removed. While a directory is offline it may hold the copy, so the mark stays and the old log
-    /// isn't loaded.
+    /// A move marks the old log as moved away. If another directory holds the new copy, the old log is deleted. If no
+    /// directory holds it, the old log is unmarked and used again. An offline directory might hold the copy, so in that
+    /// case the old log stays marked and isn't loaded.
     pub(super) fn settle_moves(&self) -> Result<(), LogManagerError> {
         self.in_each(|at, directory, _| {
             for place in directory.partitions()? {

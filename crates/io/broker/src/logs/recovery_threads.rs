@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 /// How many threads work on the logs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RecoveryThreads {
-    /// Only the calling thread, one log after the other. The simulator needs this for repeatable runs.
+    /// Only the calling thread, which handles one log at a time. The simulator needs this to be deterministic.
     Caller,
     /// This number of threads for each data directory.
     PerDirectory(usize),

@@ -15,8 +15,8 @@ impl LogManager {
             .collect()
     }
 
-    /// Chooses between two logs of one partition: the one with the later epoch and end offset. The other one is kept on
-    /// disk, because it may hold the only copy of some records.
+    /// Chooses between two logs of the same partition. The log with the higher leader epoch wins, or with equal epochs
+    /// the higher end offset. The losing log stays on disk, because it may hold the only copy of some records.
     pub(super) fn farther(&self, one: FoundLog, other: FoundLog) -> FoundLog {
         let end = |found: &FoundLog| (found.log.latest_epoch(), found.log.log_end_offset());
         let (kept, left) = if end(&one) > end(&other) {

@@ -1,11 +1,11 @@
 //! Logs that were found at startup but couldn't be opened, because their directory was full.
 //!
 //! - UNOPENED-1: such a log is opened later, in the same directory and with the checkpoint values read at startup.
-//!   Creating an empty log in another directory instead would lose its records. Until it is open, the directory's
+//!   Creating an empty log in another directory instead would lose its records. Until the log is open, the directory's
 //!   checkpoint files keep its offsets.
-//! - UNOPENED-2: if a directory has no incarnation file (boot id and broker epoch), a sync may have failed there.
-//!   Opening its logs then writes their unsynced records again (REC-4 of `storage`). The file is created only after
-//!   these logs are open. So if this process stops first, the next one still rewrites the records.
+//! - UNOPENED-2: if a directory has no incarnation file (boot id and broker epoch), a sync may have failed in it.
+//!   Opening its logs then writes their unsynced records again (REC-4 of `storage`). The incarnation file is created
+//!   only after these logs are open. So if this process stops before that, the next process still rewrites the records.
 
 use std::collections::HashSet;
 
@@ -57,8 +57,8 @@ impl LogManager {
         self.unopened.lock().keys().any(|(_, place)| *place == at)
     }
 
-    /// The parameters for opening a replica's log in this directory, and its cleaner checkpoint. A log that wasn't
-    /// found at startup gets the parameters of an empty log.
+    /// The parameters for opening a replica's log in directory `at`, and the log's cleaner checkpoint. A log that
+    /// wasn't found at startup gets the parameters of an empty log.
     pub(super) fn input_of(&self, at: usize, id: TopicIdPartition, now: TimestampMs) -> (OpenInput, Option<Offset>) {
         let unopened = self.unopened.lock();
         if let Some(log) = unopened.get(&(id, at)).filter(|log| !log.is_open) {

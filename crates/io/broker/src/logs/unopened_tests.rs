@@ -48,7 +48,8 @@ fn append(log: &mut Log, records: i64) {
     }
 }
 
-/// A log of five records in the second directory, the first two of them deleted; its process was killed.
+/// A disk whose broker was killed. The second directory holds a log of five records, of which the first two are
+/// deleted.
 fn with_a_log() -> MemoryFileSystem {
     let disk = MemoryFileSystem::new();
     let (logs, _) = life(&disk);
@@ -104,7 +105,8 @@ fn a_log_without_room_to_open_it_keeps_its_start_and_its_place() {
     }
 }
 
-/// After a failed sync the log's records may exist only in the page cache, until they are written again.
+/// After a failed sync, the log's records may exist only in the page cache until opening the log rewrites them. So the
+/// incarnation file must not be created before the log is open (UNOPENED-2).
 #[test]
 fn a_directory_without_a_mark_gets_none_before_its_logs_are_open() {
     let (name, id) = replica();

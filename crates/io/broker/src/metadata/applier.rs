@@ -9,7 +9,8 @@ use types::MetadataOffset;
 
 use super::publisher::MetadataPublisher;
 
-/// Maximum chunks that wait to be applied. With a full queue, the session stops reading its stream.
+/// Maximum number of metadata chunks that wait to be applied. While the queue is full, the controller session stops
+/// reading from the controller.
 const QUEUE_DEPTH: usize = 256;
 
 /// Connects the broker's controller session to the task that applies metadata records.
@@ -17,7 +18,8 @@ const QUEUE_DEPTH: usize = 256;
 pub(super) struct Applier {
     /// Queues chunks of metadata records, in the order in which the controller sent them.
     pub(super) chunks: mpsc::Sender<MetadataChunk>,
-    /// Counts chunks that could not be applied. The session then reconnects from the last applied offset.
+    /// Counts metadata chunks that could not be applied. When the count changes, the controller session reconnects and
+    /// resumes at the last applied offset.
     pub(super) misfits: watch::Receiver<u64>,
 }
 

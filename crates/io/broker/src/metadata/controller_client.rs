@@ -43,7 +43,8 @@ fn missing(unreachable: &BTreeSet<String>) -> String {
     }
 }
 
-/// Whether a call to the controller changes the metadata. A change must not be repeated after a timeout.
+/// Whether a call to the controller changes the metadata. A change must not be repeated after a timeout, because the
+/// first attempt may have succeeded.
 #[derive(Clone, Copy)]
 enum CallKind {
     Change,
@@ -54,13 +55,14 @@ enum CallKind {
 enum Answer<R> {
     /// The controller is active, and this is its reply.
     Active(R),
-    /// The controller isn't active. It may name the active one.
+    /// The controller isn't active. Its reply may include the active controller's address.
     NotActive(NotActive),
     /// The reply is empty, or of a kind that this release doesn't know.
     Empty,
 }
 
-/// The controllers' addresses and the last known active one.
+/// Sends requests to the active controller. It holds the controllers' addresses, and remembers which controller was
+/// last active.
 #[derive(Debug)]
 pub struct ControllerClient {
     network: Arc<dyn Network>,
@@ -116,7 +118,7 @@ impl ControllerClient {
         *self.active.lock() = Some(address.clone());
     }
 
-    /// Remembers the active controller's address, if the answer of an inactive controller names it.
+    /// Remembers the active controller's address, if an inactive controller's answer includes it.
     pub fn note_not_active(&self, answer: &NotActive) {
         *self.active.lock() = answer.address(&self.listener_name);
     }
@@ -200,7 +202,8 @@ impl ControllerClient {
         self.image_check.differs()
     }
 
-    /// Compares this broker's image with the active controller's, until the node stops.
+    /// Periodically compares this broker's metadata image with the active controller's, to detect divergence. Runs
+    /// until the node stops.
     pub(crate) async fn compare_images(self: Arc<Self>) {
         let this = &*self;
         let ask = |offset| async move { this.status_with_digest(Some(offset), ATTEMPT).await.ok()?.digest };

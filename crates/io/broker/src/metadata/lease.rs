@@ -3,14 +3,15 @@
 //! An isolated leader doesn't know that it was deposed. Acknowledgements and reads are safe even then, because its high
 //! watermark can't advance. But some errors would mislead clients. After "sequence out of order", a producer resends
 //! records that the new leader already has. After "offset out of range", a consumer resets its position. Once the lease
-//! is over, such errors become NOT_LEADER_OR_FOLLOWER.
+//! has expired, these errors become NOT_LEADER_OR_FOLLOWER.
 //!
-//! LEASE-1: the lease ends before the controller may fence this broker. The lease starts when the last answered
-//! heartbeat was sent, and the controller's session timeout starts only later. The controller never grants a lease that
-//! lasts longer than the controller is sure to remain the active one.
+//! LEASE-1: the lease expires before the controller may fence this broker. The lease is measured from when the broker
+//! sent the last answered heartbeat. The controller's session timeout starts later, when that heartbeat arrives. The
+//! controller grants a lease only for as long as it is sure to remain the active controller.
 //!
-//! LEASE-2: a heartbeat's reply renews the lease only when all metadata up to the reply's offset is applied here, and
-//! only if the broker wasn't fenced. Otherwise a process that was paused would still trust its old leaderships.
+//! LEASE-2: a heartbeat's reply renews the lease only if the broker wasn't fenced. The renewal also waits until this
+//! broker has applied all metadata up to the reply's offset. Otherwise a process that resumes after a pause could renew
+//! its lease before it learns that it has lost leaderships.
 
 use std::collections::VecDeque;
 
@@ -29,7 +30,8 @@ impl SessionLease {
         *lease = Some(lease.map_or(until, |known| known.max(until)));
     }
 
-    /// Whether another broker may have taken over leaderships of this one. False before the first session.
+    /// Whether the lease has expired, so that other brokers may have taken over this broker's leaderships. False before
+    /// the first controller session.
     #[must_use]
     pub fn is_over(&self) -> bool {
         self.0.lock().is_some_and(|until| Instant::now() >= until)
@@ -101,7 +103,8 @@ mod tests {
         assert!(!lease.is_over(), "there is no lease before the first session");
         lease.renew(Instant::now() + second);
         tokio::time::advance(second / 2).await;
-        // A controller without a majority grants no time.
+        // A controller that has lost its majority grants a lease of zero length. That doesn't shorten the current
+        // lease.
         lease.renew(Instant::now());
         assert!(!lease.is_over());
         tokio::time::advance(second / 2).await;

@@ -1,23 +1,24 @@
-//! Tracks which other brokers are reachable from this one, so that Metadata responses name only leaders that are alive.
+//! Tracks which other brokers are reachable from this one, so that Metadata responses report only leaders that are
+//! alive.
 //!
 //! The controller fences a dead broker within a fraction of a second, but a client may ask for Metadata earlier. A
-//! client that is sent to a dead leader loses a second or more. So the Metadata handler waits a moment, or names no
-//! leader. FindCoordinator likewise names no coordinator that is lost (PEER-1).
+//! client that is sent to a dead leader loses a second or more. So the Metadata handler waits briefly, or reports no
+//! leader. FindCoordinator likewise doesn't return a coordinator that is lost (PEER-1).
 //!
 //! - PEER-1: a leader counts as *lost* for up to [`LOST_FOR`] after this broker's replication stream (connection) to it
-//!   broke or couldn't be opened. Metadata responses name no lost leader, so clients ask again after 0.1 s. If they
-//!   named the dead leader, librdkafka would ask again only after 1 s.
+//!   broke or couldn't be opened. Metadata responses report its partitions as leaderless, so clients ask again after
+//!   0.1 s. If a response reported the dead leader, librdkafka would ask again only after 1 s.
 //! - PEER-2: a fenced broker stays in the list of brokers for [`LISTED_FOR`]. If it vanished at once, librdkafka (2.10
 //!   and newer) would find the new leaders of its partitions 1 s later. A fenced broker that *hangs* (its stream is
 //!   open but silent) is removed at once, because its open connections would keep clients waiting.
 //! - PEER-3: before Metadata is answered, every leader with an open stream gets a probe, a message that it must reply
-//!   to. The answer waits until each leader has replied, is lost, or is fenced.
+//!   to. The response waits until each leader has replied, is lost, or is fenced.
 //!   - A newly connected client waits up to [`SPEAKS_WITHIN`], because librdkafka would wait 10 s for a hanging leader.
 //!     Any recent message from the leader counts as a reply. If a leader never replies, later new clients don't wait
 //!     for it until it sends something again.
 //!   - Other clients wait up to [`SPEAKS_SOON`]. They usually repeat Metadata because a broker has just died. This
-//!     broker may not have noticed yet, so only a reply to a new probe counts.
-//! - PEER-4: while a lost leader has no successor, the Metadata response waits up to [`REPLACED_WITHIN`].
+//!     broker may not have noticed yet, so only a reply to a new probe proves that a leader is alive.
+//! - PEER-4: until a new leader has replaced a lost leader, the Metadata response waits for up to [`REPLACED_WITHIN`].
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -29,19 +30,19 @@ use tokio::time::{Instant, timeout_at};
 use types::BrokerId;
 
 /// How long Metadata responses omit a leader whose replication stream broke (PEER-1). A dead broker is usually fenced
-/// sooner. After this time the leader is named again, because it may be unreachable only from this broker.
+/// sooner. After this time the leader is reported again, because it may be unreachable only from this broker.
 const LOST_FOR: Duration = Duration::from_secs(2);
 /// How long a fenced broker stays listed (PEER-2): long enough for each of its clients to request Metadata once.
 const LISTED_FOR: Duration = Duration::from_secs(5);
-/// A fenced broker that was silent this long counts as hanging. This is shorter than the session timeout, after which
-/// hanging brokers are fenced.
+/// A fenced broker counts as hanging if its open replication stream has been silent this long (PEER-2). This must be
+/// shorter than the session timeout, because a hanging broker is fenced after that much silence.
 const HANGS_AFTER: Duration = Duration::from_secs(1);
 /// How long a Metadata request waits for an unreachable leader to be replaced (PEER-4). Fencing usually takes less
 /// time, even if the active controller died together with that leader. The wait also delays later responses on the
 /// connection.
 const REPLACED_WITHIN: Duration = Duration::from_millis(400);
 
-/// For a new client's Metadata request, a message from a leader proves that it is alive if it is at most this old.
+/// For a new client's Metadata request, a message at most this old is enough proof that a leader is alive.
 const FRESH: Duration = Duration::from_millis(50);
 /// How long a new client's Metadata request waits for proof that the leaders are alive (PEER-3). A hanging broker is
 /// fenced within this time, even if the active controller hangs too.
@@ -51,7 +52,8 @@ const SPEAKS_WITHIN: Duration = Duration::from_millis(3_500);
 /// connection.
 const SPEAKS_SOON: Duration = Duration::from_millis(100);
 
-/// The client that asks for Metadata (PEER-3).
+/// Whether the client that requests Metadata is new or established. This decides how long the request waits for proof
+/// that the leaders are alive (PEER-3).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Asker {
     /// The client has just connected.
@@ -96,8 +98,8 @@ struct Sign {
 }
 
 impl Peers {
-    /// Notes that a replication stream to `broker` broke or couldn't be opened. Repeated calls keep the time of the
-    /// first.
+    /// Records that a replication stream to `broker` broke or couldn't be opened. Repeated calls keep the time of the
+    /// first failure.
     pub(crate) fn on_lost(&self, broker: BrokerId) {
         self.noticed.lock().lost.entry(broker).or_insert_with(Instant::now);
         self.note_progress();
@@ -231,7 +233,7 @@ impl Peers {
         self.note_progress();
     }
 
-    /// Notes the brokers that were fenced between two images.
+    /// Records which brokers were fenced between two metadata images.
     pub(crate) fn on_image(&self, older: &MetadataImage, newer: &MetadataImage) {
         let mut guard = self.noticed.lock();
         let noticed = &mut *guard;
@@ -254,8 +256,8 @@ impl Peers {
         self.note_progress();
     }
 
-    /// Whether the replication stream to `broker` has failed recently, so that Metadata must not name it as leader
-    /// (PEER-1).
+    /// Whether the replication stream to `broker` has failed recently. If so, Metadata responses must not report that
+    /// broker as a leader (PEER-1).
     #[must_use]
     pub fn is_lost(&self, broker: BrokerId) -> bool {
         let noticed = self.noticed.lock();
@@ -290,7 +292,7 @@ mod tests {
         assert!(!peers.is_lost(PEER));
         peers.on_lost(PEER);
         tokio::time::advance(LOST_FOR / 2).await;
-        // Another failed attempt doesn't extend the time.
+        // Another failed attempt doesn't extend the period for which the peer counts as lost.
         peers.on_lost(PEER);
         assert!(peers.is_lost(PEER));
         tokio::time::advance(LOST_FOR / 2).await;
@@ -356,7 +358,7 @@ mod tests {
         let answers = async {
             questions.changed().await.unwrap();
             let question = *questions.borrow_and_update();
-            // Earlier messages and the answer to an earlier probe don't count.
+            // Neither an ordinary message nor the reply to an earlier probe ends the wait.
             tokio::time::sleep(ms(1)).await;
             peers.on_heard(PEER);
             peers.on_answered(PEER, question - 1);
@@ -365,7 +367,8 @@ mod tests {
         };
         tokio::join!(peers.all_heard(Asker::Known, began, everybody), answers);
         assert_eq!(began.elapsed(), ms(2));
-        // A hanging leader delays known clients each time. Only the first new client waits for the long timeout.
+        // A hanging leader delays every request of an established client. Among new clients, only the first waits for
+        // the long timeout.
         for (asker, expected) in [
             (Asker::Known, SPEAKS_SOON),
             (Asker::Known, SPEAKS_SOON),
@@ -454,7 +457,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_fenced_broker_is_listed_for_a_while() {
         let peers = Peers::default();
-        // A broker that was fenced in the first image isn't listed.
+        // A broker that is already fenced in the first metadata image isn't listed.
         peers.on_image(&MetadataImage::new(), &image(true));
         assert!(!peers.is_listed_still(PEER));
         peers.on_image(&image(false), &image(true));

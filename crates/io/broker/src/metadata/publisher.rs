@@ -1,5 +1,5 @@
 //! Applies a new metadata image to everything on this broker, in a fixed order: deleted topics, configurations, leaders
-//! and followers, coordinators. The metadata offset counts as applied when all of it is done.
+//! and followers, coordinators. The applied metadata offset advances only after all these steps are done.
 //!
 //! PUB-1: the replicas are changed only after the metadata contains this broker process's registration.
 
@@ -50,9 +50,9 @@ pub struct MetadataPublisher {
     replicas: Arc<ReplicaManager>,
     listeners: Vec<Arc<dyn ImageListener>>,
     applied: watch::Sender<MetadataOffset>,
-    /// Set once the metadata has shown this process's registration. Until then the replicas aren't changed (PUB-1).
+    /// Set once the metadata contains this process's registration. Until then the replicas aren't changed (PUB-1).
     live: AtomicBool,
-    /// Each heartbeat reports the log end offsets of some leaderless partitions. The next one continues after this
+    /// The last leaderless partition whose log end offset a heartbeat reported. The next heartbeat continues after this
     /// partition.
     last_reported: Mutex<Option<TopicIdPartition>>,
 }
@@ -134,7 +134,7 @@ impl MetadataPublisher {
         Ok(())
     }
 
-    /// Replaces the image by a newer snapshot.
+    /// Replaces this broker's metadata image with a snapshot. A snapshot that isn't newer is ignored.
     pub async fn publish_snapshot(&self, newer: MetadataImage) {
         let older = self.shared.image.load_full();
         if newer.offset() <= older.offset() {
@@ -200,8 +200,8 @@ impl MetadataPublisher {
     }
 }
 
-/// Picks the partitions after `last` from the sorted list `waiting`, and continues at its start. So partitions that
-/// wait for a dead broker can't keep the others from being reported.
+/// Picks up to `REPORTS_MAX` partitions from the sorted list `waiting`, starting after `last` and wrapping around. So
+/// partitions that wait indefinitely for a dead broker can't keep the others from being reported.
 fn next_to_report<T: Ord + Copy>(mut waiting: Vec<T>, last: &mut Option<T>) -> Vec<T> {
     let reported = waiting.partition_point(|id| Some(*id) <= *last);
     waiting.rotate_left(reported);

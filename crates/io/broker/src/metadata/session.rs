@@ -32,8 +32,9 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 const REGISTER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for resuming a session at another controller. It is short, because that controller can answer at once.
 const RESUME_TIMEOUT: Duration = Duration::from_millis(500);
-/// After this many unanswered heartbeats the broker tries the other controllers. One of them may be active already, and
-/// would fence this broker after the session timeout. The session timeout is at least this many heartbeat intervals.
+/// After this many unanswered heartbeats, the broker tries the other controllers. Another controller may already be
+/// active, and would fence this broker after the session timeout. The session timeout is at least this many heartbeat
+/// intervals.
 const UNANSWERED_BEATS: u32 = 4;
 /// Initial pause between attempts to open a session. A controller election takes tens of milliseconds.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
@@ -46,10 +47,10 @@ const RETRY_PAUSE_MAX: Duration = Duration::from_millis(250);
 /// The data for this broker's registration.
 #[derive(Debug, Clone)]
 pub struct BrokerIdentity {
-    /// The registration. Its flags for an unclean shutdown come from the data directories.
+    /// The registration request. Its unclean shutdown flags are derived from the data directories at startup.
     pub registration: RegisterBrokerRequest,
     /// How long to retry after DUPLICATE_BROKER_REGISTRATION. The controller may not have noticed yet that the previous
-    /// process has ended. A longer refusal means that another running process has this broker id.
+    /// process has exited. If the refusals last longer, another running process must be using this broker id.
     pub duplicate_wait: Duration,
 }
 
@@ -89,7 +90,8 @@ pub struct BrokerSession {
     state: watch::Sender<SessionState>,
     shutdown: watch::Receiver<bool>,
     duplicate_since: Option<Instant>,
-    /// Advertised addresses that the controller can't connect to, and that a warning has already named.
+    /// The advertised addresses that the controller can't connect to. They are remembered so that the warning isn't
+    /// repeated.
     refused_addresses: BTreeSet<String>,
     search: ControllerSearch,
 }
@@ -97,7 +99,8 @@ pub struct BrokerSession {
 enum Ended {
     /// The stream broke or the active controller changed.
     Retry,
-    /// The controller belongs to another cluster. If most controllers do, this broker has the wrong addresses or data.
+    /// The controller belongs to another cluster. If at least half of the controllers do, this broker has the wrong
+    /// controller addresses or data, and exits.
     Stranger(String),
     /// The controller has rejected this process, which must exit. Holds the controller's error code and message.
     Rejected(ErrorCode, String),
@@ -120,8 +123,8 @@ pub async fn whenever_closed<F: Future<Output = ()>>(
 }
 
 impl BrokerSession {
-    /// A session that isn't open yet. Metadata is applied on the current runtime, even if the session runs on another
-    /// one. `shutdown` turns true to request a controlled shutdown.
+    /// Creates a session that isn't open yet. Metadata is applied on the caller's tokio runtime, even if the session
+    /// runs on a different runtime. Setting `shutdown` to true requests a controlled shutdown.
     #[must_use]
     pub fn new(
         network: Arc<dyn Network>,
@@ -262,8 +265,8 @@ impl BrokerSession {
         let code = ErrorCode::from_code(i16::try_from(refused.error_code).unwrap_or(-1));
         let message = refused.message.as_str();
         match code {
-            // The controller may not have noticed yet that this broker's previous process has ended. If the old session
-            // outlasts its timeout, another running process uses this broker id.
+            // The controller may not have noticed yet that this broker's previous process has exited, so the broker
+            // retries. If the refusals last longer than `duplicate_wait`, another running process uses this broker id.
             ErrorCode::DuplicateBrokerRegistration
                 if self.state.borrow().broker_epoch.is_none()
                     && self.duplicate_since.get_or_insert_with(Instant::now).elapsed() < self.broker.duplicate_wait =>
@@ -326,7 +329,7 @@ impl BrokerSession {
         mut rx: LinkReceiver<ControllerToBroker>,
         every: Duration,
     ) -> Ended {
-        // Each heartbeat gets one reply, in order.
+        // The send times of the unanswered heartbeats. Each heartbeat gets one reply, in order.
         let mut unanswered: VecDeque<Instant> = VecDeque::new();
         let mut renewals = Renewals::default();
         let mut beats = interval(every);
@@ -349,10 +352,10 @@ impl BrokerSession {
                     }
                     true
                 }
-                // Sends a newly applied metadata offset at once. The controller delays its answer to a metadata change
-                // until the brokers have applied it (promise META).
+                // Reports a newly applied metadata offset at once. The controller delays its response to a metadata
+                // change until the brokers have applied it ("promise META" in `docs/glossary.md`).
                 changed = applied.changed() => changed.is_ok(),
-                // Tells the controller about offline replicas at once, because it must move their leaderships.
+                // Reports offline replicas at once, because the controller must move their leaderships.
                 changed = offline.changed() => changed.is_ok(),
                 _ = self.applier.misfits.changed() => return Ended::Retry,
                 message = rx.recv(), if room => {
@@ -397,8 +400,8 @@ impl BrokerSession {
                 self.publisher.shared().lease.renew(until);
             }
             if !room {
-                // While the queue of metadata to apply is full, this task doesn't read the controller's replies. So
-                // heartbeats don't count as unanswered.
+                // While the queue of metadata to apply is full, this task doesn't read the controller's replies. The
+                // missing replies aren't the controller's fault, so the count of unanswered heartbeats is reset.
                 silent_beats = 0;
             }
             if silent_beats > UNANSWERED_BEATS {

@@ -1,7 +1,8 @@
-//! Warns when another broker advertises an address of this one.
+//! Warns when another broker advertises one of this broker's addresses.
 //!
-//! All connections to that address reach only one of the two brokers, so writes to the other one time out. The
-//! controller accepts such registrations, as Kafka's does, because the address may be about to move.
+//! All connections to that address reach only one of the two brokers, so writes meant for the other broker time out.
+//! The controller accepts such registrations, as Kafka's does, because the address may be about to move from one broker
+//! to the other.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

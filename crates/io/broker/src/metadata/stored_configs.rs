@@ -1,5 +1,5 @@
-//! Warns about stored configuration values without effect: values that only an earlier release accepted, and keys that
-//! have no effect in Klamm.
+//! Warns about dynamic configuration values that Klamm ignores: values that only an earlier release accepted, and keys
+//! that have no effect in Klamm.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ pub(crate) fn warn_of_ignored(local: BrokerId, defaults: &BrokerDefaults, image:
         if matches!(resource, ConfigResource::Broker(id) if *id != local) {
             continue;
         }
-        // Keys without effect aren't reported for internal topics, because the brokers themselves set them.
+        // Keys without effect aren't reported for internal topics, because the brokers set those keys themselves.
         let is_own = matches!(resource, ConfigResource::Topic(name) if name.as_str().starts_with("__"));
         for (key, value) in image.config(resource) {
             if let Some(reason) = stored_value_error(resource, key, value) {
@@ -41,7 +41,7 @@ pub(crate) fn warn_of_ignored(local: BrokerId, defaults: &BrokerDefaults, image:
             first_resource = first,
             other_resource_count = others,
             reason = instead,
-            "ignoring dynamic configuration keys"
+            "ignoring dynamic configuration keys that have no effect in Klamm"
         );
     }
 }

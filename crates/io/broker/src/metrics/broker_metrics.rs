@@ -66,7 +66,7 @@ pub struct BrokerMetrics {
     pub fenced: Gauge,
     /// Data directories that failed.
     pub offline_log_directories: Gauge,
-    /// Data directories without room for records.
+    /// The number of data directories that are too full to accept records.
     pub full_log_directories: Gauge,
     /// Replicas whose log can't be compacted.
     pub uncleanable_partitions: Gauge,
@@ -252,8 +252,8 @@ impl BrokerMetrics {
     }
 }
 
-/// A gauge that is exported without a type, to keep its name from an earlier release. Prometheus reserves the suffix
-/// `_count` for histograms, summaries and metrics without a type.
+/// A gauge that is exported without a Prometheus type, so that it can keep its `_count` name from an earlier release.
+/// Prometheus reserves that suffix for histograms, summaries and untyped metrics.
 #[derive(Debug)]
 struct Untyped(Gauge);
 

@@ -1,7 +1,7 @@
-//! The lag of the groups that this broker coordinates.
+//! Computes the consumer lag of the groups that this broker coordinates.
 //!
-//! The high watermark comes from this broker's replica if that is in sync. Otherwise ListOffsets asks the leader, on
-//! the inter-broker listener. If the leader doesn't answer in time, the lag is unknown.
+//! A partition's high watermark is taken from the local replica if that replica is in sync. Otherwise this broker sends
+//! ListOffsets to the leader, on the inter-broker listener. If the leader doesn't answer in time, the lag is unknown.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -21,7 +21,8 @@ use crate::context::BrokerContext;
 
 /// Maximum partitions in one ListOffsets request, so that the request occupies a thread of the leader only briefly.
 const PARTITIONS_PER_REQUEST: usize = 500;
-/// Up to this version, the leader reads the latest offset without the partition's lock.
+/// The ListOffsets version to send. It is the newest version for which the leader reads the latest offset without the
+/// partition's lock.
 const LIST_OFFSETS_VERSION: i16 = 3;
 /// The timestamp that requests the latest offset.
 const LATEST: i64 = -1;
@@ -62,8 +63,8 @@ pub(super) async fn group_lags(broker: &BrokerContext, image: &MetadataImage) ->
         let topics = existing.map(|(topic, offsets)| {
             let partitions = offsets.into_iter().map(|(index, committed)| {
                 let end = ends.get(&(topic.clone(), index)).filter(|_| committed.0 >= 0);
-                // The lag is never negative, although this broker's high watermark may trail the committed offset if it
-                // is a follower.
+                // The lag is clamped at zero. If this broker is a follower, its high watermark may be below the group's
+                // committed offset.
                 let lag = end.map(|end| end.0.saturating_sub(committed.0).max(0));
                 PartitionLag { index, committed, lag }
             });

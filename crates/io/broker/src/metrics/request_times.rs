@@ -11,9 +11,9 @@ use prometheus_client::metrics::{MetricType, TypedMetric};
 
 /// The upper bound of the first bucket. Each further bound is twice the previous one.
 const FIRST_BOUND_MICROS: u64 = 250;
-/// The number of buckets. The last one ends at 35 minutes, above the longest wait of a producer or consumer.
+/// The number of buckets. The last bucket ends at 35 minutes, which is longer than any Produce or Fetch request waits.
 const BUCKETS: usize = 24;
-/// Buckets that the Prometheus histogram shows before `+Inf`.
+/// The number of buckets that the Prometheus histogram exports, not counting `+Inf`.
 const SHOWN: usize = 16;
 
 fn bound_seconds(bucket: usize) -> f64 {
@@ -76,7 +76,8 @@ impl TimeCounts {
         Self(array::from_fn(|at| self.0[at].saturating_sub(earlier.0[at])))
     }
 
-    /// Interpolates a quantile within its bucket, as `histogram_quantile` does. `None` without requests.
+    /// Estimates a quantile by interpolating within its bucket, as Prometheus's `histogram_quantile` does. Returns
+    /// `None` if no request was counted.
     #[must_use]
     pub fn quantile_seconds(&self, quantile: f64) -> Option<f64> {
         let mut rank = quantile * self.total() as f64;
@@ -103,7 +104,7 @@ mod tests {
         let (mut registry, mut text) = (Registry::default(), String::new());
         registry.register("times", "Times", metric);
         encode(&mut text, &registry).unwrap();
-        // Sums of floats differ in their last digit.
+        // The `_sum` lines are left out, because floating-point sums may differ in their last digit.
         text.lines()
             .filter(|line| !line.contains("_sum"))
             .map(str::to_owned)

@@ -1,4 +1,4 @@
-//! The state of a broker for one scrape.
+//! A snapshot of the broker's state for one metrics scrape.
 //!
 //! - SCRAPE-1: a scrape takes no partition's lock.
 //! - SCRAPE-2: if a disk, coordinator or leader doesn't answer in time, the scrape omits only the series that depend on
@@ -50,7 +50,7 @@ pub struct VolumeSnapshot {
     pub usable_bytes: u64,
 }
 
-/// The state of a broker. It is rebuilt for each scrape, so deleted topics and groups leave nothing behind.
+/// A snapshot of the broker's state. It is rebuilt for each scrape, so deleted topics and groups leave no stale series.
 #[derive(Debug)]
 pub struct BrokerSnapshot {
     /// This broker's id.
@@ -61,7 +61,7 @@ pub struct BrokerSnapshot {
     pub metrics: Arc<BrokerMetrics>,
     /// The replicas, ordered by topic id and partition.
     pub replicas: Vec<ReplicaSnapshot>,
-    /// The topics with a replica here.
+    /// The traffic counters of each topic that has a replica on this broker.
     pub topics: Vec<(TopicName, Arc<TopicTraffic>)>,
     /// The groups that this broker coordinates, with their lag.
     pub groups: Vec<GroupLag>,
@@ -82,8 +82,8 @@ pub struct BrokerScraper {
 }
 
 impl BrokerScraper {
-    /// Takes a snapshot, and updates the gauges that count replicas. It visits all replicas, so don't run it on a
-    /// thread that serves clients or replication.
+    /// Takes a snapshot, and updates the gauges that count replicas. This iterates over all replicas, so don't run it
+    /// on a thread that serves clients or replication.
     pub async fn snapshot(&mut self, broker: &BrokerContext, with_groups: bool) -> BrokerSnapshot {
         let (image, metrics) = (broker.shared.image.load_full(), Arc::clone(&broker.shared.metrics));
         broker.replicas.count();
@@ -93,7 +93,7 @@ impl BrokerScraper {
         let mut topics: Vec<(TopicName, Arc<TopicTraffic>)> = Vec::new();
         let now = broker.shared.clock.now();
         for partition in partitions {
-            // The replica of a deleted topic may still be here.
+            // Skips a replica whose topic was deleted but that hasn't been removed from this broker yet.
             let Some(registration) = image.partition(partition.id()) else {
                 continue;
             };

@@ -58,7 +58,8 @@ fn add(counter: &AtomicU64, amount: u64) {
     }
 }
 
-/// Whether an error counts as a failed request. Errors that only send the client to another leader or offset don't.
+/// Whether an error counts as a failed request. Errors that only redirect the client to another leader or offset aren't
+/// failures.
 fn is_failure(error: ErrorCode) -> bool {
     !matches!(
         error,
@@ -87,7 +88,8 @@ impl TrafficByTopic {
         if let Some(traffic) = topics.get(&topic).and_then(Weak::upgrade) {
             return traffic;
         }
-        // Entries of deleted topics are removed before the map would grow.
+        // When the map is at capacity, the entries of deleted topics are removed first, so that the map grows only if
+        // it must.
         if topics.len() == topics.capacity() {
             topics.retain(|_, traffic| traffic.strong_count() > 0);
         }

@@ -46,7 +46,7 @@ impl ClientStreams {
         self.server.converse(source, sink, client, None, shutdown).await;
     }
 
-    /// Closes the open connections after their pending responses.
+    /// Closes the open connections after their pending responses are written.
     pub fn stop(&self) {
         self.shutdown.send_replace(true);
     }

@@ -5,13 +5,14 @@
 //! - CONN-3: at most [`IN_FLIGHT_MAX`] requests are in progress, and only one of them may be a Fetch. Reading pauses
 //!   when their total size reaches twice `socket.request.max.bytes`. This limits the memory for a client that doesn't
 //!   read its responses.
-//! - CONN-4: while a request waits for the node's memory budget, the connection still writes responses. Finishing the
-//!   earlier requests is what frees the budget.
-//! - CONN-5: Metadata is handled after all earlier requests were answered. A Produce request may wait until a dead
-//!   follower leaves the ISR, and a Metadata response computed before that would name old leaders.
+//! - CONN-4: while a request waits for the node's memory budget, the connection still writes responses. Otherwise it
+//!   could deadlock, because the budget is freed only when earlier requests finish.
+//! - CONN-5: Metadata is handled after all earlier requests were answered. An earlier Produce request may wait until a
+//!   dead follower leaves the ISR. A Metadata response computed before that wait would list outdated leaders by the
+//!   time it is sent.
 //! - CONN-6: after a client exceeded its quota, nothing is read from its connection until the throttle time is over.
 //! - CONN-7: nothing is read while a transaction's first batch waits for its coordinator. Otherwise later batches would
-//!   overtake it (KAFKA-14920).
+//!   be appended before it (KAFKA-14920).
 //! - CONN-8: a client authenticates again only after all earlier requests were answered.
 
 use std::future::poll_fn;
@@ -64,7 +65,7 @@ pub(super) struct Connection {
 
 /// A request that was read from the connection, but whose handler can't start yet.
 enum WaitingRequest {
-    /// A Fetch waits for an earlier one.
+    /// A Fetch request waits for an earlier Fetch on this connection (CONN-3).
     BehindFetch(Bytes),
     /// Metadata and SaslHandshake wait for all earlier requests (CONN-5, CONN-8).
     BehindAll(Bytes),

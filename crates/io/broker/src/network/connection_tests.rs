@@ -10,7 +10,8 @@ use wire::ResponseFrame;
 use super::*;
 use crate::apis::Handling;
 
-/// Answers requests when the test says so, and records the order in which they were polled.
+/// A fake dispatcher's state. The test decides when each request is answered. The order in which the handlers were
+/// polled is recorded.
 #[derive(Debug, Default)]
 struct Script {
     polled: Mutex<Vec<i32>>,
@@ -101,7 +102,7 @@ impl Session {
         }
     }
 
-    /// Heartbeats are small and have a plain header.
+    /// Sends a request that has only a version 0 header, with `id` as its correlation id, and no body.
     async fn send(&mut self, key: ApiKey, id: i32) {
         let mut frame = Vec::new();
         frame.extend_from_slice(&(key as i16).to_be_bytes());

@@ -1,5 +1,5 @@
-//! Passes a connection's requests to the API handlers, and measures their time for quotas. Tests use their own
-//! dispatcher.
+//! Passes a connection's requests to the API handlers, and measures the handlers' thread time for quotas. Tests use
+//! their own dispatcher.
 
 use std::fmt::Debug;
 use std::future::poll_fn;
@@ -13,7 +13,8 @@ use crate::context::{ApiRequest, BrokerContext, ClientConnection};
 
 /// Receives a connection's requests in order, and starts their handlers.
 pub(crate) trait Dispatcher: Debug + Send + Sync + 'static {
-    /// Starts a request's handler. The connection polls it once before the next request (CONN-1).
+    /// Starts a request's handler. The connection polls the returned future once before it reads the next request
+    /// (CONN-1).
     fn dispatch(&self, request: ApiRequest) -> Handling;
 
     /// The API's name for metrics.

@@ -62,12 +62,10 @@ impl InFlight {
         Some(done)
     }
 
-    /// The number of requests in progress.
     pub(super) fn len(&self) -> usize {
         self.queue.len()
     }
 
-    /// Whether no request is in progress.
     pub(super) fn is_empty(&self) -> bool {
         self.queue.is_empty()
     }

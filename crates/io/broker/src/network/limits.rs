@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Maximum bytes of requests in progress on the whole node. Several of the largest requests fit.
+/// Maximum bytes of requests in progress on the whole node. This leaves room for several requests of the maximum size.
 const NODE_REQUEST_BYTES: usize = 256 * 1024 * 1024;
 /// The budget is counted in KiB, because a semaphore's permits have 32 bits.
 const UNIT_BYTES: usize = 1024;

@@ -1,12 +1,13 @@
-//! Accepts connections, lets them log in, and separates clients from other nodes.
+//! Accepts connections, authenticates them, and separates clients from other nodes.
 //!
-//! Kafka's protocol and gRPC share a port. The first byte after the login tells them apart. Nodes are served on every
-//! listener that some broker uses as its inter-broker listener, so that this setting can change in a rolling restart.
+//! Kafka's protocol and gRPC share a port. The first byte after the login shows which protocol a connection uses. Other
+//! nodes are served on every listener that any broker uses as its inter-broker listener. So the inter-broker listener
+//! can be changed in a rolling restart.
 //!
 //! LISTEN-1: client requests are read only after the broker was unfenced for the first time, as in Kafka. Before that,
-//! its metadata names no brokers, and such a response would make librdkafka forget the cluster permanently. Clients can
-//! connect and wait. On a PLAINTEXT listener, other nodes are served at once. Logins wait, because they need the users
-//! in the metadata.
+//! its metadata lists no brokers, and a Metadata response without brokers would make librdkafka forget the cluster
+//! permanently. Clients can connect and wait. On a PLAINTEXT listener, other nodes are served at once. Logins wait too,
+//! because the users' credentials are stored in the metadata.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -41,19 +42,20 @@ use crate::metrics::BrokerMetrics;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// How long a stopping node waits for its connections to write their last responses.
 const CLOSING_WAIT: Duration = Duration::from_secs(2);
-/// While a client waits to be served, the broker checks at this interval whether it has disconnected.
+/// While a client waits to be served, the broker checks at this interval whether the client has disconnected.
 const GONE_ROUND: Duration = Duration::from_millis(250);
 
 /// A bound listener.
 #[derive(Debug)]
 pub(crate) struct ListenerSocket {
-    /// The listener's name. Metadata returns addresses of the same listener.
+    /// The listener's name. Metadata responses return the brokers' addresses on this listener.
     pub(crate) name: String,
     /// The bound socket. The port must be known before the broker advertises it.
     pub(crate) socket: TcpListener,
     /// The gRPC server for connections from other nodes.
     pub(crate) grpc: GrpcServer,
-    /// Whether this is the inter-broker listener and clients have another one. Then `max.connections` doesn't apply.
+    /// Whether this is the inter-broker listener and clients have a separate listener. If so, this listener is exempt
+    /// from the broker-wide `max.connections`.
     pub(crate) protected: bool,
 }
 
@@ -124,8 +126,8 @@ impl KafkaServer {
                 () = stopped(&mut shutdown) => break,
             };
             let (stream, peer) = match accepted {
-                // On `[::]`, an IPv4 client has an IPv4-mapped IPv6 address. It is converted to IPv4, because it would
-                // match no configured limit or quota.
+                // On `[::]`, an IPv4 client has an IPv4-mapped IPv6 address. The address is converted to IPv4, because
+                // the mapped form would match no configured limit or quota.
                 Ok((stream, peer)) => (stream, SocketAddr::new(peer.ip().to_canonical(), peer.port())),
                 Err(error) => {
                     tracing::warn!(%error, listener = %name, "a connection could not be accepted");
@@ -164,7 +166,8 @@ impl KafkaServer {
         }
     }
 
-    /// Applies the current connection limits (KIP-226), and returns the rates for new connections.
+    /// Applies the current connection limits from the dynamic configuration (KIP-226). Returns the limits for new
+    /// connections per second.
     fn renew_limits(&self) -> Arc<CreationRates> {
         let image = self.broker.shared.image.load_full();
         let mut rates = self.creation_rates.lock();
@@ -353,7 +356,8 @@ impl KafkaServer {
     }
 }
 
-/// Waits until the peer has closed the connection. Checks readiness, because a read would consume the first request.
+/// Waits until the peer has closed the connection. This polls the socket's readiness instead of reading, because a read
+/// would consume the client's first request.
 async fn has_gone(stream: &TcpStream) {
     loop {
         sleep(GONE_ROUND).await;
@@ -365,7 +369,7 @@ async fn has_gone(stream: &TcpStream) {
     }
 }
 
-/// Sets the configured buffer sizes of a client's socket. The kernel limits them.
+/// Sets the configured buffer sizes of a client's socket. The kernel may cap the sizes.
 fn set_buffers(stream: &TcpStream, network: &NetworkConfig) {
     let socket = SockRef::from(stream);
     if let Some(bytes) = network.socket_send_buffer_bytes {
@@ -389,7 +393,7 @@ struct Accepted {
     turn: Arc<tokio::sync::Mutex<()>>,
 }
 
-/// Counts an open connection in the metrics until it is dropped.
+/// Counts a connection in the gauge of open connections. Dropping this guard decrements the gauge.
 struct Counted(Gauge);
 
 impl Counted {
@@ -445,8 +449,8 @@ mod tests {
         impatient.shutdown().await.unwrap();
         let end = impatient.read(&mut answer).await;
         assert!(matches!(end, Ok(0) | Err(_)), "{end:?}");
-        // LISTEN-1: clients get no response while the broker is fenced. The broker has accepted the first connection by
-        // now, because it has dropped a later one.
+        // LISTEN-1: clients get no response while the broker is fenced. The broker must have accepted the first
+        // connection by now, because it has already dropped a connection that was opened later.
         let early = client.try_read(&mut answer);
         assert_eq!(early.unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
         assert_eq!(server.metrics.connections.get(), 0);
@@ -455,7 +459,7 @@ mod tests {
         assert_eq!(answer[..10], [0, 0, 0, 16, 0, 0, 0, 7, 0, 35]);
         assert_eq!(server.metrics.connections.get(), 1);
 
-        // Produce version 2 isn't supported. Its connection is closed, others stay open.
+        // Produce version 2 isn't supported. The broker closes this connection, and other connections stay open.
         client
             .write_all(&[0, 0, 0, 10, 0, 0, 0, 2, 0, 0, 0, 8, 255, 255])
             .await
@@ -497,7 +501,8 @@ mod tests {
         limit(&mut image, Some("1"));
         lone.context().publisher.publish_snapshot(image.clone()).await;
         assert!(ask().await.is_none());
-        // An earlier release could store this value, which then locked out every client that could have corrected it.
+        // A limit of 0 is ignored. An earlier release could store this value, which then locked out every client that
+        // could have corrected it.
         limit(&mut image, Some("0"));
         lone.context().publisher.publish_snapshot(image.clone()).await;
         assert!(ask().await.is_some());

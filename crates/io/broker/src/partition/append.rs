@@ -31,7 +31,7 @@ pub struct Appended {
     pub log_append_time: Option<TimestampMs>,
     /// First offset of the log.
     pub log_start_offset: Offset,
-    /// The wait for the batch to be committed. Set only for acks=all, if the batch isn't committed yet.
+    /// Resolves when the batch is committed. Set only for acks=all, if the batch isn't committed yet.
     wait: Option<Wait>,
 }
 
@@ -39,7 +39,7 @@ impl Appended {
     /// Waits until the batch is committed.
     ///
     /// # Errors
-    /// NOT_LEADER_OR_FOLLOWER when the leadership ends first.
+    /// NOT_LEADER_OR_FOLLOWER if this broker loses the leadership first.
     pub async fn committed(self) -> Result<(), ErrorCode> {
         match self.wait {
             None => Ok(()),
@@ -117,8 +117,8 @@ impl Partition {
             state.refused_at = Some(now);
         }
         let decision = decision.map_err(|error| match error {
-            // This broker may have been fenced and replaced as leader (LEASE-1). The batches with the missing sequence
-            // numbers may be on the new leader.
+            // The session lease has expired, so this broker may have been fenced and replaced as leader (LEASE-1). The
+            // batches with the missing sequence numbers may be on the new leader, so the producer is sent there.
             AppendError::Refused(AdmissionRefusal::Sequence(_)) if self.shared.lease.is_over() => {
                 AppendError::NotLeader
             }
@@ -136,7 +136,7 @@ impl Partition {
             Err(error) => return Err(self.on_not_written(error, now)),
         };
         // The verification guards (KIP-890) are updated after the write. That way a marker also revokes the guards that
-        // were taken while it was being written.
+        // were created while the marker was being written.
         match kind {
             BatchKind::Records(None) => {}
             BatchKind::Records(Some(_)) => state.guards.on_append(&header),

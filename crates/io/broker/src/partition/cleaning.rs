@@ -14,8 +14,8 @@ impl Partition {
         self.settings.load().log.compaction.is_some() && !self.is_uncleanable()
     }
 
-    /// Whether the active segment is rolled for compaction before it reaches `segment.bytes`. That applies to the
-    /// offsets topic.
+    /// Whether the active segment is rolled for compaction before it reaches `segment.bytes`. This is true for
+    /// `__consumer_offsets`.
     pub(crate) fn is_kept_small(&self) -> bool {
         let settings = self.settings.load();
         settings
@@ -30,7 +30,8 @@ impl Partition {
         self.uncleanable.load(Ordering::Acquire)
     }
 
-    /// Stores whether this compaction pass lacks disk space. Returns whether the previous pass lacked it.
+    /// Records whether the current compaction pass lacks disk space. Returns whether the previous pass also lacked
+    /// space.
     pub(crate) fn wants_room_to_clean(&self, lacks_room: bool) -> bool {
         self.cleaning_wants_room.swap(lacks_room, Ordering::AcqRel)
     }
@@ -88,7 +89,8 @@ impl Partition {
             .partition(self.id)
             .is_some_and(|partition| partition.replicas.iter().all(|id| partition.isr.contains(id)));
         let input = CleaningInput {
-            // If this broker may have been fenced (its lease is over), its view of the ISR may be outdated.
+            // If the `SessionLease` has expired, this broker may have been fenced, and its view of the ISR may be
+            // outdated.
             all_in_sync: is_isr_full && !self.shared.lease.is_over(),
             now,
             high_watermark: state.high_watermark(),

@@ -18,7 +18,7 @@ pub enum DeleteRecordsError {
     #[error("this broker does not lead the partition")]
     NotLeader,
     /// The requested offset is above the high watermark, or negative.
-    #[error("offset {0} is out of range")]
+    #[error("offset {0} is out of range: it must be between 0 and the high watermark")]
     OutOfRange(Offset),
     /// The leader has deleted the records, but a replica on an unfenced broker hasn't confirmed the deletion in time.
     #[error(
@@ -32,9 +32,11 @@ pub enum DeleteRecordsError {
 }
 
 impl Partition {
-    /// Advances the log start offset; -1 stands for the high watermark. Returns the requested offset.
+    /// Advances the log start offset to `before`, where -1 stands for the high watermark. Returns `before`, with -1
+    /// resolved.
     ///
-    /// Followers learn the new offset from the leader's next message. [`Partition::deleted_everywhere`] waits for them.
+    /// Followers receive the new offset with the leader's next message. [`Partition::deleted_everywhere`] waits for
+    /// them.
     ///
     /// # Errors
     /// This broker doesn't lead the partition, the offset is out of range, or the disk failed. Nothing was deleted.
@@ -88,7 +90,7 @@ impl Partition {
         }
     }
 
-    /// The lowest log start offset of all replicas on unfenced brokers; -1 if one is unknown.
+    /// The lowest log start offset of all replicas on unfenced brokers. Returns -1 if any replica's offset is unknown.
     fn low_watermark(&self) -> Result<Offset, DeleteRecordsError> {
         if self.given_up.load(Ordering::Acquire) {
             return Err(DeleteRecordsError::NotLeader);
@@ -109,7 +111,7 @@ impl Partition {
         Ok(of_others.fold(own, Offset::min))
     }
 
-    /// Forgets producers that have written nothing for `expiration_ms` (`producer.id.expiration.ms`).
+    /// Expires the state of producers that have written nothing for `expiration_ms` (`producer.id.expiration.ms`).
     pub fn expire_producers(&self, expiration_ms: i64) {
         let now = self.shared.clock.now();
         let mut state = self.lock();
@@ -150,8 +152,8 @@ impl Partition {
                 && let Role::Follower(follower) = &state.role
                 && let (Some(acks), Some(follow_id)) = (&state.acks, follower.follow)
             {
-                // A DeleteRecords request on the leader may wait for this log start offset. The leader may send nothing
-                // more that would trigger an acknowledgement, so one is sent now.
+                // A DeleteRecords request on the leader may wait for this follower's new log start offset. The follower
+                // acknowledges it now, because the leader may send no further message that triggers an acknowledgement.
                 acks.mark(follow_id);
             }
             self.shared.delete_later(retired.deletion);

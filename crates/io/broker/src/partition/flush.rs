@@ -15,7 +15,7 @@ impl Partition {
     /// periodic sync handles the log instead.
     pub(super) fn request_flush(&self, within: Option<Duration>) {
         let Some(within) = within else { return };
-        // One timer per partition is enough: its sync covers all appends until then.
+        // One `flush.ms` timer per partition is enough, because its fsync covers all records appended before it fires.
         let is_timed = !within.is_zero();
         if is_timed && self.flush_timed.swap(true, Ordering::AcqRel) {
             return;
@@ -45,8 +45,8 @@ impl Partition {
             let wakes = {
                 let mut state = self.lock();
                 if state.retired {
-                    // Ignores the sync error, because the replica is out of service (retired). Its files may be renamed
-                    // or deleted by now.
+                    // Ignores the sync's result, because the replica is out of service (retired). Its files may be
+                    // renamed or deleted by now.
                     return Ok(state.log.recovery_point());
                 }
                 let synced = synced.inspect_err(|error| self.report_fault(error))?;
@@ -65,8 +65,8 @@ impl Partition {
         self.run(wakes);
     }
 
-    /// Ends all file access in the partition's directory, which is about to be renamed. The replica is already retired,
-    /// so no new append can start. Blocks on the disk.
+    /// Stops all file access in the partition's directory, which is about to be renamed. The replica is already out of
+    /// service (retired), so no new append can start. Blocks on the disk.
     pub(crate) fn end_flushes(&self) {
         // Waits for a running append, which may still open a file by name. After the directory is renamed, that path
         // could belong to a new topic with the same name.
@@ -90,9 +90,9 @@ impl Partition {
 
     /// Takes the replica out of service and closes its log for a clean shutdown.
     ///
-    /// Coordinators and other brokers may still send markers and records. They must be refused, because the next start
-    /// trusts the indexes of a clean log. A late abort marker would be missing there, and its records would look
-    /// committed.
+    /// Coordinators and other brokers may still send markers and records. These writes must be refused, because the
+    /// next startup trusts the indexes of a cleanly closed log. A late abort marker would be missing from the
+    /// transaction index, so the aborted records would look committed.
     ///
     /// # Errors
     /// A disk error.

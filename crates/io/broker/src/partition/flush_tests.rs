@@ -1,5 +1,5 @@
-//! When records are synced, and which acknowledgements wait for the sync. Time is simulated: a test that takes less than [`ROUND`]
-//! didn't use the periodic sync.
+//! Tests when records are synced, and which acknowledgements wait for the sync. Time is simulated. If the records are
+//! synced in less than [`ROUND`], the periodic sync can't have done it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use super::*;
 use crate::apis::fixture::LoneBroker;
 use crate::partition::{AckQueue, FollowTurn};
 
-/// When the periodic sync comes at the earliest.
+/// The earliest time at which the periodic sync runs.
 const ROUND: Duration = Duration::from_secs(5);
 
 fn partition(lone: &LoneBroker) -> Arc<Partition> {
@@ -36,7 +36,7 @@ fn append(partition: &Partition) -> Appended {
     partition.append(batch, Acks::All, None).unwrap()
 }
 
-/// The time until all records are synced.
+/// Waits until all records are synced, and returns how long that took.
 async fn synced(partition: &Partition) -> Duration {
     let began = Instant::now();
     while partition.has_unsynced() {
@@ -113,7 +113,7 @@ async fn what_was_written_before_is_synced_at_once_when_acknowledgements_begin_t
     assert!(partition.has_unsynced());
     set_flush(&partition, Some(1), None);
     assert!(synced(&partition).await < Duration::from_secs(1));
-    // A new leader has unsynced records from before a restart.
+    // Simulates a new leader that has unsynced records from before a restart.
     set_flush(&partition, None, None);
     let _ = append(&partition);
     let mut settings = (*partition.settings()).clone();
@@ -159,7 +159,7 @@ async fn a_follower_syncs_the_rest_of_its_log_after_a_truncation() {
     };
     partition.begin_turn(&turn);
     partition.begin_follow(&turn, FollowId(1), &Arc::default()).unwrap();
-    // This requests no sync, so it stands for a sync that the truncation cancels.
+    // Changing the settings directly doesn't request a sync. This simulates a pending sync that the truncation cancels.
     let mut settings = (*partition.settings()).clone();
     settings.log.flush_messages = Some(1);
     partition.lock().settings = Arc::new(settings);

@@ -32,7 +32,8 @@ pub struct PushOutcome {
     pub log_start: Offset,
 }
 
-/// A command to replicate a partition from its leader. Each new command (turn) for the partition has a higher number.
+/// A command to replicate a partition from its leader. Each new command for the partition has a higher `number`, and
+/// supersedes the earlier commands.
 #[derive(Debug)]
 pub(crate) struct FollowTurn {
     pub(crate) partition: Arc<Partition>,
@@ -93,7 +94,8 @@ impl From<NotWritten> for PushError {
     fn from(error: NotWritten) -> Self {
         match error {
             NotWritten::Full => Self::DiskFull,
-            // The log checks the order of the batches before it writes the first one (FOL-4).
+            // Nothing was written, because the log checks the order of the batches before it writes the first one
+            // (FOL-4).
             NotWritten::Failed(LogError::OutOfOrder {
                 base_offset,
                 log_end_offset,
@@ -113,7 +115,8 @@ impl Partition {
     }
 
     /// Starts the replication session `follow_id`, and accepts the leader's batches of that session from now on.
-    /// Returns `None` if the replica has another leader epoch or a newer replication command by now.
+    /// Returns `None` if `turn` is outdated, because the leader epoch has changed or a newer replication command
+    /// exists.
     pub(crate) fn begin_follow(
         &self,
         turn: &FollowTurn,
@@ -152,7 +155,7 @@ impl Partition {
     /// appended.
     pub(crate) fn on_push(&self, follow_id: FollowId, push: &Push) -> Result<PushOutcome, PushError> {
         tracing::trace!(id = %self.id, follow = push.follow_id, base = push.base_offset, bytes = push.records.len(),
-            high_watermark = push.high_watermark, "push");
+            high_watermark = push.high_watermark, "received batches from the leader");
         let now = self.shared.clock.now();
         let written = self.write_push(follow_id, push, now);
         if let Err(PushError::Log(error)) = &written {
@@ -200,7 +203,8 @@ impl Partition {
         Ok(truncated.recovery_point_lowered)
     }
 
-    /// Deletes all records of this follower, and restarts its log at the leader's log start offset.
+    /// Deletes all records of this follower, and restarts its log at the leader's log start offset. Returns whether the
+    /// recovery point moved back.
     ///
     /// # Errors
     /// As [`Partition::on_push`].
@@ -355,7 +359,7 @@ mod tests {
         }
     }
 
-    /// A push of one-record batches at these offsets.
+    /// Builds a leader's replication message with one single-record batch at each of these offsets.
     fn push_at(offsets: &[i64]) -> Push {
         let mut pushed = Vec::new();
         for offset in offsets {
@@ -404,11 +408,12 @@ mod tests {
         partition.begin_turn(&turn(1));
         assert!(begins(1, 10));
         partition.begin_turn(&turn(2));
-        // The lane with the first turn had a push refused and tries to follow again.
+        // The stream that holds the older command (turn 1) tries to restart replication, as it would after a refused
+        // batch.
         assert!(!begins(1, 11));
         assert!(begins(2, 12));
         assert!(!begins(1, 13));
-        // A newer turn of an older leader epoch is refused, too.
+        // A command with a higher number but an older leader epoch is refused, too.
         let old = FollowTurn {
             leader_epoch: LeaderEpoch(6),
             ..turn(3)

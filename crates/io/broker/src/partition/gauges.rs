@@ -19,9 +19,9 @@ use super::partition::{Role, State};
 pub struct ReplicaGauges {
     /// Whether this replica is the leader.
     pub is_leader: bool,
-    /// This replica leads with an ISR smaller than min ISR.
+    /// Whether this replica is the leader and its ISR is smaller than the minimum ISR size.
     pub under_min_isr: bool,
-    /// This replica leads with an ISR of exactly min ISR.
+    /// Whether this replica is the leader and its ISR has exactly the minimum ISR size.
     pub at_min_isr: bool,
     /// Log start offset.
     pub log_start_offset: Offset,
@@ -31,23 +31,24 @@ pub struct ReplicaGauges {
     pub last_stable_offset_lag: i64,
     /// First offset of the earliest open transaction, and the time of its last batch.
     pub oldest_transaction: Option<(Offset, TimestampMs)>,
-    /// The offset that ListOffsets returns as the latest. `None` on a follower, and on a new leader that doesn't know
-    /// it yet (KIP-207).
+    /// The offset that ListOffsets returns as the latest. `None` on a follower, and on a new leader whose high
+    /// watermark hasn't caught up yet (KIP-207).
     pub latest_offset: Option<Offset>,
     /// Offset of the next record.
     pub log_end_offset: Offset,
     /// Bytes on disk.
     pub size_bytes: u64,
-    /// Requests that wait for the high watermark.
+    /// The number of requests that wait for the high watermark to advance.
     pub waiting: u32,
 }
 
-/// A transaction counts as hanging when it exceeds `transaction.max.timeout.ms` by this time, as in Kafka. The margin
-/// gives the coordinator time to abort it.
+/// An open transaction counts as hanging when its last write is older than `transaction.max.timeout.ms` plus this
+/// margin, as in Kafka. The margin gives the coordinator time to abort the transaction.
 const LATE_AFTER: Duration = Duration::from_secs(5 * 60);
 
 impl ReplicaGauges {
-    /// On the leader: the first offset of a transaction that is open long after `transaction.max.timeout.ms`.
+    /// On the leader, returns the first offset of the oldest open transaction if that transaction is hanging (see
+    /// `LATE_AFTER`).
     pub(crate) fn late_transaction(&self, now: TimestampMs, max_timeout: Duration) -> Option<Offset> {
         let (start, written) = self.oldest_transaction.filter(|_| self.is_leader)?;
         let idle = Duration::from_millis(now.since(written).unsigned_abs());

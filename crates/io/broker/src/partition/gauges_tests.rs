@@ -1,4 +1,5 @@
-//! A scrape sees current values (GAUGE-1) while another thread holds the lock of every partition (SCRAPE-1).
+//! Tests that a metrics scrape returns current values (GAUGE-1) while another thread holds the lock of every partition
+//! (SCRAPE-1).
 
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
@@ -18,7 +19,7 @@ use crate::apis::fixture::{LoneBroker, topic_id_of};
 use crate::coordinator::OFFSETS_TOPIC;
 use crate::{BlockingPool, BrokerScraper};
 
-/// Ends a test that hangs.
+/// The timeout after which a hanging test fails.
 const PATIENCE: Duration = Duration::from_secs(60);
 const PARTITIONS: i32 = 10_000;
 
@@ -44,7 +45,7 @@ async fn create(lone: &LoneBroker, name: &str, partitions: i32) {
     publisher.publish(publisher.applied(), &records).await.unwrap();
 }
 
-/// Commits an offset of `a-0`, as soon as the shard is loaded.
+/// Commits an offset for partition `a-0`. Retries until the group coordinator has loaded.
 async fn commit(lone: &LoneBroker, offset: i64) {
     let topic = OffsetCommitRequestTopic::default()
         .with_name(TopicName("a".into()))
@@ -56,7 +57,7 @@ async fn commit(lone: &LoneBroker, offset: i64) {
         .with_topics(vec![topic]);
     loop {
         let response = lone.ask(8, &request).await;
-        // The clock is paused, so this returns when all other tasks wait.
+        // The clock is paused, so this sleep returns as soon as all other tasks are idle.
         sleep(Duration::from_millis(1)).await;
         if response.topics[0].partitions[0].error_code == 0 {
             return;
@@ -64,7 +65,7 @@ async fn commit(lone: &LoneBroker, offset: i64) {
     }
 }
 
-/// The paused clock keeps the broker's periodic tasks, which take the locks, from running.
+/// The broker's periodic tasks take the partitions' locks. The clock is paused so that these tasks don't run.
 #[tokio::test(start_paused = true)]
 async fn a_scrape_takes_no_partitions_lock() {
     let lone = LoneBroker::on_disk(&[], &["/data"], Arc::new(MemoryFileSystem::new()), BlockingPool::Inline).await;
@@ -91,7 +92,7 @@ async fn a_scrape_takes_no_partitions_lock() {
     });
     is_locked.recv().unwrap();
     let snapshot = BrokerScraper::default().snapshot(broker, true).await;
-    // The request of another broker's scrape.
+    // Sends the ListOffsets request that another broker uses to compute consumer lag.
     let latest = ListOffsetsTopic::default()
         .with_name(TopicName("a".into()))
         .with_partitions(vec![ListOffsetsPartition::default().with_timestamp(-1)]);

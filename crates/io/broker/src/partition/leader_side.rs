@@ -17,7 +17,8 @@ use super::push_stream::PushStream;
 use super::read::continuation;
 
 /// Each log directory of a follower has two replication streams (lanes) to the leader's broker. A replica at most this
-/// many bytes behind uses the tail lane. Any other replica uses the catch-up lane.
+/// many bytes behind uses the tail lane, the stream for caught-up replicas. A replica that is further behind uses the
+/// catch-up lane.
 const TAIL_BYTES: u64 = 1 << 20;
 
 /// The leader's state for one follower whose replication request (follow) it has accepted.
@@ -67,7 +68,7 @@ pub(crate) enum FollowReply {
     /// The follower is too far behind for the stream of caught-up replicas. It must use the stream for lagging replicas
     /// (the catch-up lane).
     Behind,
-    /// The follower must truncate, or start anew at the leader's log start offset.
+    /// The follower must truncate its log, or restart it at the leader's log start offset.
     Answer(FollowAnswer),
     /// This broker doesn't lead the partition.
     NotLeader,
@@ -84,7 +85,8 @@ pub(crate) enum NextPush {
     Nothing,
     /// The next record can't be read, so the follower must request replication again.
     Lost,
-    /// The records must be read from the disk. Run this read outside the lock, then ask again with its result.
+    /// The records must be read from the disk. The caller runs this read outside the partition's lock, then calls
+    /// `next_push` again with the result.
     Cold(Offset, FileRead),
 }
 
@@ -212,7 +214,8 @@ impl Partition {
                 }
                 Ok(CachedRead::Found(_)) => return NextPush::Nothing,
                 Err(error) => {
-                    // The follower's next offset is below the log start offset by now, or the log is unreadable there.
+                    // The follower's next offset is now below the log start offset, or the log is unreadable at that
+                    // offset.
                     tracing::warn!(partition = %self.name(), %error, "reading records for a follower failed");
                     self.report_fault(&error);
                     state.unfollow(stream, follow_id);
@@ -227,8 +230,8 @@ impl Partition {
         NextPush::Push(push)
     }
 
-    /// Handles a follower's acknowledgement. It counts only if it came over the stream on which replication was
-    /// requested.
+    /// Handles a follower's acknowledgement. It is ignored unless it arrived on the stream on which the follower
+    /// requested replication.
     pub(crate) fn on_ack(&self, stream: &dyn PushStream, ack: &Ack) {
         let follow_id = FollowId(ack.follow_id);
         let log_start = Offset(ack.log_start_offset);
@@ -282,7 +285,8 @@ impl State {
         }
     }
 
-    /// The log start offset that a follower last acknowledged; `None` if the replica doesn't follow.
+    /// The log start offset that a follower last acknowledged. `None` if that follower isn't currently replicating from
+    /// this leader.
     pub(super) fn log_start_of(&self, replica: BrokerId) -> Option<Offset> {
         let slot = self.slots.iter().find(|slot| slot.replica == replica)?;
         Some(slot.log_start)
@@ -297,8 +301,8 @@ impl State {
     }
 }
 
-/// Returns the result of the finished disk read `cold`. If that read names a later offset to continue at, reads from
-/// there instead. Without `cold`, tries to read from memory.
+/// Returns the result of the finished disk read `cold`. If compaction has left no records in the range that was read,
+/// continues at the offset that the read suggests. Without `cold`, tries to read from memory.
 fn read_or_resume(log: &Log, wanted: ReadRequest, cold: Option<ColdRead>) -> Result<CachedRead, LogError> {
     let Some(cold) = cold else {
         return log.read_cached(wanted);
@@ -310,7 +314,8 @@ fn read_or_resume(log: &Log, wanted: ReadRequest, cold: Option<ColdRead>) -> Res
     }
 }
 
-/// Bytes from an offset to the log end. Exact for whole segments, estimated within the first one.
+/// The size in bytes of the log from `offset` to its end. Whole segments are counted exactly. The part of the segment
+/// that contains `offset` is estimated.
 fn bytes_from(log: &Log, offset: Offset) -> u64 {
     let log_end = log.log_end_offset();
     let mut bytes = 0_u64;

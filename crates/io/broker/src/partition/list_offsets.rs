@@ -12,7 +12,7 @@ use super::read::ReadError;
 use crate::blocking::BlockingPool;
 
 /// Maximum attempts of a look-up by timestamp. A look-up restarts if compaction or a truncation changed the log
-/// meanwhile. Such changes are minutes apart, so a few attempts are enough.
+/// meanwhile. These changes are usually minutes apart, so a few attempts are enough.
 const LOOKUPS_MAX: usize = 5;
 
 /// The offset that ListOffsets asks for.

@@ -1,7 +1,7 @@
 //! `Partition`, one replica on this broker, and the state behind its lock.
 //!
 //! PART-1: the state under the lock belongs to one role, leader or follower. A role change answers every waiting
-//! request and ends the replication that ran in the old role.
+//! request and stops the replication sessions of the old role.
 
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -61,7 +61,7 @@ pub struct Partition {
     pub(super) health: ArcSwap<DirectoryHealth>,
     /// A copy of the settings in `state`, readable without the lock.
     pub(super) settings: ArcSwap<PartitionSettings>,
-    /// Held while the log's files are changed, taken before `state` (WRITER-1).
+    /// Held while the log's files are changed. It must be locked before `state` (WRITER-1).
     pub(super) writer: Mutex<()>,
     /// Set when the replica is dropped after a disk failure. Threads then stop waiting for `writer` (WRITER-2).
     pub(super) given_up: AtomicBool,
@@ -105,10 +105,10 @@ pub(super) struct State {
     /// When a produced batch was last refused with a retriable error. For 5 s after that, a gap in a producer's
     /// sequence numbers also gets a retriable error (ADM-5).
     pub(super) refused_at: Option<TimestampMs>,
-    /// The log end offset when the periodic background sync last ran.
+    /// The log end offset at the previous call of `release_old`, which runs after each periodic sync.
     pub(super) end_at_round: Offset,
-    /// The replica serves no more requests: its topic was deleted, it was reassigned, its disk failed, or the broker
-    /// stops.
+    /// Whether the replica is out of service and serves no more requests. It is set when the topic is deleted, the
+    /// replica is reassigned, its disk fails, or the broker stops.
     pub(super) retired: bool,
 }
 
@@ -144,7 +144,7 @@ impl EpochLookup for LogEpochs<'_> {
 pub struct PartitionStatus {
     /// Whether this replica is the leader.
     pub is_leader: bool,
-    /// Epoch of the leader, here or on another broker.
+    /// The current leader epoch, whether this broker or another one is the leader.
     pub leader_epoch: LeaderEpoch,
     /// Log start offset.
     pub log_start_offset: Offset,
@@ -173,9 +173,9 @@ impl Partition {
             health,
         } = disk;
         log.share_tail_budget(&shared.tails);
-        // Any producer id that is already allocated may have written to this log before the restart, or to a deleted
-        // topic of the same name. That producer's state may be missing here, so its first batch needn't have sequence
-        // 0.
+        // A producer whose id is already allocated may have written to this log before the restart. It may also have
+        // written to a deleted topic of the same name. Its producer state may be missing here, so its first batch
+        // needn't start at sequence 0.
         log.may_have_forgotten_producers_below(shared.image.load().next_producer_id());
         let high_watermark = high_watermark.max(log.log_start_offset()).min(log.log_end_offset());
         let settings = Arc::new(settings);
@@ -260,7 +260,8 @@ impl Partition {
         }
     }
 
-    /// The replica's offsets and role, read without the partition's lock, which a write to a hanging disk may hold.
+    /// The replica's offsets and role for metrics. They are read without the partition's lock, because a write to a
+    /// hanging disk may hold that lock.
     pub fn gauges(&self) -> ReplicaGauges {
         self.gauges.load()
     }
@@ -315,7 +316,7 @@ impl Partition {
     }
 
     /// Drops the ISR proposal made at `partition_epoch`, because the controller refused it. The next metadata update
-    /// determines the ISR (rule ISR-1).
+    /// determines the ISR. Until then, the high watermark still waits for the proposed members (ISR-1).
     pub fn on_proposal_refused(&self, partition_epoch: PartitionEpoch) {
         let mut state = self.lock();
         let refused = |proposal: &IsrProposal| proposal.partition_epoch == partition_epoch;
@@ -350,8 +351,8 @@ impl Partition {
         }
     }
 
-    /// On a follower: whether the log was below the leader's high watermark after the leader's last message. If so, no
-    /// produce request waits for this replica.
+    /// On a follower: whether the log end offset was below the leader's high watermark after the leader's last message.
+    /// If so, no produce request waits for this replica, and its replication may be throttled.
     pub(crate) fn is_behind(&self) -> bool {
         self.behind.load(Ordering::Acquire)
     }
@@ -378,10 +379,12 @@ impl Partition {
         self.health.load_full()
     }
 
-    /// Takes the data directory offline after a storage fault (promise DISK). A full disk doesn't count as a fault.
+    /// Takes the data directory offline after a storage fault (see "promise DISK" in `docs/glossary.md`). A full disk
+    /// doesn't count as a fault.
     pub(super) fn report_fault(&self, error: &storage::LogError) {
         let health = self.health.load();
-        // An error in another directory is ignored. It comes from a read that was prepared before the log moved here.
+        // An error in another data directory is ignored. It comes from a read that was prepared before the log moved to
+        // its current directory.
         let is_elsewhere = error.path().is_some_and(|path| !path.starts_with(health.path()));
         if error.is_storage_fault() && !is_elsewhere {
             health.fail(&error.to_string());

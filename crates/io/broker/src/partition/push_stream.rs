@@ -1,4 +1,5 @@
-//! The leader's stream to a follower, as a partition sees it. `replication` implements it.
+//! The interface through which a partition notifies the leader's replication stream to a follower. The `replication`
+//! module implements it.
 
 use std::fmt::Debug;
 
@@ -6,10 +7,11 @@ use types::FollowId;
 
 /// A replication stream that carries the records of many partitions from the leader to one follower.
 pub(crate) trait PushStream: Debug + Send + Sync {
-    /// Tells the stream that this partition has records to send to the follower.
+    /// Notifies the stream that the partition of replication session `follow` has records to send to the follower.
     fn mark_ready(&self, follow: FollowId);
 
-    /// Tells the stream that this partition has only a new high watermark or log start offset to send (REPL-3).
+    /// Notifies the stream that the partition of replication session `follow` has no records to send, only a new high
+    /// watermark or log start offset (REPL-3).
     fn mark_moved(&self, follow: FollowId);
 
     /// Subtracts `bytes` from the stream's count of unacknowledged bytes, after an acknowledgement or when replication

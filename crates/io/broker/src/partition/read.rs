@@ -1,7 +1,7 @@
 //! Reads of the partition's log for Fetch and OffsetForLeaderEpoch.
 //!
-//! `ReadView` in `logic/partition` decides which records a client may see. This file takes the view under the
-//! partition's lock and reads the batches.
+//! `ReadView` in `logic/partition` decides which records a client may read. This module builds the `ReadView` under the
+//! partition's lock, and then reads the batches.
 
 use std::sync::Arc;
 
@@ -47,7 +47,8 @@ pub struct ReadResult {
     pub last_stable_offset: Offset,
     /// Log start offset.
     pub log_start_offset: Offset,
-    /// Set if the client's log diverges: where the client's last epoch ends in this log.
+    /// Set if the client has fetched records that diverge from this log. Holds the end offset of the client's last
+    /// fetched epoch in this log.
     pub diverging: Option<EpochEnd>,
 }
 
@@ -57,7 +58,7 @@ pub enum ReadError {
     /// This replica may not serve the read.
     #[error(transparent)]
     Refused(#[from] ReadRefusal),
-    /// The disk failed, or the log is damaged there.
+    /// The disk failed, or the log is damaged at the requested offset.
     #[error(transparent)]
     Log(#[from] LogError),
 }
@@ -101,8 +102,8 @@ impl Partition {
             if aborted_version.is_some() && !outcome.is_empty() {
                 let state = self.lock();
                 if state.log.aborted_version(request.from) != aborted_version {
-                    // Reads again, because the log's list of aborted transactions changed during the read. It may no
-                    // longer show that these batches were aborted.
+                    // Retries the read, because the log's list of aborted transactions changed meanwhile. The list may
+                    // no longer contain the aborted transactions of the batches that were read.
                     continue;
                 }
                 result.aborted = state.log.aborted_transactions(request.from, outcome.next_offset);
@@ -171,8 +172,9 @@ impl Partition {
         Ok((result, Some(PlannedRead { prepared, wanted })))
     }
 
-    /// The follower in `rack` that the consumer should read from (KIP-392), or `None` if it should read here. Also
-    /// returns a result without records, because clients compute their lag from its high watermark.
+    /// The follower in `rack` that the consumer should read from (KIP-392), or `None` if the consumer should read from
+    /// this broker. Also returns a `ReadResult` without records, because clients compute their lag from the high
+    /// watermark in it.
     #[must_use]
     pub fn preferred_replica(
         &self,
@@ -198,7 +200,7 @@ impl Partition {
         let now = self.shared.clock.now();
         let mut state = self.lock();
         let view = state.view();
-        // With a wrong leader epoch there is no redirect. The ordinary read then reports the error.
+        // If the client's leader epoch is wrong, the client isn't redirected. The normal read then reports the error.
         view.check_leader(request.leader_epoch).ok()?;
         let State { role, redirects, .. } = &mut *state;
         let Role::Leader(leader) = role else {
@@ -218,10 +220,10 @@ impl Partition {
         state.readers.push(Arc::downgrade(&waiter.0));
     }
 
-    /// The end offset of an epoch (OffsetForLeaderEpoch); `None` if this log doesn't know the epoch.
+    /// The end offset of a leader epoch, for OffsetForLeaderEpoch. `None` if this log has no end offset for the epoch.
     ///
     /// # Errors
-    /// This broker doesn't lead, or the client's current leader epoch is fenced or unknown.
+    /// This broker isn't the leader, or the client's current leader epoch is fenced or unknown.
     pub fn epoch_end(
         &self,
         epoch: LeaderEpoch,
@@ -278,7 +280,8 @@ impl Partition {
     }
 }
 
-/// The read to run next, if `outcome` says to continue at a later offset within the wanted range.
+/// Returns the follow-up read, if `outcome` points to a later offset within the wanted range. That happens when
+/// compaction has left no records between the requested offset and the end of its segment.
 pub(super) fn continuation(wanted: storage::ReadRequest, outcome: &ReadOutcome) -> Option<storage::ReadRequest> {
     let from = outcome.continue_at?;
     (from > wanted.from && from < wanted.up_to).then_some(storage::ReadRequest { from, ..wanted })

@@ -25,7 +25,8 @@ pub(crate) struct NewDirectory {
     pub(crate) health: Arc<DirectoryHealth>,
 }
 
-/// The steps that turn a finished copy into the partition's log, in this order.
+/// The steps that turn a finished future replica (the copy) into the partition's log. They are called in the order
+/// below.
 pub(crate) trait Adoption {
     /// Whether the move is still wanted. This is called after writes to the log have been paused.
     fn is_wanted(&self) -> bool;
@@ -34,15 +35,15 @@ pub(crate) trait Adoption {
     /// # Errors
     /// A disk error.
     fn announce(&self) -> Result<(), LogManagerError>;
-    /// Renames the copy to the partition's name. Returns the new path.
+    /// Renames the copy's directory to the partition's regular directory name. Returns the new path.
     ///
     /// # Errors
-    /// A disk error: the copy keeps its name.
+    /// A disk error. The copy's directory then keeps its old name.
     fn rename(&self, copy: &LogCopy) -> Result<PathBuf, LogManagerError>;
     /// Makes the rename of the copied partition directory durable.
     ///
     /// # Errors
-    /// A disk error: the name after a power cut is unknown.
+    /// A disk error. After a power cut, the directory could then have either name.
     fn sync(&self) -> Result<(), LogManagerError>;
 }
 
@@ -61,7 +62,8 @@ pub(crate) enum RelocationError {
     /// The target data directory failed. The log stays in its old data directory.
     #[error(transparent)]
     Place(LogManagerError),
-    /// It is unknown which directory holds the current log, so the replica is retired.
+    /// The move failed, and either directory may hold the current log. So the replica is taken out of service
+    /// (retired).
     #[error("the replica's move failed, and it is unknown which log directory holds the current log: {0}")]
     Unknown(String),
 }

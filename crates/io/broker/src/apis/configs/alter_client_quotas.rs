@@ -47,7 +47,8 @@ fn answer(outcomes: impl Iterator<Item = (AlteredEntry, Outcome)>) -> AlterClien
             .with_error_code(code)
             .with_error_message(message)
     });
-    // Each entity gets one result. An entity that is named twice gets its last result, which reports the duplicate.
+    // Each entity gets one result. If the request lists an entity twice, the response keeps the last result, which is
+    // the error for the duplicate.
     let mut results: Vec<EntryData> = Vec::new();
     let mut places = HashMap::new();
     for answer in entries {

@@ -21,9 +21,10 @@ use crate::apis::controller_call::{
 };
 use crate::context::{ApiRequest, BrokerContext};
 
-/// Applies the changes. Returns one outcome per item, in the same order. A resource that is named twice is refused each
-/// time. As in Kafka, the broker checks that before the permissions, because the controller never sees a forbidden
-/// item.
+/// Applies the changes. Returns one outcome per item, in the same order.
+///
+/// If the request lists a resource twice, both items are refused. As in Kafka, the broker looks for duplicates before
+/// it checks permissions. The controller can't find all duplicates, because unauthorized items aren't forwarded to it.
 pub(crate) async fn alter(
     broker: &BrokerContext,
     request: &ApiRequest,
@@ -63,8 +64,8 @@ pub(crate) async fn alter(
     merge_outcomes(checked, decided)
 }
 
-/// Checks the client's permission. A change of broker configuration is also validated against this broker's files and
-/// current values.
+/// Checks the client's permission. A change to the broker configuration is also validated against this broker's current
+/// values, keystores and truststores.
 async fn check(broker: &BrokerContext, access: &RequestAccess<'_>, item: &AlterConfigsItem) -> Outcome {
     access.check_config(Operation::AlterConfigs, item.resource_type, &item.resource_name)?;
     if item.resource_type() != ConfigResourceType::Broker {
@@ -138,7 +139,8 @@ mod tests {
     use super::*;
     use crate::apis::fixture::LoneBroker;
 
-    /// The broker refuses these changes without asking a controller, because they contradict its configuration file.
+    /// The broker validates these changes against its own id and configuration, and refuses them without asking a
+    /// controller.
     #[tokio::test]
     async fn a_broker_refuses_what_its_own_file_contradicts() {
         let lone = LoneBroker::with_topics(&["a"]).await;

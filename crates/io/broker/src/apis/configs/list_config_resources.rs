@@ -17,7 +17,7 @@ use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::context::{ApiRequest, BrokerContext};
 
-/// Kafka's code for the resource type of topics. The other types' codes follow in ascending order.
+/// Kafka's code for the topic resource type.
 const TOPIC: i8 = ConfigResourceType::Topic as i8;
 const BROKER: i8 = ConfigResourceType::Broker as i8;
 /// The resource type for brokers' log levels, which the metadata doesn't store.

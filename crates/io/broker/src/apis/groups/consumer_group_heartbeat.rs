@@ -68,7 +68,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &to_response(answer))
 }
 
-/// Limits the group's regular expressions to the topics that the client may describe.
+/// Restricts the topics that a regular expression subscription matches to the topics that the client may describe.
 #[derive(Debug)]
 struct DescribableTopics {
     broker: Arc<BrokerContext>,

@@ -121,7 +121,8 @@ async fn image_for(broker: &BrokerContext, kind: i8) -> Result<(Arc<MetadataImag
         }
         TRANSACTION => {
             return Err(ApiError::new(
-                // Every client knows this error code and stops retrying. librdkafka would retry after any other code.
+                // Every client treats this error code as fatal and stops retrying. librdkafka would retry after any
+                // other code.
                 ErrorCode::TransactionalIdAuthorizationFailed,
                 "transactions are disabled until the cluster's upgrade is finished: run `klamm cluster upgrade finish`",
             ));

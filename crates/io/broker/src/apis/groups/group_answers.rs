@@ -37,7 +37,8 @@ macro_rules! pick {
 }
 pub(crate) use pick;
 
-/// The coordinator's result for the offset at `position` in a commit, or the error of the whole commit.
+/// Returns the error code for the `position`-th partition of an offset commit. If the whole commit failed, returns that
+/// error.
 pub(crate) fn commit_error(answer: &Result<OffsetCommitResponse, ErrorCode>, position: usize) -> ErrorCode {
     match answer.as_ref().map(|answer| answer.partitions.get(position)) {
         Ok(Some(result)) => result.error,
@@ -61,8 +62,8 @@ pub(crate) fn wire_group(group_id: &str) -> GroupId {
     GroupId(text(group_id))
 }
 
-/// Checks that the client has the permission, and that the group id isn't empty. An empty group id is valid only for
-/// storing offsets.
+/// Checks that the client may perform `operation` on the group, and that the group id isn't empty. An empty group id is
+/// valid only for storing offsets.
 ///
 /// # Errors
 /// GROUP_AUTHORIZATION_FAILED without the permission, or INVALID_GROUP_ID if the group id is empty.

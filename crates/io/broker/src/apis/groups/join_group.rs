@@ -58,7 +58,7 @@ fn to_coordinator_request(
         client_id,
         client_host: format!("/{}", client.address),
         session_timeout_ms: body.session_timeout_ms,
-        // Version 0 has only the session timeout, which also limits the rebalance.
+        // Version 0 has no rebalance timeout, so the session timeout is used instead.
         rebalance_timeout_ms: if header.api_version == 0 {
             body.session_timeout_ms
         } else {

@@ -56,8 +56,8 @@ fn to_response(answer: Result<LeaveGroupResponse, ErrorCode>, version: i16) -> m
         members: Vec::new(),
     });
     if version < FIRST_VERSION_WITH_MEMBERS {
-        // Before version 3, the response has no list of members. The error of the only member goes into the response
-        // itself.
+        // Before version 3, the response has no list of members. The only member's error becomes the response's
+        // top-level error.
         let error = match answer.members.first() {
             Some(member) if answer.error.is_none() => member.error,
             _ => answer.error,

@@ -16,7 +16,7 @@ use crate::apis::exchange::{Handled, decode, respond, topic_name, wire_topic};
 use crate::context::{ApiRequest, BrokerContext};
 use crate::coordinator::GroupRequest;
 
-/// From this version on, OffsetCommit names topics by id.
+/// From this version on, OffsetCommit identifies topics by id.
 const FIRST_VERSION_WITH_TOPIC_IDS: i16 = 10;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
@@ -25,8 +25,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let mut body: messages::OffsetCommitRequest = decode(&header, request.body)?;
     let mut topics = {
         let image = broker.shared.image.load();
-        // Topic ids are resolved only in versions that use them. Older responses contain topic names, so resolving an
-        // id there would reveal its topic's name.
+        // The decoder stores a topic id as a specially marked topic name, which a client of an older version could
+        // imitate. Resolving that id would reveal the topic's name in the response, so only versions with topic ids
+        // resolve them.
         if header.api_version >= FIRST_VERSION_WITH_TOPIC_IDS {
             name_topics(&image, &mut body);
         }
@@ -65,7 +66,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &OffsetCommitResponse::default().with_topics(topics))
 }
 
-/// Fills in the names of topics that the request names by id. An unknown id gets an empty name.
+/// Fills in the names of the topics that the request identifies by id. An unknown id gets an empty name.
 fn name_topics(image: &MetadataImage, body: &mut messages::OffsetCommitRequest) {
     for topic in &mut body.topics {
         if let TopicReference::Id(id) = topic_reference(&topic.name) {

@@ -40,8 +40,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         let known = |group: &OffsetFetchRequestGroup| -> Option<Vec<TopicPartitions>> {
             let known = group.topics.as_ref()?.iter().filter_map(|topic| {
                 let name = match topic_reference(&topic.name) {
-                    // Topic ids are resolved only in versions that use them. Older responses contain topic names, so
-                    // resolving an id there would reveal its topic's name.
+                    // The decoder stores a topic id as a specially marked topic name, which a client of an older
+                    // version could imitate. Resolving that id would reveal the topic's name in the response, so only
+                    // versions with topic ids resolve them.
                     TopicReference::Id(id) if version >= FIRST_VERSION_WITH_TOPIC_IDS => {
                         wire_topic(&image.topic_by_id(id)?.name)
                     }
@@ -87,11 +88,12 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &to_response(answer, topics.as_deref(), version))
 }
 
-/// Decides how to honor the request's `require_stable`. A broker that may have been fenced must first commit a record,
-/// which proves that it is still the coordinator.
+/// Decides how to honor the request's `require_stable`. A broker that may have been fenced must first commit a record
+/// to `__consumer_offsets`, which proves that it is still the coordinator.
 ///
-/// A new coordinator may have newer transactional offsets, and an application that resumed at the old ones would write
-/// its output twice. Simply refusing the request would stop all consumers while the controllers are down.
+/// Without that proof, a new coordinator could already have newer transactional offsets. An application that resumed at
+/// this broker's stale offsets would write its output twice. Refusing the request instead would stop all consumers
+/// during a controller outage, because no broker can then rule out that it was fenced.
 fn stability(broker: &BrokerContext, require_stable: bool) -> Stability {
     if !require_stable {
         Stability::NotRequired
@@ -172,8 +174,8 @@ fn no_offset(topic: TopicName, partition: PartitionIndex, error: ErrorCode) -> F
     }
 }
 
-/// Groups the offsets by topic, in the request's order. If the request named no topics, adjacent offsets of a topic are
-/// grouped.
+/// Groups the offsets by topic, in the request's order. If the request is for all topics, consecutive offsets of the
+/// same topic form one group.
 fn by_topic(offsets: Vec<FetchedOffset>, asked: Option<&[TopicPartitions]>) -> Vec<(TopicName, Vec<FetchedOffset>)> {
     if let Some(asked) =
         asked.filter(|asked| asked.iter().map(|topic| topic.partitions.len()).sum::<usize>() == offsets.len())
@@ -215,7 +217,8 @@ fn group_to_response(answer: OffsetFetchResponse, asked: Option<&[TopicPartition
         .with_topics(topics.collect())
 }
 
-/// From version 10 on, the response names topics by id. Requested ids that don't exist get an error.
+/// Converts a group's result for version 10 and later, which identify topics by id. Requested ids that don't exist get
+/// an error.
 fn group_by_id<'a>(
     mut group: OffsetFetchResponseGroup,
     asked: impl Iterator<Item = &'a OffsetFetchRequestTopics>,

@@ -138,7 +138,7 @@ fn from_transaction_coordinator(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
         // These errors concern the transaction coordinator, so the producer needn't look for a new group coordinator.
-        // COORDINATOR_LOAD_IN_PROGRESS makes it retry at this broker.
+        // COORDINATOR_LOAD_IN_PROGRESS makes the producer retry at this broker.
         ErrorCode::NetworkException
         | ErrorCode::RequestTimedOut
         | ErrorCode::NotCoordinator
@@ -170,12 +170,13 @@ mod tests {
     use crate::apis::fixture::LoneBroker;
     use crate::coordinator::GroupRequest;
 
-    /// A group in the partition that the broker leads.
+    /// A group whose `__consumer_offsets` partition the test broker leads.
     const GROUP: &str = "c";
     const SHARD: PartitionIndex = PartitionIndex(0);
     const PRODUCER: ProducerIdAndEpoch = ProducerIdAndEpoch::new(4, 0);
 
-    /// A group coordinator without a transaction coordinator, and the guard for a first commit.
+    /// Starts a broker that has a group coordinator but no transaction coordinator. Also returns the verification guard
+    /// for a transaction's first offset commit.
     async fn guarded() -> (LoneBroker, Option<VerificationGuard>) {
         let lone = LoneBroker::with_topics(&["a", OFFSETS_TOPIC]).await;
         let groups = &lone.context().groups;
@@ -188,7 +189,7 @@ mod tests {
         (lone, guard)
     }
 
-    /// Commits as the handler does after the transaction was confirmed.
+    /// Commits offsets as the handler does after the transaction coordinator has verified the transaction.
     async fn commit_confirmed(lone: &LoneBroker, guard: Option<VerificationGuard>) -> ErrorCode {
         let request = OffsetCommitRequest {
             api_version: 4,
@@ -213,7 +214,8 @@ mod tests {
         response.unwrap().partitions[0].error
     }
 
-    /// Requests offset 7 for a partition that doesn't exist and for partition 0. Returns the result of the second.
+    /// Sends a commit of offset 7 for a partition that doesn't exist and for partition 0. Returns the error code of
+    /// partition 0.
     async fn ask(lone: &LoneBroker, version: i16) -> ErrorCode {
         let partition = TxnOffsetCommitRequestPartition::default().with_committed_offset(7);
         let topic = TxnOffsetCommitRequestTopic::default()

@@ -10,7 +10,8 @@ use crate::apis::controller_call::ApiError;
 use crate::apis::exchange::{Handled, decode, respond};
 use crate::context::{ApiRequest, BrokerContext};
 
-/// Maximum number of listeners that are passed to the controller. No node has this many.
+/// Maximum number of listeners that are passed to the controller. Further listeners are dropped, but no real node has
+/// this many.
 const MAX_LISTENERS: usize = 64;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
@@ -24,8 +25,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             host: listener.host.to_string(),
             port: u32::from(listener.port),
         });
-    // The new voter's first listener is the fallback. The active controller uses it if no listener has the same name as
-    // its own controller listener.
+    // The new voter's first listener is the fallback address. The active controller connects to it if none of the
+    // voter's listeners has the name of the active controller's own listener.
     let listener = body.listeners.first();
     let change = ChangeVotersCall {
         node_id: body.voter_id,

@@ -32,7 +32,7 @@ pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {
 fn answer(request: &ApiRequest, alter: impl Fn(&TopicName, i32, &str) -> ErrorCode) -> Handled {
     let header = &request.header;
     let body: AlterReplicaLogDirsRequest = decode(header, request.body.clone())?;
-    // If a partition is named twice, the last directory counts, as in Kafka.
+    // If the request lists a partition twice, the last directory wins, as in Kafka.
     let mut wanted: BTreeMap<&TopicName, BTreeMap<i32, &str>> = BTreeMap::new();
     for directory in &body.dirs {
         for topic in directory.topics.iter().filter(|topic| !topic.partitions.is_empty()) {

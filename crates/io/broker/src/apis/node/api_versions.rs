@@ -1,5 +1,5 @@
-//! ApiVersions (18): the supported APIs and features, from the API table. Produce is listed from version 0
-//! (KAFKA-18659).
+//! ApiVersions (18): the supported APIs and features, from the API table. Produce is listed from version 0, because old
+//! librdkafka versions otherwise disable compression (KAFKA-18659).
 //!
 //! The client telemetry APIs are listed only while a metrics subscription exists. Otherwise clients would keep asking
 //! for subscriptions, and librdkafka would log each response.
@@ -40,8 +40,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &response(&broker.shared.image.load(), header.api_version))
 }
 
-/// Checks the cluster id and node id that the client expects at this address (KIP-1242). If the address was given to
-/// another node, the client must bootstrap again instead of using outdated metadata. A request has both ids or neither.
+/// Checks the cluster id and node id that the client expects at this address (KIP-1242). If the address now belongs to
+/// a different node, the client must bootstrap again instead of using outdated metadata. A request must set both ids or
+/// neither.
 fn check_meant(broker: &BrokerContext, meant: (Option<String>, i32)) -> Result<(), ErrorCode> {
     match meant {
         (None, ..0) => Ok(()),

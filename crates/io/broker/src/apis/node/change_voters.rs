@@ -9,7 +9,8 @@ use types::ErrorCode;
 use crate::apis::controller_call::{ApiError, outcome_of, wait};
 use crate::context::BrokerContext;
 
-/// The broker waits this much longer than the controller's deadline, so that it receives the controller's own error.
+/// The broker waits this much longer than the controller's deadline. So the client gets the controller's error rather
+/// than a timeout from the broker.
 const GRACE: Duration = Duration::from_secs(2);
 
 /// Sends the change to the active controller.

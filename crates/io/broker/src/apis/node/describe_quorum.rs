@@ -19,8 +19,8 @@ use crate::context::{ApiRequest, BrokerContext};
 
 const FIRST_VERSION_WITH_TIMES: i16 = 1;
 const FIRST_VERSION_WITH_NODES: i16 = 2;
-/// Maximum wait for the active controller. It is longer than an election takes. After it, the response reports that
-/// there is no leader.
+/// Maximum wait for the active controller, chosen to be longer than an election. If the wait times out, the response
+/// reports that the quorum has no leader.
 const WAIT: Duration = Duration::from_secs(2);
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {

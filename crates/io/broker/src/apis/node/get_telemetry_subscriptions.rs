@@ -28,8 +28,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .with_accepted_compression_types(CODECS.to_vec())
             .with_push_interval_ms(subscription.interval_ms)
             .with_telemetry_max_bytes(broker.telemetry.max_bytes())
-            // Asks the client for cumulative values instead of deltas. `/metrics` shows only the last push, so a lost
-            // push then does no harm.
+            // Asks the client for cumulative values instead of deltas. `/metrics` shows only the latest push. With
+            // cumulative values, the next push makes up for a lost one.
             .with_delta_temporality(false)
             .with_requested_metrics(subscription.metrics.iter().map(|name| text(name)).collect()),
         Err(error) => GetTelemetrySubscriptionsResponse::default().with_error_code(error.code()),

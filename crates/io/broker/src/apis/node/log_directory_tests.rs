@@ -128,7 +128,8 @@ async fn an_offline_directory_is_shown_as_such_and_a_healthy_one_with_its_bytes(
     );
 }
 
-/// With the old checkpoints, a power cut before the next checkpoint would start the new log at the old log's end.
+/// If the deleted topic's checkpoint entries remained, a power cut before the next checkpoint would apply them to the
+/// recreated topic. Its log would then start at the end offset of the deleted log.
 #[tokio::test]
 async fn a_topic_made_again_takes_nothing_from_the_checkpoints_of_the_old_one() {
     let broker = LoneBroker::with_topics(&["a"]).await;
@@ -248,7 +249,8 @@ async fn unmarked(disk: &dyn FileSystem, directory: &Path) {
     tokio::time::timeout(DEADLINE, unmarked).await.expect("it stays clean");
 }
 
-/// The failed disk is read-only, so its incarnation file can't be deleted.
+/// The failed disk is read-only, so its incarnation file can't be deleted. The broker deletes the file in the healthy
+/// directory instead, so that the next start treats the shutdown as unclean.
 #[tokio::test]
 async fn where_a_failed_directory_keeps_its_mark_the_others_lose_theirs() {
     let disk = MemoryFileSystem::new();

@@ -14,7 +14,7 @@ use crate::apis::controller_call::{ApiError, ask_controller, error_of};
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::context::{ApiRequest, BrokerContext};
 
-/// Requests of earlier versions are always upgrades. As in Kafka 4, their field `allow_downgrade` is ignored.
+/// Before this version, every update is treated as an upgrade. As in Kafka 4, the `allow_downgrade` field is ignored.
 const FIRST_VERSION_WITH_TYPE: i16 = 1;
 /// From this version on, the response has one error for all features.
 const FIRST_VERSION_WITHOUT_RESULTS: i16 = 2;

@@ -1,17 +1,17 @@
-//! Names the current leader in an error response, so that the client needn't refresh its metadata first (KIP-951).
+//! Adds the partition's current leader to an error response, so that the client can retry without refreshing its
+//! metadata (KIP-951).
 
 use std::collections::BTreeMap;
 
 use metadata::MetadataImage;
 use types::{BrokerId, LeaderEpoch, TopicIdPartition};
 
-/// The leaders that a response names, with their addresses.
+/// Collects the addresses of the current leaders that a response refers to.
 #[derive(Debug, Default)]
 pub(crate) struct NamedLeaders {
     endpoints: BTreeMap<BrokerId, LeaderEndpoint>,
 }
 
-/// The address of a leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct LeaderEndpoint {
     pub(crate) host: String,
@@ -20,7 +20,8 @@ pub(crate) struct LeaderEndpoint {
 }
 
 impl NamedLeaders {
-    /// The partition's leader, or `None` if there is none. Remembers the leader's address on the client's listener.
+    /// Returns the partition's leader and leader epoch, or `None` if it has no leader. Also records the leader's
+    /// address on the client's listener.
     pub(crate) fn name(
         &mut self,
         image: &MetadataImage,

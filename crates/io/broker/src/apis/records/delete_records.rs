@@ -1,5 +1,5 @@
-//! DeleteRecords (21): raises log start offsets. As in Kafka, the response waits for the leader and for every replica
-//! on a live broker. So a new leader never shows the deleted records again.
+//! DeleteRecords (21): raises log start offsets. As in Kafka, the response waits until the leader and every replica on
+//! a live broker have raised theirs. So a new leader never serves the deleted records again.
 //!
 //! If all replicas are killed at once, they restart with the log start offsets of the last checkpoint, as in Kafka
 //! (`log.flush.start.offset.checkpoint.interval.ms`).

@@ -27,7 +27,7 @@ use crate::clients::{Charge, QuotaKind};
 use crate::context::{ApiRequest, BrokerContext};
 use crate::partition::{Partition, ReadRequest, ReadResult, ReadWaiter};
 
-/// From this version on, requests name topics by id (KIP-516).
+/// From this version on, requests identify topics by id (KIP-516).
 const TOPIC_IDS_SINCE: i16 = 13;
 /// From this version on, there are fetch sessions (KIP-227).
 const SESSIONS_SINCE: i16 = 7;
@@ -63,8 +63,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let allowed = broker
         .quotas
         .most_at_once(&broker.shared.image.load(), QuotaKind::Fetch, client);
-    // Limits the response to the bytes that the client's quota allows at once. A larger response would be throttled
-    // each time.
+    // Limits the response to the bytes that the client's quota allows in one request. A larger response would exceed
+    // the quota on every retry.
     let most = allowed.unwrap_or(usize::MAX);
     let limits = Limits::new(&body, most.min(broker.config.network.fetch_max_bytes as usize));
     let isolation = IsolationLevel::from_wire(body.isolation_level);
@@ -217,12 +217,12 @@ struct Reader<'a> {
     broker: &'a BrokerContext,
     access: RequestAccess<'a>,
     limits: Limits,
-    /// The client has sent a replica id but lacks the CLUSTER_ACTION permission. As in Kafka, every partition is
-    /// refused.
+    /// Whether the client sent a replica id but lacks the CLUSTER_ACTION permission. If so, every partition is refused,
+    /// as in Kafka.
     claims_replica: bool,
     isolation: IsolationLevel,
     from_follower: bool,
-    /// The client's rack and listener, if the response may name a nearer replica.
+    /// The client's rack and listener. Set only if the response may return a preferred read replica (KIP-392).
     rack: Option<(&'a str, &'a str)>,
 }
 
@@ -236,8 +236,8 @@ impl Reader<'_> {
         drop(answers);
         let lease = &self.broker.shared.lease;
         loop {
-            // Each iteration registers a new waiter with all partitions, and a change in any of them wakes it. The
-            // partitions remove old waiters later.
+            // Each iteration registers a new waiter with all partitions. A change in any partition wakes the waiter.
+            // The partitions remove old waiters later.
             let waiter = ReadWaiter::default();
             let mut follows = false;
             for (target, _) in partitions {
@@ -253,8 +253,8 @@ impl Reader<'_> {
             let woken = async {
                 tokio::select! {
                     () = waiter.woken() => {}
-                    // The lease ends when the controller may have fenced this broker. The broker then stops serving
-                    // follower reads, and the client returns to the leader.
+                    // The `SessionLease` expires when the controller may have fenced this broker. The broker then stops
+                    // serving follower reads, and the client returns to the leader.
                     () = lease.over(), if follows => {}
                 }
             };

@@ -1,4 +1,4 @@
-//! Builds the Fetch response: groups partitions by topic, and names the current leaders (KIP-951).
+//! Builds the Fetch response: groups partitions by topic, and adds their current leaders (KIP-951).
 
 use metadata::{MetadataImage, TopicImage};
 use types::{ErrorCode, TopicIdPartition};
@@ -7,7 +7,7 @@ use wire::{FetchLeader, FetchNodeEndpoint, FetchPartition, FetchResponse, FetchT
 use super::current_leader::NamedLeaders;
 use super::fetch_session_cache::FetchTarget;
 
-/// From this version on, the response names the leader.
+/// From this version on, the response can include a partition's current leader.
 const CURRENT_LEADER_SINCE: i16 = 16;
 
 /// Finds the topic of a requested partition by its name or id.

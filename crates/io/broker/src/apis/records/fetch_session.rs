@@ -1,4 +1,5 @@
-//! A fetch session: its partitions in reading order, and the offsets that the client already knows.
+//! A fetch session: its partitions in the order in which they are read, and the offsets that were last sent to the
+//! client.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -19,7 +20,8 @@ struct Cached {
 
 const UNTOLD: Offset = Offset(-1);
 
-/// A fetch session. A partition that returned records moves to the end, so that a busy one doesn't starve the others.
+/// A fetch session. A partition that returned records moves to the end of the read order, so that a busy partition
+/// doesn't starve the others.
 #[derive(Debug)]
 pub(crate) struct FetchSession {
     epoch: i32,
@@ -55,17 +57,17 @@ impl FetchSession {
         self.epoch
     }
 
-    /// Whether requests name topics by id.
+    /// Whether the session's requests identify topics by id.
     pub(crate) fn by_ids(&self) -> bool {
         self.by_ids
     }
 
-    /// The number of partitions.
     pub(crate) fn len(&self) -> usize {
         self.cached.len()
     }
 
-    /// Applies a request: adds or changes the named partitions, removes the forgotten ones, and increments the epoch.
+    /// Applies an incremental fetch request. Adds or updates the partitions in `named`, removes those in `forgotten`,
+    /// and increments the session epoch.
     pub(crate) fn update(&mut self, named: Vec<(FetchTarget, PartitionRequest)>, forgotten: &[FetchTarget]) {
         self.epoch = if self.epoch == i32::MAX { 1 } else { self.epoch + 1 };
         self.add(named);

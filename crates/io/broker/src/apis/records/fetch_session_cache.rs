@@ -1,8 +1,8 @@
-//! Incremental fetch sessions (KIP-227): a consumer names all its partitions once, and afterwards only those that
+//! Incremental fetch sessions (KIP-227): a consumer sends all its partitions once, and afterwards only those that
 //! changed.
 //!
-//! SESSION-1: the numbers of sessions and of their partitions are limited. A client without a session (id 0) names all
-//! partitions in each request, as the protocol allows.
+//! SESSION-1: the number of sessions and the total number of their partitions are limited. A client that gets no
+//! session (id 0) sends all partitions in each request, as the protocol allows.
 //! SESSION-2: an incremental request must carry the epoch that the session expects, or it is refused. Each accepted
 //! request increments that epoch.
 //! SESSION-3: a full cache evicts a session only if that session is idle, or has fewer partitions than the new one. A
@@ -23,7 +23,7 @@ use super::fetch_session::FetchSession;
 /// A session that was unused for this time may be evicted for any new session. A session older than this may be evicted
 /// for one with more partitions (Kafka's `min.incremental.fetch.session.eviction.ms`).
 const EVICTION_AGE: Duration = Duration::from_secs(120);
-/// Maximum number of partitions in all sessions together. They need up to 200 MB.
+/// Maximum number of partitions in all sessions together. This many partitions use up to 200 MB of memory.
 const CACHED_PARTITIONS_MAX: usize = 1 << 20;
 
 /// The session id of a client without a session.
@@ -33,7 +33,8 @@ const INITIAL_EPOCH: i32 = 0;
 /// The session epoch of a full fetch without a session. Every Fetch before version 7 is such a fetch.
 const FINAL_EPOCH: i32 = -1;
 
-/// A requested partition. Its topic has a name, or an id from version 13 on. The other field is empty.
+/// A requested partition. Requests identify its topic by `name`, or from version 13 on by `id`. The unused field is
+/// empty.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct FetchTarget {
     pub(crate) name: TopicName,
@@ -56,7 +57,7 @@ pub(crate) struct SessionRequest<'a> {
     pub(crate) user: &'a str,
     pub(crate) id: i32,
     pub(crate) epoch: i32,
-    /// Whether the request names topics by id.
+    /// Whether the request identifies topics by id.
     pub(crate) by_ids: bool,
     pub(crate) named: Vec<(FetchTarget, PartitionRequest)>,
     pub(crate) forgotten: Vec<FetchTarget>,
@@ -128,7 +129,8 @@ impl FetchSessionCache {
         }
     }
 
-    /// Starts a fetch. An incremental request gets the partitions that it doesn't name from its session.
+    /// Determines which partitions a fetch reads. For an incremental request, these are all partitions of its session,
+    /// including those that the request omits.
     pub(crate) fn begin(&self, request: SessionRequest<'_>, now: Instant) -> Result<FetchContext, ErrorCode> {
         let mut sessions = self.sessions.lock();
         let own = sessions

@@ -208,7 +208,8 @@ async fn a_leader_that_may_be_deposed_does_not_call_an_offset_out_of_range() {
     lone.context().shared.lease.renew(Instant::now());
     let answer = lone.ask(11, &beyond).await;
     assert_eq!(first(&answer).error_code, ErrorCode::NotLeaderOrFollower.code());
-    // Below its log start offset, the replica can answer without a lease: a log start offset never decreases.
+    // For an offset below the log start offset, OFFSET_OUT_OF_RANGE is correct even if this leader was deposed. A log
+    // start offset never decreases.
     let answer = lone.ask(11, &fetch(vec![fetch_topic(11, "a", 0, -1)])).await;
     assert_eq!(first(&answer).error_code, ErrorCode::OffsetOutOfRange.code());
 }
@@ -325,7 +326,7 @@ async fn reads_that_hang_keep_no_sync_of_the_same_directory_waiting() {
     let replicas = &lone.context().replicas;
     let partition = replicas.partition_by_name("a", PartitionIndex(0)).unwrap();
     for _ in 0..2 {
-        // After two rounds of the background task, no batch is left in memory.
+        // Two calls evict all cached batches, so the reads below must go to disk.
         partition.release_old();
     }
     disk.stall("/data/a-0/0000");

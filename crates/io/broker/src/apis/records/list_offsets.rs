@@ -117,7 +117,8 @@ async fn find(
     let replicas = &broker.replicas;
     let partition = replicas.partition_by_name(topic, PartitionIndex(asked.partition_index))?;
     // Before version 4 there is no leader epoch to check, so the latest offset is read without the partition's lock.
-    // Other brokers use this for their consumer lag metrics, which must not wait for that lock (SCRAPE-1).
+    // Other brokers send such requests to compute consumer lag metrics, and a metrics scrape must not wait for a
+    // partition lock (SCRAPE-1).
     if version < 4
         && asked.timestamp == LATEST
         && isolation == IsolationLevel::ReadUncommitted
@@ -159,7 +160,7 @@ fn failed(asked: &ListOffsetsPartition, error: ErrorCode) -> ListOffsetsPartitio
         .with_offset(-1)
 }
 
-/// The leader epoch that the client knows. -1 means none.
+/// Converts the leader epoch that the client sent. Returns `None` for -1, which means that the client has no epoch.
 pub(crate) fn known_epoch(epoch: i32) -> Option<LeaderEpoch> {
     let epoch = LeaderEpoch(epoch);
     (epoch != LeaderEpoch::NONE).then_some(epoch)

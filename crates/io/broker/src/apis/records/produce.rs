@@ -1,14 +1,16 @@
-//! Produce (0): appends one batch per partition, and responds when the acks that the producer requested are reached.
+//! Produce (0): appends one batch per partition, and responds when the producer's `acks` setting is satisfied.
 //!
 //! PRODUCE-1: every append of a request happens before the handler's first await. So appends keep the order of a
 //! connection's requests. The exception is a transaction's first batch, which waits for the transaction coordinator.
 //! The connection reads no further request meanwhile (CONN-7).
 //! PRODUCE-2: a request with acks=0 gets no response. If it fails, the connection is closed, as in Kafka.
-//! PRODUCE-3: records are decoded only in three cases. The topic is compacted, so keys must be checked. The batch
-//! header may understate the records' timestamps. Or the batch is refused, and the response must name the invalid
-//! records.
-//! PRODUCE-4: a batch that nearly fills its request's frame is appended without a copy, and keeps the frame in memory.
-//! Smaller batches are copied, and their frame is freed before the wait.
+//! PRODUCE-3: a batch's records are decoded only in these three cases:
+//! - The topic is compacted, so the keys must be checked.
+//! - The maximum timestamp in the batch header may be too low.
+//! - The batch is refused, and the response must list the invalid records.
+//!
+//! PRODUCE-4: a large batch that fills more than half of its request's frame is appended without a copy. It keeps the
+//! frame in memory. Smaller batches are copied, so that the frame is freed before the request waits for replication.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,13 +40,13 @@ use crate::clients::QuotaKind;
 use crate::context::{ApiRequest, BrokerContext};
 use crate::partition::{Appended, Partition, PartitionSettings};
 
-/// From this version on, requests name topics by id (KIP-516).
+/// From this version on, requests identify topics by id (KIP-516).
 const TOPIC_IDS_SINCE: i16 = 13;
-/// From this version on, the response names the invalid records and their errors (KIP-467).
+/// From this version on, the response lists the invalid records and their errors (KIP-467).
 const RECORD_ERRORS_SINCE: i16 = 8;
 /// From this version on, producers may use zstd (KIP-110).
 const ZSTD_SINCE: i16 = 7;
-/// From this version on, the response names the leader (KIP-951).
+/// From this version on, the response can include a partition's current leader (KIP-951).
 const CURRENT_LEADER_SINCE: i16 = 10;
 /// A batch below this size is always copied out of its request. Small requests share a read buffer of half this size,
 /// and an uncopied batch would keep that whole buffer in memory.
@@ -83,7 +85,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     }
     let mut topics: Vec<Topic> = topic_data.into_iter().map(|topic| appender.topic(topic)).collect();
     if let Some(id) = &transactional_id {
-        // `try_lock` always succeeds, because the connection reads no further request while this lock is held (CONN-7).
+        // Holding this lock stops the connection from reading further requests (CONN-7). So no other handler competes
+        // for the lock, and `try_lock` always succeeds.
         let _pending = request.client.pending_append.try_lock();
         // Boxed, so that requests without a transaction keep a small future.
         Box::pin(appender.append_first_batches(id, &mut topics, deadline)).await;
@@ -232,8 +235,8 @@ impl BatchAppender<'_> {
         } else {
             image.topic(data.name.0.as_str())
         };
-        // The permission is checked first, so that an error doesn't reveal whether a topic name exists. Whether a topic
-        // id exists is no secret.
+        // The permission is checked first, so that an error doesn't reveal whether a topic name exists. The existence
+        // of a topic id needn't be hidden.
         let name = topic.map(|topic| topic.name.as_str());
         if let Some(name) = name.or((!by_id).then_some(data.name.0.as_str())) {
             self.access
@@ -301,8 +304,8 @@ impl BatchAppender<'_> {
         counted(&partition, taken)
     }
 
-    /// If the batch begins a transaction in this partition, takes a verification guard (KIP-890). The guard detects a
-    /// transaction that ends while the coordinator is being asked.
+    /// If the batch begins a transaction in this partition, creates a verification guard (KIP-890). The guard lets the
+    /// append detect that the transaction ended while the coordinator was verifying it.
     fn guard(&self, partition: &Partition, batch: &Batch) -> Result<Option<VerificationGuard>, Failure> {
         if !batch.header.is_transactional() {
             return Ok(None);
@@ -328,7 +331,8 @@ impl BatchAppender<'_> {
         )?)
     }
 
-    /// Appends the batches that wait for the transaction's coordinator.
+    /// Appends each batch that begins a transaction in its partition, after the transaction coordinator has confirmed
+    /// it.
     async fn append_first_batches(&self, transactional_id: &str, topics: &mut [Topic], deadline: Instant) {
         let (mut batches, mut parts) = (Vec::new(), Vec::new());
         for part in topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
@@ -355,7 +359,7 @@ impl BatchAppender<'_> {
                 _ => failure,
             })?;
         if self.version < ZSTD_SINCE && batch.header.compression() == Ok(Compression::Zstd) {
-            // Clients from before KIP-110 don't know zstd, and couldn't read the batch.
+            // Clients that predate KIP-110 don't support zstd, and couldn't read the batch.
             return Err(Failure::new(
                 ErrorCode::UnsupportedCompressionType,
                 "produce requests before version 7 can't carry zstd",
@@ -379,8 +383,8 @@ impl BatchAppender<'_> {
         Ok(Taken::Appended(appended))
     }
 
-    /// Copies a batch that is small compared to its frame. Otherwise it would keep the whole frame in memory
-    /// (PRODUCE-4).
+    /// Copies a batch that is small compared to its request's frame. As a slice of the frame, the batch would keep the
+    /// whole frame in memory (PRODUCE-4).
     fn without_its_frame(&self, batch: Batch) -> Batch {
         let size_bytes = batch.bytes.len();
         if size_bytes >= OWN_FRAME_MIN_BYTES && size_bytes > self.frame_bytes / 2 {

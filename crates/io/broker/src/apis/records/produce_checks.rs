@@ -9,12 +9,13 @@ use types::TimestampMs;
 use super::produce_failure::Failure;
 use crate::partition::PartitionSettings;
 
-/// Maximum number of invalid records that a response names. A small compressed batch may have many.
+/// Maximum number of invalid records that a response lists. Even a small compressed batch may contain many invalid
+/// records.
 pub(super) const RECORDS_NAMED_MAX: usize = 1000;
 /// Maximum bytes to decompress when a refused batch's invalid records are listed for the response.
 const NAMED_RECORDS_BYTES_MAX: usize = 8 << 20;
 
-/// Decodes the one batch that a Produce request has for a partition, and checks it against the topic's configuration.
+/// Decodes a partition's single batch in a Produce request, and checks the batch against the topic's configuration.
 pub(super) fn check_batch(
     settings: &PartitionSettings,
     records: Option<&Bytes>,
@@ -77,7 +78,8 @@ pub(super) fn check_batch(
     Ok(batch)
 }
 
-/// Lists the records without a key, at most [`RECORDS_NAMED_MAX`]. The producer then retries the batch's other records.
+/// Lists the records without a key, at most [`RECORDS_NAMED_MAX`]. With this list, the producer can retry the valid
+/// records of the batch.
 fn keyless_records(batch: &Batch) -> Result<Vec<(usize, String)>, BatchError> {
     let records = batch.records_within(MAX_DECOMPRESSED_BYTES)?.enumerate();
     let keyless = records.filter(|(_, record)| record.as_ref().is_ok_and(|record| record.key.is_none()));

@@ -13,7 +13,7 @@ pub(super) struct Failure {
     pub(super) message: String,
     /// The invalid records, by index in the batch, with their errors.
     pub(super) records: Vec<(usize, String)>,
-    /// The log start offset if records are invalid, otherwise -1.
+    /// The log start offset for the response. It is -1 unless the batch was refused for invalid records.
     pub(super) log_start_offset: i64,
 }
 

@@ -15,12 +15,13 @@ use super::produce_failure::Failure;
 use crate::context::BrokerContext;
 use crate::partition::Partition;
 
-/// From this version on, producers know TRANSACTION_ABORTABLE.
+/// From this version on, producers understand TRANSACTION_ABORTABLE.
 const ABORTABLE_SINCE: i16 = 11;
-/// From this Produce version on, the partition's leader adds the partition to the transaction, instead of the producer
-/// (transaction version 2).
+/// From this Produce version on, the partition's leader adds the partition to the transaction (transaction version 2).
+/// With older versions, the producer adds it with AddPartitionsToTxn.
 const SECOND_PROTOCOL_SINCE: i16 = 12;
-/// Minimum wait for the coordinator's answer. A request's timeout is meant for replication, and may be 0.
+/// Minimum wait for the transaction coordinator's response. The Produce request's own timeout is meant for replication,
+/// and may be 0.
 const COORDINATOR_WAIT_MIN: Duration = Duration::from_secs(5);
 
 /// A transaction's first batch in a partition. It is validated, and waits for the transaction coordinator.

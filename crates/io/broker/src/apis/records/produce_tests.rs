@@ -108,7 +108,7 @@ fn a_batch_that_no_segment_holds_is_refused() {
     assert_eq!(refused, ErrorCode::RecordListTooLarge);
 }
 
-/// The batch with another MaxTimestamp in its header, and a matching checksum.
+/// Returns a copy of the batch with `largest` as the header's MaxTimestamp, and a matching checksum.
 fn with_header_maximum(records: &Bytes, largest: TimestampMs) -> Bytes {
     Batch::parse(records)
         .unwrap()

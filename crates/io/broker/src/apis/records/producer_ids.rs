@@ -1,8 +1,8 @@
 //! Allocates ids for idempotent producers. The controller hands them to this broker process in blocks.
 //!
-//! PID-6: a producer receives its id at most [`BLOCK_AGE`] after the controller allocated it. Partitions rely on this:
-//! if an unknown producer's id is recent, its state can't have expired, so it must start at sequence 0 (PID-5 in
-//! `producer_state`).
+//! PID-6: a producer receives its id at most [`BLOCK_AGE`] after the controller allocated it. Partitions rely on this
+//! limit when an unknown producer writes. If its id is recent, its state can't have expired yet, so its first batch
+//! must have sequence 0 (PID-5 in `producer_state`).
 //! PID-7: an id is never allocated twice in a cluster. If the controller's reply is lost, the block stays unused.
 
 use std::ops::Range;
@@ -19,7 +19,8 @@ use crate::apis::controller_call::error_code;
 use crate::apis::error_codes::KafkaError;
 use crate::context::BrokerContext;
 
-/// Maximum wait for a new block. Clients retry after their request timeout, when another controller may be active.
+/// Maximum wait for the controller to allocate a new block of ids. After a timeout the client retries, and a new
+/// controller may be active by then.
 const BLOCK_WAIT: Duration = Duration::from_secs(5);
 
 /// Maximum age of a block. After this time, its remaining ids are discarded.
@@ -33,7 +34,6 @@ pub(crate) struct ProducerIdAllocator {
 }
 
 impl ProducerIdAllocator {
-    /// Allocates an id.
     pub(crate) async fn next(&self, broker: &BrokerContext) -> Result<ProducerId, ErrorCode> {
         self.next_of(|| next_block(broker)).await
     }
@@ -84,8 +84,8 @@ mod tests {
 
     use super::*;
 
-    /// Allocates an id. If a new block is needed, it has 1,000 ids from `first` on, and arrives after the delay
-    /// `controller`.
+    /// Allocates an id. If a new block is needed, the fake controller returns 1,000 ids that start at `first`. Its
+    /// reply takes the time `controller`.
     async fn next(ids: &ProducerIdAllocator, first: i64, controller: Duration) -> i64 {
         let block = || async move {
             sleep(controller).await;
@@ -102,7 +102,8 @@ mod tests {
         assert_eq!(next(&ids, 1_000, Duration::ZERO).await, 1);
         advance(BLOCK_AGE / 2).await;
         assert_eq!(next(&ids, 2_000, BLOCK_AGE / 2).await, 2_000);
-        // The controller may have allocated the block just after the request, even if the reply came late.
+        // A block's age is measured from the request, not from the reply. The controller may have allocated the block
+        // long before its reply arrived.
         advance(BLOCK_AGE / 2).await;
         assert_eq!(next(&ids, 3_000, Duration::ZERO).await, 3_000);
     }

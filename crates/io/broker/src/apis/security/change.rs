@@ -8,8 +8,8 @@ use types::ErrorCode;
 use crate::apis::controller_call::{ApiError, DEFAULT_TIMEOUT_MS, ask_controller};
 use crate::context::BrokerContext;
 
-/// Maximum size of a request to the controller. The controller would treat an oversized message as a broken connection,
-/// and the broker would then resend it.
+/// Maximum size of a request to the controller. Without this check, an oversized message would fail at the controller
+/// like a broken connection, and the broker would resend it.
 const REQUEST_BYTES_MAX: usize = 16 << 20;
 
 pub(super) async fn change(broker: &BrokerContext, request: Request) -> Result<Response, ApiError> {

@@ -1,4 +1,4 @@
-//! CreateAcls (30). The valid ACLs of a request take effect together.
+//! CreateAcls (30). The valid ACLs of a request take effect atomically.
 
 use std::sync::Arc;
 

@@ -52,7 +52,8 @@ async fn create(
         };
         RequestAccess::new(broker, client, request.header.api_key).check(Operation::CreateTokens, owner)?;
     }
-    // Unlike Kafka, Klamm refuses an owner that isn't a `User`. Its token would log in as the user of the same name.
+    // Unlike Kafka, Klamm refuses an owner whose principal type isn't `User`. A token of such an owner would log in as
+    // the `User` with the same name.
     if owner_type != USER
         || body
             .renewers
@@ -63,8 +64,8 @@ async fn create(
     }
     let settings = settings(broker, client)?;
     let asked = proto::CreateTokenRequest {
-        // The broker generates the token id. The controller's random generator is too weak for that: its seed has only
-        // 64 bits.
+        // The broker generates the token id. The controller's random generator has only a 64-bit seed, which is too
+        // weak for token ids.
         token_id: BASE64_URL_SAFE_NO_PAD.encode(broker.new_uuid.new_uuid()),
         owner: owner.to_owned(),
         requester: client.principal.name.clone(),

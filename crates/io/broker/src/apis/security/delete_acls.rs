@@ -1,4 +1,4 @@
-//! DeleteAcls (31). The ACLs that the filters match are deleted together.
+//! DeleteAcls (31). The ACLs that the filters match are deleted atomically.
 
 use std::sync::Arc;
 

@@ -17,7 +17,7 @@ use crate::context::{BrokerContext, ClientConnection};
 
 /// The only type of principal that can log in.
 pub(super) const USER: &str = "User";
-/// From this version on, responses name a token's requester (KIP-373).
+/// From this version on, responses include a token's requester (KIP-373).
 pub(super) const REQUESTER_SINCE: i16 = 3;
 
 /// The delegation token settings, if the client may manage tokens.
@@ -33,7 +33,8 @@ pub(super) fn settings<'a>(broker: &'a BrokerContext, client: &ClientConnection)
         .ok_or(ErrorCode::DelegationTokenAuthDisabled)
 }
 
-/// Limits a token duration that a client requests to the configured one. Zero or less means the configured duration.
+/// Caps the token duration that a client requests at the configured duration. A request of zero or less gets the
+/// configured duration.
 pub(super) fn limited_ms(asked_ms: i64, configured: Duration) -> i64 {
     let configured_ms = i64::try_from(configured.as_millis()).unwrap_or(i64::MAX);
     if asked_ms > 0 {
@@ -43,7 +44,8 @@ pub(super) fn limited_ms(asked_ms: i64, configured: Duration) -> i64 {
     }
 }
 
-/// Finds the id of the token with this HMAC. The search begins with the user's own tokens, and yields to other tasks.
+/// Finds the id of the token with this HMAC. The user's own tokens are tried first. The search computes one HMAC per
+/// token, so it regularly yields to other tasks.
 pub(super) async fn find(
     broker: &BrokerContext,
     settings: &TokenConfig,

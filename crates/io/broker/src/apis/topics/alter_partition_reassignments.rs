@@ -42,8 +42,8 @@ pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {
     respond(&request.header, &answer(&body, Err(refused.clone())))
 }
 
-/// Whether the topic's name is valid. Topics with invalid names aren't sent to the controller. Such a name may be very
-/// long, and the request would repeat it for each partition.
+/// Whether the topic's name is valid. Topics with invalid names aren't sent to the controller. An invalid name may be
+/// very long, and the request to the controller would repeat it for each partition.
 fn has_valid_name(topic: &ReassignableTopic) -> bool {
     topic_name(&topic.name).validate().is_ok()
 }

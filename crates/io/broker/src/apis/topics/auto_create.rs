@@ -1,8 +1,8 @@
-//! Creates missing topics that a request refers to: for Metadata with `auto.create.topics.enable`, and the topics of
-//! coordinators.
+//! Auto-creates missing topics: those that a Metadata request lists (`auto.create.topics.enable`), and the
+//! coordinators' internal topics.
 //!
-//! The controller answers when every unfenced broker has applied the topic, so clients can use it at once. It waits up
-//! to 1 s for the brokers ("promise META" in `docs/glossary.md`).
+//! The controller responds once every unfenced broker has applied the new topic, so clients can use the topic at once.
+//! The controller waits up to 1 s for the brokers ("promise META" in `docs/glossary.md`).
 
 use std::time::Duration;
 
@@ -54,8 +54,8 @@ pub(crate) async fn create_topics(
         };
         match error_code(topic.error_code) {
             ErrorCode::None | ErrorCode::TopicAlreadyExists => Ok(()),
-            // As in Kafka, the client is only told that the topic doesn't exist. The controller returns INVALID_REQUEST
-            // if the topic name is reserved for the metadata log.
+            // As in Kafka, both errors are reported as UNKNOWN_TOPIC_OR_PARTITION. The controller returns
+            // INVALID_REQUEST if the topic name is reserved for the metadata log.
             ErrorCode::ThrottlingQuotaExceeded | ErrorCode::InvalidRequest => {
                 Err(ApiError::new(ErrorCode::UnknownTopicOrPartition, &topic.error_message))
             }
@@ -69,7 +69,8 @@ pub(crate) async fn create_topics(
     names.iter().map(result).collect()
 }
 
-/// The reason why the topic can't be created. If there are too few brokers, it names the setting to change.
+/// Builds the message that explains why the topic can't be created. If there are too few brokers, the message names the
+/// replication factor setting to lower.
 fn reason(broker: &BrokerContext, topic: &TopicName, error: ErrorCode, message: &str) -> String {
     let image = broker.shared.image.load();
     let lacks_brokers = error == ErrorCode::LeaderNotAvailable && image.brokers().any(|broker| broker.is_active());
@@ -84,7 +85,7 @@ fn reason(broker: &BrokerContext, topic: &TopicName, error: ErrorCode, message: 
     format!("{message}; start more brokers or lower {setting}")
 }
 
-/// Logs why a topic can't be created, but not for every request: clients retry several times a second.
+/// Logs why a topic can't be created. The warning is rate-limited, because clients retry several times a second.
 fn warn_once(broker: &BrokerContext, topic: &TopicName, error: ErrorCode, reason: &str) {
     let is_retried = error == ErrorCode::LeaderNotAvailable || is_internal(topic.as_str());
     if is_retried && broker.apis.creation_warnings.is_due(reason, Instant::now()) {

@@ -15,7 +15,8 @@ use crate::apis::controller_call::{ApiError, ask_controller_for, error_code, err
 use crate::apis::exchange::{Handled, decode, respond, text};
 use crate::context::{ApiRequest, BrokerContext};
 
-/// From this version on, clients know THROTTLING_QUOTA_EXCEEDED.
+/// From this version on, a client above its controller mutation quota is refused with THROTTLING_QUOTA_EXCEEDED. Older
+/// versions are only throttled.
 const STRICT_SINCE: i16 = 3;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {

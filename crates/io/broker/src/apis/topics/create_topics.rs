@@ -20,7 +20,8 @@ use crate::context::{ApiRequest, BrokerContext};
 
 /// From this version on, the response has the partition count, the replication factor and the configurations.
 const FIRST_VERSION_WITH_DETAILS: i16 = 5;
-/// From this version on, clients know THROTTLING_QUOTA_EXCEEDED.
+/// From this version on, a client above its controller mutation quota is refused with THROTTLING_QUOTA_EXCEEDED. Older
+/// versions are only throttled.
 const STRICT_SINCE: i16 = 6;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// A reason that still applies is logged again after this time, so that it is also in the log after a rotation.
+/// A reason that still applies is logged again after this time, so that the warning survives log file rotation.
 const REPEATED_AFTER: Duration = Duration::from_secs(600);
 /// Maximum number of remembered failure reasons. While the list is full of recent ones, new reasons aren't logged.
 const REASONS_MAX: usize = 32;
@@ -19,7 +19,7 @@ const REASONS_MAX: usize = 32;
 pub(crate) struct CreationWarnings(Mutex<VecDeque<(Instant, String)>>);
 
 impl CreationWarnings {
-    /// Whether to log the reason now. If so, it is remembered as logged.
+    /// Whether to log the reason now. If it returns true, the reason is also recorded as logged.
     pub(crate) fn is_due(&self, reason: &str, now: Instant) -> bool {
         let mut logged = self.0.lock();
         logged.retain(|(at, _)| now.duration_since(*at) < REPEATED_AFTER);

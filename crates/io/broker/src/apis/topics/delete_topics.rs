@@ -71,8 +71,9 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 
 /// Returns the entries to send to the controller, and the error results of the other entries.
 ///
-/// The broker refuses malformed and duplicate entries itself. As in Kafka, these errors come before the permission
-/// check, which the broker does. Also, a controller of release 0.1 words these errors differently.
+/// The broker refuses malformed and duplicate entries itself, for two reasons. As in Kafka, these errors take
+/// precedence over authorization errors, and the broker is the node that checks permissions. Also, a controller of
+/// release 0.1 uses different messages for these errors.
 fn check<'a>(
     image: &MetadataImage,
     access: &RequestAccess<'_>,
@@ -115,8 +116,8 @@ fn denial(image: &MetadataImage, access: &RequestAccess<'_>, topic: &DeleteTopic
         access.check(Operation::Delete, Resource::topic(name)).err()?;
         return Some(image.topic(name).map_or_else(|| unknown_name(topic), |_| denial));
     }
-    // An id that this broker doesn't know is refused here. The controller may know it already, and would delete the
-    // topic without a permission check.
+    // A topic id that isn't in this broker's metadata is refused here. The controller may already have the topic, and
+    // would delete it without a permission check.
     let Some(found) = image.topic_by_id(TopicId(topic.topic_id)) else {
         let unknown = ApiError::new(ErrorCode::UnknownTopicId, "no topic with that id");
         return Some(refused(topic, &unknown));
@@ -146,7 +147,7 @@ fn to_response(result: &proto::DeleteTopicResult, item: &DeleteTopicState) -> De
         Ok(()) => DeletableTopicResult::default(),
         Err(error) => refused(item, &error),
     };
-    // If the controller's result names the topic, the response gets both the topic's name and its id.
+    // If the controller's result includes the topic's name, the response gets both the name and the id.
     if result.name.is_empty() {
         return shown;
     }

@@ -68,7 +68,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         topic.with_topic_authorized_operations(operations)
     });
     let mut topics: Vec<_> = topics.collect();
-    // As in Kafka, topics that the client may not describe come last. A list of all topics leaves them out.
+    // As in Kafka, topics that the client may not describe come last. If the request is for all topics, they are
+    // omitted.
     let denied = denied.iter().filter(|_| !body.topics.is_empty());
     topics.extend(denied.map(|name| {
         DescribeTopicPartitionsResponseTopic::default()

@@ -1,6 +1,6 @@
 //! Metadata (3): brokers, topics and leaders, with the addresses of the client's listener (KIP-103).
 //!
-//! If the request auto-creates a topic, the response already names the leaders of its partitions.
+//! If the request auto-creates a topic, the response already includes the leaders of its partitions.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -27,11 +27,12 @@ use crate::metadata::{Asker, Peers};
 const OPERATIONS_SINCE: i16 = 8;
 /// The last version that can return the authorized operations on the cluster. Newer clients use DescribeCluster.
 const CLUSTER_OPERATIONS_UNTIL: i16 = 10;
-/// Maximum number of topics that a request creates. More would block the controller for too long, and are probably a
-/// mistake.
+/// Maximum number of topics that one request auto-creates. A larger request would block the controller for too long,
+/// and is probably a mistake.
 const CREATED_TOPICS_MAX: usize = 1_000;
-/// For this long after connecting, a client counts as new. A new client requests Metadata to discover the cluster. An
-/// established client usually requests it because a broker has died (PEER-3).
+/// A client counts as new for this long after it connects. A new client requests Metadata to discover the cluster, and
+/// an established client usually because a broker has died. The two wait differently for the probes that check whether
+/// the leaders are alive (PEER-3).
 const SETTLED: Duration = Duration::from_secs(1);
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
@@ -88,7 +89,6 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     respond(&header, &response)
 }
 
-/// Removes repeated topics.
 fn without_doubles(mut topics: Vec<MetadataRequestTopic>) -> Vec<MetadataRequestTopic> {
     let mut seen = HashSet::new();
     topics.retain(|topic| seen.insert((topic.name.clone(), topic.topic_id)));
@@ -135,8 +135,8 @@ async fn create_missing(
     refused
 }
 
-/// Whether the response will name broker `id` as a leader. Returns false for a fenced broker, which is already known to
-/// be gone.
+/// Whether broker `id` leads a partition of the requested topics. Returns false for a fenced broker, because there is
+/// no need to check whether it is alive.
 fn leads_what_is_asked(image: &MetadataImage, wanted: Option<&[MetadataRequestTopic]>, id: BrokerId) -> bool {
     if image.broker(id).is_none_or(|broker| broker.fenced) {
         return false;
@@ -197,8 +197,8 @@ impl View<'_> {
         answer.collect()
     }
 
-    /// The broker to report as the controller. Every broker forwards requests to the real controller, so it reports
-    /// itself, or another broker while it is fenced.
+    /// The broker to report as the controller. Every broker forwards requests to the real controller, so this broker
+    /// reports itself. If it is missing from `brokers` because it is fenced, it reports the first listed broker.
     fn controller(&self, brokers: &[MetadataResponseBroker], local: BrokerId) -> BrokerId {
         let own = brokers.iter().find(|broker| broker.node_id.0 == local.0);
         own.or(brokers.first())

@@ -18,8 +18,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let header = request.header;
     let access = RequestAccess::new(&broker, &request.client, header.api_key);
     let body: AddOffsetsToTxnRequest = decode(&header, request.body)?;
-    // `__consumer_offsets` may not exist yet, because producers send the group's FindCoordinator after this request.
-    // Then the configured partition count is used.
+    // `__consumer_offsets` may not exist yet, because producers send the group's FindCoordinator after this request. In
+    // that case, the partition is computed from the configured partition count.
     let configured = |_| partition_for(&body.group_id, broker.config.groups.offsets_topic_num_partitions);
     let partition = broker.groups.partition_of(&body.group_id).unwrap_or_else(configured);
     let add = AddPartitions {

@@ -13,7 +13,7 @@ use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond, timeout};
 use crate::context::{ApiRequest, BrokerContext};
 
-/// From this version on, clients know PRODUCER_FENCED (KIP-588).
+/// From this version on, clients understand PRODUCER_FENCED (KIP-588).
 const FENCED_SINCE: i16 = 4;
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {

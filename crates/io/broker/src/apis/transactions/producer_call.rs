@@ -5,7 +5,7 @@ use types::{ErrorCode, ProducerId, ProducerIdAndEpoch};
 
 use crate::context::BrokerContext;
 
-/// From this version on, clients know PRODUCER_FENCED (KIP-588). InitProducerId has its own constant.
+/// From this version on, clients understand PRODUCER_FENCED (KIP-588). InitProducerId has its own constant.
 pub(super) const FENCED_SINCE: i16 = 2;
 
 /// Sends an operation to this broker's transaction coordinator. Allocates a producer id if the coordinator needs one.

@@ -28,7 +28,7 @@ use crate::replicas::ReplicaManager;
 /// The topic that holds groups and their committed offsets.
 pub(crate) const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
-/// Describes the group coordinator to the coordinator runtime.
+/// The group coordinator's `CoordinatorKind`, which holds the settings and metrics for its shards.
 #[derive(Debug)]
 pub(super) struct GroupKind {
     pub(super) config: GroupConfig,
@@ -68,9 +68,10 @@ impl CoordinatorKind for GroupKind {
     }
 }
 
-/// The coordinator of the groups whose partition this broker leads.
+/// Coordinates the groups whose `__consumer_offsets` partition this broker leads.
 ///
-/// Each broker has one. As an [`ImageListener`], it sees new metadata after the replicas have applied it.
+/// Each broker has one instance. As an [`ImageListener`], it is notified of new metadata after the replicas have
+/// applied it.
 #[derive(Debug)]
 pub struct GroupCoordinator {
     runtime: CoordinatorRuntime<GroupKind>,
@@ -123,8 +124,8 @@ impl GroupCoordinator {
         self.runtime.ask(partition, request).await
     }
 
-    /// Takes the verification guard (KIP-890) for a transactional offset commit. Returns `None` if the transaction is
-    /// already open in the group's partition.
+    /// Creates the verification guard (KIP-890) for a transactional offset commit. Returns `None` if the transaction is
+    /// already open in the group's `__consumer_offsets` partition.
     ///
     /// # Errors
     /// NOT_COORDINATOR, or INVALID_PRODUCER_EPOCH for a fenced producer.
@@ -161,7 +162,8 @@ impl GroupCoordinator {
         }
     }
 
-    /// Ends a transaction in one shard, and waits until the marker is committed.
+    /// Writes a transaction's commit or abort marker to one `__consumer_offsets` partition, and waits until the marker
+    /// is committed.
     ///
     /// # Errors
     /// The marker wasn't written or committed. The error code is one that WriteTxnMarkers may return.
@@ -209,8 +211,8 @@ impl ImageListener for GroupCoordinator {
     fn on_image(&self, image: &Arc<MetadataImage>, delta: &ImageDelta) {
         self.runtime.on_image(image, delta);
         if !delta.topics_deleted.is_empty() {
-            // Committed offsets are stored by topic name. Those of a deleted topic are removed even if the topic has
-            // been created again.
+            // Committed offsets are stored by topic name. The offsets of a deleted topic are removed even if a new
+            // topic with the same name already exists.
             let deleted: Vec<TopicName> = delta.topics_deleted.values().cloned().collect();
             self.runtime.on_topics_deleted(&deleted);
         }

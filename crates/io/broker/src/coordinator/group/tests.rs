@@ -108,7 +108,8 @@ async fn metrics_tell_of_groups_and_of_how_they_were_loaded() {
     let answered = first.commit(7).await;
     log.commit_all();
     answered.await.unwrap();
-    // The task handles one event after the other. After this response, it has also updated the metrics of the commit.
+    // The shard's task handles events one at a time. So once this request is answered, the task has also updated the
+    // metrics for the commit.
     assert_eq!(first.committed_offset().await, Offset(7));
     assert_eq!(seen(), (0, 1, 0));
     log.depose();
@@ -231,7 +232,7 @@ async fn offsets_of_deleted_topics_are_forgotten_when_the_log_takes_records_agai
         shard.log.commit_all();
         shard.log.refuse(ErrorCode::NotEnoughReplicas);
         shard.handle.on_topics_deleted(&[TopicName::new("t")]);
-        // Appends are refused for longer than the pause between two attempts.
+        // The log refuses appends for longer than `REMOVAL_PAUSE`, so the shard's retries fail too.
         tokio::time::sleep(Duration::from_secs(5)).await;
         assert_eq!(shard.committed_offset().await, Offset(7));
         shard.log.refuse(None);
@@ -292,7 +293,7 @@ async fn pending_offsets_wait_for_their_marker_at_the_next_coordinator() {
             unreachable!()
         };
         let write = Write::RecordsIn(InTransaction { producer, guard: None });
-        // The response is the timeout, because the log commits nothing yet.
+        // This request times out, because the fake log doesn't commit anything yet.
         shard
             .send_as(write, GroupRequest::TxnOffsetCommit(request))
             .await

@@ -1,4 +1,4 @@
-//! A second kind of coordinator: a counter, whose log holds its totals.
+//! A test coordinator that keeps a counter. Its log records the counter's total after each change.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use crate::coordinator::coordinator_kind::CoordinatorKind;
 use crate::coordinator::image_view::ImageView;
 use crate::coordinator::shard_metrics::LoadMetrics;
 
-/// How long a request waits for a total before the shard's timer ends it.
+/// How long a `WaitFor` request waits for its total before it times out.
 const PATIENCE_MS: i64 = 60_000;
 
 #[derive(Debug)]
@@ -154,7 +154,7 @@ impl CoordinatorShard for CounterShard {
         Vec::new()
     }
 
-    /// The counter begins anew with each deleted topic.
+    /// Resets the counter to 0 whenever a topic is deleted.
     fn on_topics_deleted(&self, _topics: &[TopicName]) -> Vec<CoordinatorRecord> {
         vec![CoordinatorRecord {
             key: Bytes::from_static(b"total"),

@@ -10,7 +10,7 @@ use types::{ErrorCode, LeaderEpoch, Offset, TimestampMs, TransactionMarker};
 
 use crate::coordinator::shard_log::{InTransaction, LogOffsets, ReadChunk, ShardLog};
 
-/// A log in memory. Its high watermark moves when the test says so.
+/// An in-memory log. Its high watermark advances only when the test commits records.
 #[derive(Debug, Default)]
 pub(in crate::coordinator) struct FakeLog {
     inner: Mutex<Inner>,
@@ -43,7 +43,7 @@ impl FakeLog {
         self.inner.lock().deposed = false;
     }
 
-    /// Refuses appends with an error, or takes them again.
+    /// Makes appends fail with `error`. `None` makes them succeed again.
     pub(in crate::coordinator) fn refuse(&self, error: impl Into<Option<ErrorCode>>) {
         self.inner.lock().refuse = error.into();
     }

@@ -25,7 +25,7 @@ impl Clock for FixedClock {
     }
 }
 
-/// A cluster with these topics.
+/// An `ImageSource` whose metadata contains the given topics.
 #[derive(Debug)]
 struct Topics(&'static [&'static str]);
 
@@ -35,7 +35,7 @@ impl ImageSource for Topics {
     }
 }
 
-/// One leadership of a shard.
+/// A shard that runs for one leader epoch, with its log, handle and task.
 pub(in crate::coordinator) struct LedShard<Kind: CoordinatorKind> {
     pub(in crate::coordinator) log: Arc<FakeLog>,
     pub(in crate::coordinator) handle: ShardHandle<Kind>,
@@ -96,7 +96,7 @@ impl<Kind: CoordinatorKind> LedShard<Kind> {
         responded
     }
 
-    /// Queues a request, and waits until the log has its records.
+    /// Queues a request, and waits until its records are appended to the log.
     pub(in crate::coordinator) async fn write(&self, request: Request<Kind>) -> oneshot::Receiver<Response<Kind>> {
         let before = self.log.end();
         let responded = self.send(request).await;

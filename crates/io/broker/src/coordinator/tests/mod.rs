@@ -1,4 +1,5 @@
-//! The runtime over a log in memory, with a shard of its own: a counter. The tests of groups use the same log.
+//! Tests of the coordinator runtime. They use an in-memory log and a simple counter as the shard. The group
+//! coordinator's tests use the same in-memory log.
 
 mod counter;
 mod fake_log;
