@@ -4,7 +4,8 @@ use std::error::Error;
 use std::path::Path;
 
 fn main() -> Result<(), Box<dyn Error>> {
-    // The path is read at run time, because checkouts that share a target directory also share this compiled script.
+    // Read `CARGO_MANIFEST_DIR` at run time, not at compile time. Checkouts that share a target directory also share
+    // this compiled script.
     let protos = Path::new(&std::env::var_os("CARGO_MANIFEST_DIR").ok_or("CARGO_MANIFEST_DIR isn't set")?)
         .join("../../../proto");
     println!("cargo:rerun-if-changed={}", protos.join("raft.proto").display());

@@ -1,5 +1,6 @@
-//! The active controller's background work. After its election, it writes the first records if the cluster is new, and
-//! watches the brokers that haven't connected to it yet. Periodically it runs preferred leader elections.
+//! The active controller's background work. After its election, the controller writes the first records if the cluster
+//! is new, and probes the brokers that haven't connected to it yet. It also runs preferred leader elections
+//! periodically.
 
 use std::fmt;
 use std::sync::Arc;
@@ -76,8 +77,8 @@ impl Controller {
                 }
                 if let Some(term) = term {
                     tracing::info!(term, "this node is the active controller");
-                    // Pass the previous active controller's node id to `act`. If that controller has gone silent, the
-                    // broker on the same node is probably dead, too.
+                    // Pass the previous active controller's node id to `act`. If that controller has stopped
+                    // responding, the broker on the same node is probably dead, too.
                     let deposed = before.take();
                     acting = Some((term, tokio::spawn(Arc::clone(&self).act(term, deposed))));
                 }

@@ -1,4 +1,5 @@
-//! Removes expired delegation tokens from the metadata. Logins check the expiry time themselves.
+//! Removes expired delegation tokens from the metadata. A login checks its token's expiry time itself, so a token is
+//! refused even before it is removed.
 
 use std::time::Duration;
 
@@ -11,7 +12,8 @@ use crate::service::Controller;
 const DEFAULT_INTERVAL: Duration = Duration::from_secs(3_600);
 
 impl Controller {
-    /// Removes expired tokens periodically while this controller is active. The next round retries a failed write.
+    /// Removes expired tokens periodically while this controller is active. A failed write is retried after the next
+    /// interval.
     pub(crate) async fn remove_expired_tokens(&self) {
         loop {
             let now = self.config.clock.now();

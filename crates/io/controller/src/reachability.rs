@@ -1,8 +1,8 @@
 //! Connects to the addresses that brokers advertise, and reports those that refuse connections.
 //!
-//! REACH-1: the controller tries the inter-broker address before it unfences the broker. Only a refused connection
-//! flags the broker as unreachable, which makes it the last choice in partition leader elections (META-10). A timeout
-//! or an unknown host name proves nothing.
+//! REACH-1: the controller connects to a broker's inter-broker address before it unfences the broker. Only a refused
+//! connection flags the broker as unreachable, which makes it the last choice in partition leader elections (META-10).
+//! A timeout or an unknown host name doesn't prove that the broker is unreachable.
 //!
 //! REACH-2: the "unreachable" flag is cleared when the address accepts a connection. The flag is stored in the
 //! metadata, so it survives a controller fail-over.
@@ -156,7 +156,7 @@ impl Controller {
                 %broker,
                 address = text,
                 hint = "check advertised.listeners",
-                "a broker's advertised address refuses this controller"
+                "a broker's advertised address refuses this controller's connections"
             );
         }
     }

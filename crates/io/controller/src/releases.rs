@@ -1,6 +1,6 @@
-//! The controller's part in upgrades. It refuses nodes whose release doesn't support the cluster's level (the set of
-//! formats that all nodes write). It also checks that this controller's metadata image equals that of the active
-//! controller.
+//! The controller's part in upgrades. It refuses nodes whose release doesn't support the cluster's format level, which
+//! defines the formats that all nodes write. It also checks that this controller's metadata image equals that of the
+//! active controller.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,9 +29,9 @@ fn level_of(status: &QuorumStatusReply) -> Option<Level> {
 }
 
 impl Controller {
-    /// Waits until the cluster's format level is known, and checks that this node's release supports it (LEVEL-3). It
-    /// also asks the `configured` controllers, because a node whose release is far too old or too new receives no
-    /// metadata.
+    /// Waits until the cluster's format level is known, and checks that this node's release supports it (LEVEL-3).
+    /// Besides the active controller, it asks the `configured` controllers for the level. That is needed because a node
+    /// whose release is far too old or too new receives no metadata.
     ///
     /// # Errors
     /// This node's release is too old or too new.
@@ -66,8 +66,8 @@ impl Controller {
         self.image_check.differs()
     }
 
-    /// Refuses a node whose release is too old for the cluster's format level (LEVEL-3). A release that seems too new
-    /// is accepted, because this controller's metadata may be behind.
+    /// Refuses a node whose release is too old for the cluster's format level (LEVEL-3). A release that seems to need a
+    /// higher level is accepted, because this controller's metadata may still show an outdated level.
     pub(crate) fn check_level<'a>(&self, header: &'a PeerHeader) -> Result<&'a PeerHeader, PeerRefusal> {
         let release = Release::from_message(header.release.as_ref());
         match release.check(self.image().level().max(release.oldest)) {

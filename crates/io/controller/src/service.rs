@@ -116,8 +116,8 @@ impl Controller {
     }
 
     /// Waits up to [`APPLIED_EVERYWHERE`] until every unfenced broker has applied `offset`. This delays only the
-    /// response, not other writes. Returns the remaining time. If the request came from a fenced broker, that broker
-    /// waits up to the remaining time until it has applied `offset` itself.
+    /// response, not other writes. Returns the unused part of that timeout. A fenced broker that sent the request uses
+    /// the returned time to wait until it has applied `offset` itself.
     async fn applied_everywhere(&self, offset: MetadataOffset) -> Duration {
         let deadline = Instant::now() + APPLIED_EVERYWHERE;
         let mut progress = self.sessions.progress();
@@ -136,8 +136,8 @@ impl Controller {
             tokio::select! {
                 changed = progress.changed() => if changed.is_err() { return Duration::ZERO },
                 () = sleep_until(deadline) => {
-                    // Don't warn if this controller is no longer active. The brokers now report their offsets to its
-                    // successor, so it can't know whether they lag.
+                    // Don't warn if this controller is no longer active. The brokers now report their offsets to the
+                    // new active controller, so this one can't know whether they lag.
                     if self.active_term().is_none() {
                         return Duration::ZERO;
                     }

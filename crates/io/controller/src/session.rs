@@ -31,9 +31,9 @@ use crate::service::Controller;
 const HELLO_TIMEOUT: Duration = Duration::from_secs(2);
 /// Pause before the controller submits a failed fencing request again.
 const FENCE_RETRY: Duration = Duration::from_millis(50);
-/// After a broker's heartbeat stream has closed, the controller probes its port to see whether it is dead. This is the
-/// first pause between two probes. It is short, because a killed process closes its port within milliseconds. The pause
-/// doubles up to `REDIAL_MAX`, so that a live process isn't flooded with connections.
+/// The first pause between two probes of a broker's port. The controller probes the port after the broker's heartbeat
+/// stream has closed, to find out whether the broker is dead. The pause is short, because a killed process closes its
+/// port within milliseconds. It doubles up to `REDIAL_MAX`, so that a live process isn't flooded with connections.
 const REDIAL: Duration = Duration::from_millis(2);
 const REDIAL_MAX: Duration = Duration::from_millis(50);
 /// Timeout for connecting to a broker's port. A timeout, unlike a refusal, doesn't prove that the broker is dead.
@@ -99,8 +99,8 @@ impl Controller {
         unfenced && self.sessions.of(broker, epoch).is_none_or(|session| !session.open)
     }
 
-    /// Whether the broker was silent for a whole session timeout. This is checked again before fencing, because the
-    /// broker may have reconnected and disconnected since the `watch` task started.
+    /// Whether the broker has sent nothing for a whole session timeout. This is checked again before fencing, because
+    /// the broker may have reconnected and disconnected since the `watch` task started.
     fn is_overdue(&self, broker: BrokerId, epoch: BrokerEpoch) -> bool {
         let session = self.sessions.of(broker, epoch);
         session.is_none_or(|session| session.last_seen.elapsed() >= self.config.session_timeout)
@@ -143,15 +143,16 @@ impl Controller {
         else {
             return;
         };
-        // Standby controllers check the cluster id too, because a broker counts the controllers that reject its cluster
-        // id. The broker's release must support the cluster's format level. It isn't compared with this controller's
-        // release, because this controller may be the one that runs the wrong release.
+        // Standby controllers check the cluster id too, because a broker counts how many controllers reject its cluster
+        // id before it decides to exit. The broker's release must support the cluster's format level. The broker's
+        // release isn't compared with this controller's, because this controller may be the one that runs the wrong
+        // release.
         let checked = self.identity.check_cluster(hello.header.as_ref());
         let header = match checked.and_then(|header| self.check_level(header)) {
             Ok(header) => header.clone(),
             Err(refusal) => {
-                // A broker of release 0.1 would retry after UNSUPPORTED_VERSION, so it gets an error that makes it
-                // exit.
+                // A broker of release 0.1 would retry after UNSUPPORTED_VERSION. So it gets INCONSISTENT_CLUSTER_ID,
+                // which makes it exit.
                 let names_release = hello.header.is_some_and(|header| header.release.is_some());
                 let code = match refusal {
                     PeerRefusal::Level(..) if names_release => ErrorCode::UnsupportedVersion,
@@ -219,7 +220,8 @@ impl Controller {
 
     /// Whether the process registered under this broker id may be alive, although it has no session in this term yet.
     /// That is assumed if its registered address differs from the new process's, and doesn't refuse connections.
-    /// Without this check, a second process with the same id could take over right after an election.
+    /// Without this check, a second process with the same broker id could replace the live broker's registration right
+    /// after a controller election.
     async fn may_live_elsewhere(
         &self,
         image: &MetadataImage,
@@ -429,8 +431,8 @@ fn refused(code: ErrorCode, message: &str) -> ToBroker {
     })
 }
 
-/// Timeout for sending a message to a broker that has stopped reading its stream. The session timeout keeps running
-/// meanwhile.
+/// Timeout for sending a message to a broker. It expires if the broker has stopped reading its stream. The broker's
+/// session timeout keeps running during the wait.
 const SEND_TIMEOUT: Duration = Duration::from_secs(2);
 
 async fn send(tx: &mpsc::Sender<ControllerToBroker>, message: ToBroker) -> bool {

@@ -1,9 +1,9 @@
 //! Broker sessions on the active controller.
 //!
-//! A session is a stream with heartbeats.
+//! A session is a stream on which a broker sends heartbeats.
 //!
 //! SESS-1: a broker is fenced when its session times out. It is fenced at once when its stream is closed *and* its port
-//! refuses connections, because a closed stream alone proves nothing.
+//! refuses connections. A closed stream alone doesn't prove that the broker is dead.
 //!
 //! SESS-2: a broker that was fenced for a refused connection may reconnect with the same broker epoch. That shows that
 //! it was alive, and that something else, such as a firewall, refused the connection. For the next minute, only the
@@ -153,7 +153,7 @@ impl Sessions {
     }
 
     /// The time from which the session timeout runs for a broker without a session in this term. For the broker on the
-    /// previous active controller's node, it is the last Raft contact. For any other broker it is now.
+    /// previous active controller's node, it is the last Raft contact with that node. For any other broker it is now.
     pub(crate) fn last_sign(&self, broker: BrokerId) -> Instant {
         let state = self.state.lock();
         let deposed = state.deposed.filter(|(deposed, _)| *deposed == broker);

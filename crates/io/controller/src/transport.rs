@@ -11,7 +11,8 @@ use types::BrokerEpoch;
 
 use crate::raft::{RaftTransport, TransportError, VoterAddress};
 
-/// Timeout for connecting to a controller's port. A timeout, unlike a refusal, doesn't prove that it is dead.
+/// Timeout for connecting to a controller's port. A timeout, unlike a refusal, doesn't prove that the controller is
+/// dead.
 const DIAL_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Sends Raft payloads with a header that identifies this node.
@@ -22,7 +23,7 @@ pub struct RpcRaftTransport {
 }
 
 impl RpcRaftTransport {
-    /// Creates a transport that sends over `network` and names this node as `identity`.
+    /// Creates a transport that sends over `network`. Each message's header identifies this node as `identity`.
     #[must_use]
     pub fn new(network: Arc<dyn Network>, identity: PeerIdentity) -> Self {
         Self { network, identity }

@@ -20,7 +20,8 @@ const DEADLINE_MAX: Duration = Duration::from_secs(300);
 const MAX_HOST_BYTES: usize = 255;
 
 impl Controller {
-    /// The quorum as this node sees it. Only the active controller knows the log end offsets of the others.
+    /// The state of the quorum, as known by this node. Only the active controller knows the log end offsets of the
+    /// other members.
     pub(crate) fn describe_quorum(&self) -> QuorumStatusReply {
         let status = self.quorum.status();
         let mut observers: Vec<QuorumReplica> = status.learners.iter().map(member).collect();
@@ -45,7 +46,8 @@ impl Controller {
         }
     }
 
-    /// The quorum as the active controller sees it. A standby controller asks the active one over the network.
+    /// The state of the quorum according to the active controller. A standby controller asks the active one over the
+    /// network.
     ///
     /// # Errors
     /// There is no active controller, or it doesn't answer.

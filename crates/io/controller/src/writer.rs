@@ -1,13 +1,13 @@
 //! The active controller's writer. It turns queued requests into metadata records, in order, and commits the records.
 //!
 //! Each request of a batch is evaluated against the current metadata image, plus the records of the requests before it.
-//! Their records become one Raft entry. Only a single large request is split into several (BATCH-1 of
-//! `metadata::control`).
+//! The records of the whole batch become one Raft entry. Only a single large request is split into several entries
+//! (BATCH-1 of `metadata::control`).
 //!
-//! - WRITE-1: one batch is in flight. A request is answered when its records are committed and applied on this
+//! - WRITE-1: at most one batch is in flight. A request is answered when its records are committed and applied on this
 //!   controller.
-//! - WRITE-2: a response without records waits until a majority confirms this leadership (ReadIndex). So a deposed
-//!   controller answers nothing.
+//! - WRITE-2: the response to a request that produces no records waits until a majority confirms that this node is
+//!   still the leader (ReadIndex). So a deposed controller never answers from outdated metadata.
 //! - WRITE-3: a controller that loses leadership drops all decisions that aren't committed.
 //! - WRITE-4: a batch that is in flight when leadership is lost is answered once its outcome is known. So a short stall
 //!   of the controller fails no request.
@@ -36,10 +36,10 @@ const BATCH_REQUESTS: usize = 256;
 /// Why a request has no response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum WriteFailure {
-    /// The request wasn't carried out. The caller should ask the active controller.
+    /// None of the request's records were applied. The caller should retry on the active controller.
     #[error("the write wasn't carried out")]
     NotActive,
-    /// Leadership was lost while the records were in flight, so they may be committed.
+    /// Leadership was lost while the records were in flight, so they may or may not be committed.
     #[error("the write may or may not be committed")]
     Unknown,
 }

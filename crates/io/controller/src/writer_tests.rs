@@ -1,4 +1,4 @@
-//! Decisions through a real quorum of one, on a disk in memory.
+//! Tests of the writer with a real quorum of one voter, on an in-memory disk.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};

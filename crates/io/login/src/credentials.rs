@@ -5,8 +5,8 @@
 //! - Until the controller has metadata, it accepts the users configured for a new cluster. Their connections are closed
 //!   when the metadata arrives.
 //! - The controller always accepts the user and password that it uses to log in to other controllers. Otherwise a
-//!   controller that missed a change of this user could never receive that change. Also, deleting the user would stop
-//!   the quorum permanently.
+//!   controller that missed a change of this user's password would refuse the leader's login, and so never receive that
+//!   change. Also, deleting the user would stop the quorum permanently.
 
 use std::collections::HashMap;
 use std::io;

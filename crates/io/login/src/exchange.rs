@@ -1,8 +1,8 @@
-//! The frames of a SASL login, as in Kafka's `SaslServerAuthenticator` (LOGIN-1).
+//! The message exchange of a SASL login, as in Kafka's `SaslServerAuthenticator` (LOGIN-1).
 //!
 //! A client may send ApiVersions, and then sends SaslHandshake. After a handshake of version 1, each message of the
-//! mechanism is a SaslAuthenticate request. After version 0, the messages are frames without a Kafka header, and a
-//! failed login gets no response.
+//! mechanism is a SaslAuthenticate request. After a handshake of version 0, the messages are frames without a Kafka
+//! header, and a failed login gets no response.
 
 use std::time::Duration;
 

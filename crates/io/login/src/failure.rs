@@ -44,7 +44,8 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
-    /// Whether the peer only closed the connection, as health checks and clients with several bootstrap servers do.
+    /// Whether the failure is only that the peer closed the connection, which isn't logged. Health checks do that, and
+    /// so do clients with several bootstrap servers.
     pub(crate) fn is_quiet(&self) -> bool {
         match self {
             Self::Tls(error) => !error.is_refusal(),

@@ -1,5 +1,5 @@
 //! The greeting, a short exchange between two nodes after the login and before gRPC. If both nodes have
-//! `klamm.cluster.secret`, they use SCRAM to prove that they know it. A refused node learns the reason.
+//! `klamm.cluster.secret`, they use SCRAM to prove that they know it. A refused node is sent the reason.
 //!
 //! ```text
 //! sender  message                                  sent
@@ -31,7 +31,8 @@ use wire::{ConnectError, Connector, FrameReader, prove_password, scram_nonce, wr
 
 use crate::failure::Failure;
 
-/// The first bytes of a greeting. No Kafka request begins with them, because as a size they would mean more than 1 GB.
+/// The first bytes of a greeting. No Kafka request begins with them, because read as a request's size field they would
+/// mean more than 1 GB.
 pub(crate) const MAGIC: &[u8; 4] = b"NODE";
 pub(crate) const MECHANISM: ScramMechanism = ScramMechanism::Sha256;
 /// A node must finish its login and its greeting (the proof of the cluster secret) within this time.

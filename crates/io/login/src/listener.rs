@@ -45,8 +45,8 @@ pub struct Authenticated {
     pub principal: Principal,
     /// The session of the SASL login. `None` without SASL.
     pub session: Option<Box<Session>>,
-    /// Whether the peer's TLS certificate was accepted as that of a cluster node. `Err` has the reason if its
-    /// certificate was refused. `None` without TLS.
+    /// `Ok` if the peer announced itself as a cluster node and its TLS certificate is trusted. `Err` has the reason if
+    /// such a certificate was refused, and no reason if the peer presented none as a node. `None` without TLS.
     pub(crate) node_certificate: Option<Result<(), Option<tls::HandshakeError>>>,
 }
 
@@ -77,7 +77,8 @@ impl Authenticated {
         self.node_certificate != Some(Ok(()))
     }
 
-    /// Whether the peer may manage delegation tokens. It must have authenticated itself, and not with such a token.
+    /// Whether the peer may manage delegation tokens. The peer must have authenticated itself, and not with a
+    /// delegation token.
     #[must_use]
     pub fn may_use_tokens(&self) -> bool {
         match &self.session {
@@ -101,7 +102,8 @@ impl SecuredListener {
         // `readable` wouldn't, because tokio treats a newly accepted socket as readable until the first read.
         timeout(DEADLINE, tcp.peek(&mut [0])).await.ok()?.ok()?;
         let mut attempt = Attempt::default();
-        // The login's future is boxed, so that its memory is freed afterwards. The connection's task lives much longer.
+        // The login's future is boxed, so that its memory is freed after the login. Unboxed, it would enlarge the
+        // connection's task, which lives much longer.
         let login = async { Box::pin(self.log_in(tcp, images, api_versions, &mut attempt)).await };
         let outcome = self.pending.run(peer.ip(), login).await;
         self.report(peer, &attempt, outcome)

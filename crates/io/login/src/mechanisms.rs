@@ -153,7 +153,7 @@ impl SecuredListener {
             Err(refusal) => {
                 exchange.send(oauthbearer::INVALID_TOKEN, None).await?;
                 // Some clients close the connection instead of acknowledging the error. A failed read is ignored, so
-                // that the log shows why the token was refused.
+                // that the log shows why the token was refused and not the read error.
                 let _ = exchange.receive().await;
                 Err(refusal.into())
             }

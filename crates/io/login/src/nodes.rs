@@ -2,9 +2,9 @@
 //!
 //! - NODE-1: with an authorizer, the peer must be a super user or have `ClusterAction` on the cluster, for as long as
 //!   it is connected. Until this node has metadata, only super users are admitted.
-//! - NODE-2: on an SSL listener, the peer must present a trusted certificate, even with `ssl.client.auth=none`. With
-//!   SASL, its login is enough.
-//! - NODE-3: with `klamm.cluster.secret.required`, the peer proves that it knows the secret.
+//! - NODE-2: on an SSL listener, the peer must present a trusted certificate, even with `ssl.client.auth=none`. On a
+//!   listener with SASL, the peer's SASL login is enough.
+//! - NODE-3: with `klamm.cluster.secret.required`, the peer must prove that it knows the cluster secret.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -56,8 +56,8 @@ pub fn begins_like_a_node(first_byte: u8) -> bool {
 }
 
 impl NodeSecurity {
-    /// Admits a peer to the internal services. Returns the connection, and a check that tells later whether the peer is
-    /// still permitted.
+    /// Admits a peer to the internal services. Returns the connection, and a callback that checks later whether the
+    /// peer is still permitted. Returns `None` if the peer isn't admitted.
     pub async fn admit_node(
         &self,
         mut peer: Authenticated,
@@ -84,8 +84,8 @@ impl NodeSecurity {
             .clone()
             .filter(|authorizer| !authorizer.is_super_user(&principal));
         // Without an authorizer, a node stays connected after its SASL user is deleted, so that an accidental deletion
-        // doesn't stop the cluster. The exception is a login that was accepted before this node had metadata: it is
-        // checked again.
+        // doesn't stop the cluster. The exception is a login that was accepted before this node had metadata. Such a
+        // connection is closed when the metadata arrives.
         let session = session.filter(|session| authorizer.is_some() || session.is_provisional);
         if authorizer.is_none() && session.is_none() {
             return Some((stream, None));

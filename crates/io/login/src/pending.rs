@@ -1,8 +1,8 @@
 //! Limits the logins in progress on one listener (LOGIN-2).
 //!
-//! Logins beyond the limit wait for a free slot, in order of arrival. While all slots are taken, slow logins are
-//! aborted early. So peers that never finish can only delay the others. One IP address gets at most half of the slots,
-//! so it can't delay other addresses.
+//! Logins beyond the limit wait for a free slot, in order of arrival. While all slots are in use, slow logins are
+//! aborted early. So peers that never finish their login can delay other logins, but can't block them. One IP address
+//! gets at most half of the slots, so it can't delay logins from other addresses.
 
 use std::collections::HashMap;
 use std::net::IpAddr;

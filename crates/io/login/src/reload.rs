@@ -21,7 +21,7 @@ pub(crate) struct Stores {
     pub(crate) server: Option<Arc<tls::Server>>,
     /// This node's TLS clients for connections to the listener of the same name on other nodes.
     pub(crate) clients: Vec<Arc<tls::Client>>,
-    /// The error of the last reload, which is logged only once.
+    /// The error of the last reload. It is kept so that the same error isn't logged again.
     last_error: Mutex<Option<String>>,
 }
 

@@ -1,4 +1,4 @@
-//! Logins over real sockets, with the client of `wire` and metadata that the test changes.
+//! Tests of logins over real sockets. They use the client of the `wire` crate, and metadata that each test can change.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -96,7 +96,7 @@ impl Node {
         }
     }
 
-    /// Gives the node the metadata of a cluster with the users alice and bob.
+    /// Replays the metadata of a cluster with the users alice and bob on this node.
     fn in_cluster(self) -> Self {
         self.replay(proto::ClusterIdentity {
             cluster_id: "cluster".to_owned(),
@@ -144,7 +144,8 @@ impl Node {
         Ok((opened.map_err(|error| error.to_string())?, peer.unwrap()))
     }
 
-    /// Calls the controller as a node with this user and these settings.
+    /// Connects to the controller's listener as another node, which logs in as the user `name` and has these
+    /// `settings`.
     async fn call(&self, name: &str, settings: &str) -> Result<Option<Permission>, String> {
         let greeter = Greeter {
             connector: user(name),

@@ -20,8 +20,8 @@ pub(crate) fn voters(config: &ServerConfig) -> Vec<VoterAddress> {
 }
 
 /// The addresses at which other nodes reach this controller, in the order of `controller.listener.names`. The first
-/// listener's address comes from `controller.quorum.voters`, if this node is listed there. Otherwise the advertised
-/// address is used, or else the bound one.
+/// listener's address comes from `controller.quorum.voters`, if this node is listed there. In all other cases, a
+/// listener's advertised address is used. A listener without one uses the address that it is bound to.
 pub(crate) fn controller_listeners(config: &ServerConfig, host_name: &str) -> Vec<MemberListener> {
     let all = &config.listeners;
     let listed = config.quorum.voters.iter().find(|voter| voter.id == config.node_id);

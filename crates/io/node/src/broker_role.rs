@@ -17,11 +17,11 @@ use crate::environment::NodeEnvironment;
 use crate::error::{NodeError, NodeFault};
 use crate::ports::Ports;
 
-/// The timeout of a controlled shutdown. Without it, the broker would never stop if one of its partitions has no other
-/// possible leader.
+/// The timeout of a controlled shutdown. Without a timeout, the broker would never stop if it leads a partition that no
+/// other replica can lead.
 const CONTROLLED_SHUTDOWN: Duration = Duration::from_secs(20);
-/// A controlled shutdown is abandoned after this time without an active controller, because only that controller can
-/// move leaderships.
+/// A controlled shutdown is abandoned after this time without an active controller, because only the active controller
+/// can move leaderships.
 const CONTROLLER_MISSING: Duration = Duration::from_secs(1);
 
 /// A running broker and its listeners.

@@ -16,8 +16,8 @@ use crate::environment::NodeEnvironment;
 use crate::error::NodeError;
 use crate::ports::Ports;
 
-/// Starts this node's member of the metadata quorum, and serves the controller's listeners. `named` has the cluster id
-/// that was found in the node's directories.
+/// Starts the metadata quorum on this node, and serves the controller's listeners. `named` has the cluster id that was
+/// found in the node's directories.
 pub(crate) async fn start<P: Ports>(
     config: &Arc<ServerConfig>,
     environment: &NodeEnvironment,
@@ -28,7 +28,8 @@ pub(crate) async fn start<P: Ports>(
     let listeners = &config.listeners.controller;
     let advertised = controller_listeners(config, &environment.host_name);
     let first = advertised.first().ok_or(NodeError::NoControllerListener)?;
-    // Bind the listeners before the quorum starts, because the voters of a new cluster wait until all of them answer.
+    // Bind the listeners before the quorum starts. A new cluster is created only when all its voters answer, so this
+    // node must be reachable first.
     let bound = ports.bind(listeners).await.map_err(NodeError::Port)?;
     let mut quorum_config = QuorumConfig::new(
         config.node_id,

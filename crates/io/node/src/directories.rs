@@ -72,8 +72,8 @@ pub(crate) fn named_cluster(config: &ServerConfig, files: &dyn FileSystem) -> Re
     Ok(named)
 }
 
-/// Refuses a metadata log that Apache Kafka has written. Klamm can't read it, and without it the topic ids of the other
-/// logs are unknown. A directory that was only formatted is accepted, because it has no records in a segment.
+/// Refuses a metadata log that Apache Kafka has written. Klamm can't read that log, and so wouldn't know the topic ids
+/// of the partitions on disk. A directory that was only formatted is accepted, because it has no records in a segment.
 fn refuse_kafkas_metadata(files: &dyn FileSystem, directory: &Path) -> Result<(), DirectoryRefusal> {
     let log = directory.join(METADATA_LOG);
     // Without a metadata log there is nothing to refuse. Other errors are reported when the directory is opened.
@@ -91,15 +91,15 @@ fn refused(config: &ServerConfig, directory: &Path, refusal: DirectoryRefusal) -
     NodeError::Directory { key, refusal }
 }
 
-/// The cluster that a directory belongs to. A directory of another node is refused.
+/// Returns the cluster that a directory belongs to. Fails if the directory belongs to another node.
 fn cluster_of(
     config: &ServerConfig,
     files: &dyn FileSystem,
     directory: &Path,
 ) -> Result<Option<ClusterId>, DirectoryRefusal> {
     let found = match MetaProperties::read(files, directory) {
-        // The error is ignored here. The broker later logs it, takes this directory offline, and keeps serving from the
-        // others (see "promise DISK" in the glossary).
+        // Ignore a read error, unless this directory holds the controller's metadata log. The broker later logs the
+        // error, takes this directory offline, and keeps serving from the others (see "promise DISK" in the glossary).
         Err(_) if !(config.roles.controller && *directory == config.metadata_log_dir) => return Ok(None),
         Err(error @ DirectoryError::Invalid { .. }) => return Err(DirectoryRefusal::Damaged(error.to_string())),
         found => found?,
@@ -156,8 +156,8 @@ pub(crate) fn quorum_error(config: &ServerConfig, files: &dyn FileSystem, error:
         found.and_then(|found| found.cluster_id).as_ref() == Some(cluster)
     };
     let refusal = match error {
-        // The message of `ForeignCluster` advises changing cluster.id. That advice would be wrong here: the configured
-        // id matches `meta.properties`, and only the metadata log differs.
+        // The message of `ForeignCluster` advises changing cluster.id. That advice would be wrong here, because the
+        // configured id matches `meta.properties`. Only the metadata log has another cluster id.
         QuorumError::ForeignCluster { stored, configured, .. } if is_in_meta_properties(&configured) => {
             DirectoryRefusal::MetadataLogOfOtherCluster {
                 log: directory.join(METADATA_LOG),
@@ -203,8 +203,8 @@ pub(crate) fn write_quorum_identity(
     let found = MetaProperties::read(files, directory)
         .map_err(unusable)?
         .unwrap_or_default();
-    // The quorum's directory id replaces the one in the file. They differ if the metadata log was deleted but
-    // `meta.properties` wasn't. The node has then lost its votes, and must not reuse its old directory id.
+    // The quorum's directory id replaces the id in `meta.properties`. The two ids differ if the metadata log was
+    // deleted but `meta.properties` wasn't. The node has then lost its votes, and must not reuse its old directory id.
     let wanted = MetaProperties {
         cluster_id: found.cluster_id.clone().or_else(|| cluster_id.cloned()),
         node_id: Some(config.node_id),

@@ -1,5 +1,5 @@
-//! The network, disk, clock and randomness that a node is given. This crate never gets the time, random numbers or the
-//! host name directly from the operating system.
+//! The network, disk, clock and randomness that are passed to a node. This crate never gets the time, random numbers or
+//! the host name directly from the operating system.
 
 use std::sync::Arc;
 
@@ -28,7 +28,8 @@ pub struct NodeEnvironment {
     pub clock: Arc<dyn Clock>,
     /// Where ids and random choices come from.
     pub entropy: Entropy,
-    /// The id of the operating system's current boot. Unsynced writes survive a killed process, but not a reboot.
+    /// The id of the operating system's current boot. It shows whether the machine has rebooted, which matters because
+    /// unsynced writes survive a killed process, but not a reboot.
     pub boot_id: BootId,
     /// The machine's name. Listeners without a host are advertised under it, as in Kafka.
     pub host_name: String,
@@ -43,8 +44,8 @@ pub struct NodeEnvironment {
 pub enum Entropy {
     /// The operating system's random number generator.
     System,
-    /// A seed. The same seed gives the same ids. A node that has lost its disk needs a new seed, or its new directory
-    /// would get the old directory's id.
+    /// A seeded generator. The same seed gives the same ids. A node that has lost its disk needs a new seed, or its new
+    /// directory would get the old directory's id.
     Seed(u64),
 }
 

@@ -13,7 +13,7 @@ use super::PartitionSettings;
 use super::partition::{Partition, Role, State};
 use super::wakes::Wakes;
 
-/// How long `give_up` waits for the partition's lock. After that, it assumes that a hanging write holds the lock.
+/// How long `give_up` waits for the partition's lock before it assumes that a hanging write holds the lock.
 const GIVE_UP_WAIT: Duration = Duration::from_millis(50);
 
 /// A replica's role after new metadata of its partition was applied.
@@ -21,7 +21,7 @@ const GIVE_UP_WAIT: Duration = Duration::from_millis(50);
 pub enum RoleChange {
     /// This replica is the leader.
     Leads {
-        /// Whether this replica has just become the leader of this epoch.
+        /// Whether this update made the replica the leader, or started a new leader epoch for it.
         newly: bool,
     },
     /// This replica is a follower.
@@ -200,8 +200,8 @@ impl Partition {
 }
 
 impl State {
-    /// The end offset that this replica acknowledges, as a follower or as the leader. It is the log end offset, or the
-    /// end of the synced records with `flush.messages=1`.
+    /// The end offset that this replica acknowledges, as a follower or as the leader. Normally it is the log end
+    /// offset. With `flush.messages=1`, it is the end of the synced records.
     pub(super) fn acknowledgeable_end(&self) -> Offset {
         let waits_for_sync = self.settings.log.acknowledges_synced_end();
         #[cfg(feature = "bugs")]
@@ -266,7 +266,7 @@ impl State {
         wakes
     }
 
-    /// PART-1: drops the state of the old role.
+    /// Drops the state of the old role, and returns the waiting requests that must be answered (PART-1).
     fn leave_role(&mut self) -> Wakes {
         self.slots.clear();
         self.guards.clear();

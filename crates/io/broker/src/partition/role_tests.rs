@@ -17,7 +17,7 @@ const LEADER_EPOCH: LeaderEpoch = LeaderEpoch(7);
 /// Long enough for the ISR reporter to send a proposal again.
 const RESENT: Duration = Duration::from_secs(5);
 
-/// A broker that reaches no controller, and a partition that it leads in partition epoch 1 with this ISR.
+/// Creates a broker that can't reach a controller, and a partition that it leads with `isr` in partition epoch 1.
 async fn leader_with(isr: &[i32]) -> (LoneBroker, Arc<Partition>) {
     let disk = Arc::new(MemoryFileSystem::new());
     let lone = LoneBroker::on_disk(&["a"], &["/data"], disk, BlockingPool::Inline).await;

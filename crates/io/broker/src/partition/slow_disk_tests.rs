@@ -23,7 +23,7 @@ use crate::apis::fixture::{LoneBroker, topic_id_of};
 const PATIENCE: Duration = Duration::from_secs(60);
 const BATCHES: i64 = 20;
 const DIRECTORY: &str = "/data/a-0";
-/// Segments and their indexes.
+/// The path prefix that matches all segment and index files of the partition.
 const SEGMENTS: &str = "/data/a-0/0000";
 
 fn batch(offset: i64) -> Batch {
@@ -34,7 +34,7 @@ fn batch(offset: i64) -> Batch {
     Batch::parse(&builder.with(record).finish().unwrap()).unwrap()
 }
 
-/// Segments of three batches, closed by an earlier process, so that reads must open their files.
+/// Returns a disk with a cleanly closed log of three batches per segment. Reads must first open the segment files.
 fn stored() -> MemoryFileSystem {
     let disk = MemoryFileSystem::new();
     disk.set_clock(TimestampMs(2000));
@@ -176,7 +176,8 @@ async fn a_disk_that_does_not_answer_keeps_only_its_readers_waiting() {
     }
 }
 
-/// The first write after a start opens its file by name. After the directory was renamed, that could be a file of a new topic.
+/// The first write after startup opens its segment file by path. So the partition's directory must not be renamed until
+/// that write ends. Otherwise the path could lead to a file of a new topic with the same name.
 #[tokio::test]
 async fn a_directory_is_not_given_up_while_a_write_has_yet_to_open_its_file() {
     let disk = stored();

@@ -67,7 +67,7 @@ impl Partition {
     /// The producers whose open transaction began before the current leader epoch. Empty on a follower.
     ///
     /// # Errors
-    /// `NotEnoughReplicas` if the ISR is below `min.insync.replicas`, so that no marker could be appended.
+    /// `NotEnoughReplicas` if the ISR is below `min.insync.replicas`, because no marker can be appended in that state.
     pub(crate) fn inherited_transactions(&self) -> Result<Vec<ProducerEntry>, ErrorCode> {
         let state = self.lock();
         let Role::Leader(leader) = &state.role else {
@@ -84,8 +84,8 @@ impl Partition {
         Ok(state.log.producers().entries().filter(is_inherited).cloned().collect())
     }
 
-    /// Appends a marker for an open transaction whose marker was lost, unless the producer's state has changed since it
-    /// was read (LOST-1). The marker doesn't bump the producer epoch.
+    /// Appends a marker for an open transaction whose marker was lost, unless the producer's current state differs from
+    /// `open` (LOST-1). The marker doesn't bump the producer epoch.
     pub(crate) fn append_lost_marker(&self, open: &ProducerEntry, committed: bool) -> Result<Appended, AppendError> {
         let marker = TransactionMarker {
             producer: ProducerIdAndEpoch {

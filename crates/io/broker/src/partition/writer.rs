@@ -60,7 +60,7 @@ fn handed_over<T>(work: impl FnOnce() -> T) -> T {
     }
 }
 
-/// Writes an append's bytes (WRITER-3). The first few concurrent writers block their runtime thread, because
+/// Writes an append's bytes (WRITER-3). Up to `REACTOR_WRITES` concurrent writers block their runtime thread, because
 /// `block_in_place` costs more than an ordinary write.
 fn write(pending: &PendingAppend, writing: &AtomicUsize, health: &DirectoryHealth) -> Result<(), LogError> {
     let few = writing.fetch_add(1, Ordering::AcqRel) < REACTOR_WRITES;
@@ -76,7 +76,7 @@ fn write(pending: &PendingAppend, writing: &AtomicUsize, health: &DirectoryHealt
 }
 
 impl Partition {
-    /// Takes the writer lock; `None` once the directory is offline (WRITER-2).
+    /// Acquires the writer lock. Returns `None` if the log directory goes offline during the wait (WRITER-2).
     pub(super) fn writer(&self) -> Option<MutexGuard<'_, ()>> {
         if let Some(place) = self.writer.try_lock() {
             return Some(place);

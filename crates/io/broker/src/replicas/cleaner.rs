@@ -227,7 +227,7 @@ impl Partition {
                 self.wants_room_to_clean(false);
                 self.on_cleaned(cleaning, end);
                 // Sync the log before its cleaner checkpoint is written. Otherwise a power cut could bring back old
-                // segments that the checkpoint counts as compacted (CLEAN-6 of `storage`).
+                // segments that the checkpoint records as compacted (CLEAN-6 of `storage`).
                 self.flush()?;
                 tracing::debug!(partition = %self.name(), %end, "compaction pass finished");
                 Ok(Passed::Over)

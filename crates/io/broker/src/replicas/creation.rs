@@ -61,7 +61,8 @@ impl ReplicaManager {
         news.log();
     }
 
-    /// The partition's replica, created if it is missing.
+    /// Returns this broker's replica of the partition, and creates it if it is missing. Returns `None` if the replica
+    /// is offline or can't be created.
     fn hosted(
         self: &Arc<Self>,
         image: &Arc<MetadataImage>,
@@ -122,8 +123,9 @@ impl ReplicaManager {
             let (logs, now) = (Arc::clone(&self.logs), self.shared.clock.now());
             let replicas = Arc::clone(self);
             let make = move || {
-                // First drops removed replicas from the checkpoint files. A failure there is only logged. On a full
-                // disk, creating the logs also fails, and is retried later.
+                // First remove deleted replicas from the checkpoint files, so that a new log of the same name doesn't
+                // get their offsets. A failure is only logged. If the disk is full, creating the logs fails too, and is
+                // retried later.
                 let forgotten = replicas.forget_removed(directory);
                 let make = |wanted: WantedLog| {
                     let log = logs.create(directory, &wanted.name, wanted.id, wanted.config, now);
@@ -280,8 +282,8 @@ mod tests {
     use crate::apis::fixture::{LoneBroker, topic_id_of};
     use crate::logs::LogManager;
 
-    /// After a kill, the old log start offset would hide the first records of the new log. The other topics make the
-    /// broker create its logs in several rounds.
+    /// If the old topic's checkpoint entry remained, its log start offset would hide the new log's first records after
+    /// a kill. The test has many topics, so that the broker needs several jobs to create the logs.
     #[tokio::test]
     async fn a_topic_that_was_created_again_while_the_broker_was_down_gets_no_old_checkpoint() {
         let names: Vec<String> = ('A'..='Z').chain('a'..='z').map(String::from).collect();

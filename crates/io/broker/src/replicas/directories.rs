@@ -21,18 +21,18 @@ use crate::partition::Partition;
 
 /// How often a task that waits for disk work checks whether the log directory has gone offline.
 const OFFLINE_CHECK: Duration = Duration::from_millis(250);
-/// A heartbeat to the controller lists replicas whose directory is offline or full. This is the maximum length of each
-/// list, because a disk may hold thousands of replicas.
+/// Maximum length of each of a heartbeat's lists of replicas whose directory is offline or full. The limit is needed
+/// because a disk may hold thousands of replicas.
 const REPORTS_MAX: usize = 1_000;
 
-/// Tracks whether a directory's checkpoints still list removed replicas. They must be rewritten before a log is
-/// created, so that a new log of the same name doesn't get the old offsets.
+/// Tracks whether a directory's checkpoint files still list removed replicas. If so, they must be rewritten before a
+/// log is created. Otherwise a new log of the same name would get the old offsets.
 #[derive(Debug, Default)]
 pub(super) struct Removals {
-    /// How often replicas were removed.
+    /// The number of removals from this directory since startup.
     count: AtomicU64,
-    /// The checkpoints are current while `count` is below this number. It starts at 0, because the previous process
-    /// may have removed replicas, too.
+    /// The checkpoint files are up to date while `count` is below this value. Both start at 0, so the files start as
+    /// outdated, because the previous process may have removed replicas too.
     checkpointed: AtomicU64,
 }
 

@@ -21,7 +21,7 @@ const LAG_CHECKS: u32 = 10;
 const LAG_CHECK_MIN: Duration = Duration::from_millis(100);
 const LAG_CHECK_MAX: Duration = Duration::from_secs(3);
 /// Interval of the periodic fsync of the logs. If all replicas lose power, at most the records of one interval are
-/// lost. Each round also drops cached records that were appended before the previous round.
+/// lost. The same task also drops cached records that are more than one interval old.
 const SYNC_ROUND: Duration = Duration::from_secs(5);
 /// Minimum interval between two checkpoint writes. It prevents a busy loop if the configured interval is 0.
 const CHECKPOINTS_PAUSE: Duration = Duration::from_millis(100);
@@ -50,8 +50,8 @@ pub(crate) fn start(
         blocking_every(at, SYNC_ROUND, replicas, move |replicas| {
             for partition in replicas.partitions_in(at) {
                 if partition.has_unsynced() {
-                    // Errors need no handling here: a failed sync takes the directory offline. If the disk is full, the
-                    // next round retries.
+                    // Errors need no handling here, because a failed sync takes the directory offline. If the disk is
+                    // full, the next periodic sync retries.
                     let _ = partition.flush();
                 }
                 partition.release_old();
@@ -131,8 +131,8 @@ async fn write_checkpoints(replicas: Arc<ReplicaManager>, directory: usize, kind
             }
         }
         let job = Arc::clone(&replicas);
-        // Errors need no handling here: a failed write takes the directory offline. If the disk is full, the next round
-        // retries.
+        // Errors need no handling here, because a failed write takes the directory offline. If the disk is full, the
+        // write is retried after the next interval.
         let written = move || drop(job.write_checkpoints_with(directory, None, &which));
         replicas.pool_of(directory).run(written).await;
     }
@@ -154,7 +154,7 @@ async fn flush_on_demand(replicas: Arc<ReplicaManager>, mut flushes: mpsc::Recei
             let _ = task.try_send(partition.id());
         }
     };
-    // At most one timer for each partition.
+    // The timers of the delayed fsync requests, at most one for each partition.
     let mut timers = BTreeSet::new();
     loop {
         let next = timers.first().map(|(at, _)| *at);

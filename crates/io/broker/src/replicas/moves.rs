@@ -1,8 +1,8 @@
 //! Future replicas (KIP-113): AlterReplicaLogDirs moves a replica to another data directory of this broker.
 //!
-//! A background task copies one log at a time. When the copy, the *future replica*, is nearly complete, it takes over
-//! from the current log (see `partition/relocation`). A restart cancels all moves and deletes the copies, so the client
-//! must ask again.
+//! A background task copies one log at a time. When the copy, the *future replica*, is nearly complete, it replaces the
+//! current log (see `partition/relocation`). A restart cancels all moves and deletes the copies, so the client must
+//! send AlterReplicaLogDirs again.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -63,9 +63,9 @@ pub(crate) struct FutureReplica {
     pub(crate) id: TopicIdPartition,
     /// The topic's name.
     pub(crate) topic: TopicName,
-    /// Bytes that were copied.
+    /// The number of bytes copied so far.
     pub(crate) size_bytes: u64,
-    /// Offsets that are left to copy.
+    /// The number of offsets that are left to copy.
     pub(crate) offset_lag: u64,
 }
 
@@ -73,9 +73,9 @@ impl ReplicaManager {
     /// Starts to move a replica to the directory with index `to`, and cancels its previous move. Returns at once.
     ///
     /// # Errors
-    /// - KAFKA_STORAGE_ERROR: one of the directories is offline.
-    /// - REPLICA_NOT_AVAILABLE: this broker has no such replica. If it gets one, the replica is created in that
-    ///   directory.
+    /// - KAFKA_STORAGE_ERROR: the source or the target directory is offline.
+    /// - REPLICA_NOT_AVAILABLE: this broker has no replica of the partition. If one is assigned to it later, that
+    ///   replica is created in `to`.
     /// - UNKNOWN_TOPIC_OR_PARTITION: there is no such partition.
     pub fn alter_directory(
         self: &Arc<Self>,
@@ -270,8 +270,8 @@ impl ReplicaManager {
                     }
                     return self.abandon(moving, back).await;
                 }
-                // A directory went offline, so it is unknown whether the future replica took over. The replica is
-                // dropped.
+                // A directory went offline, so it is unknown whether the future replica replaced the current log. Take
+                // the replica offline.
                 None => return self.give_up_replica(moving),
             }
         }

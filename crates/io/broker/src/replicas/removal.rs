@@ -120,9 +120,9 @@ impl ReplicaManager {
                 }
                 let job = Arc::clone(&replicas);
                 let remove = move || {
-                    // Remove the partition from the checkpoints first (UNCLEAN-3). If that fails, delete it anyway to
-                    // free space. After a kill, the next startup would then find a listed log missing, and assume data
-                    // loss.
+                    // Remove the partition from the checkpoint files first (UNCLEAN-3). If that fails, delete its
+                    // directory anyway, to free space. The risk is that a startup after a kill finds a checkpoint entry
+                    // without a log, and assumes data loss.
                     let _ = job.forget_removed(directory);
                     removal.run()
                 };

@@ -25,8 +25,8 @@ use crate::metadata::stored_configs::warn_of_ignored;
 use crate::partition::{Partition, PartitionSettings, resolve};
 use crate::replication::{ReplicaFetchers, Throttles};
 
-/// An active segment of the offsets topic is rolled at this size, so that it can be compacted. With Kafka's 100 MiB,
-/// the topic's fifty partitions would take gigabytes, and a new coordinator would load them slowly.
+/// An active segment of the offsets topic is rolled at this size, so that it can be compacted. With Kafka's default of
+/// 100 MiB, the topic's fifty partitions would occupy gigabytes, and a new coordinator would load them slowly.
 const OFFSETS_ROLL_BYTES: u64 = 16 << 20;
 
 /// All replicas on this broker.
@@ -52,7 +52,7 @@ pub struct ReplicaManager {
     pub(super) checkpoints: Vec<Mutex<Option<Vec<CheckpointEntry>>>>,
     /// For each directory: whether its checkpoints may still list removed replicas.
     pub(super) removals: Vec<Removals>,
-    /// Held while a metadata image is applied, which creates and removes replicas.
+    /// Held while a metadata image is applied, because that creates and removes replicas.
     pub(super) applying: tokio::sync::Mutex<()>,
     /// Replicas whose log couldn't be created because the directory was full.
     pub(super) missing: Mutex<BTreeSet<TopicIdPartition>>,
@@ -251,7 +251,7 @@ impl ReplicaManager {
         // `min.insync.replicas`.
         self.apply_partitions(image, &delta.partitions_changed).await;
         if !delta.brokers_changed.is_empty() {
-            // Replicas on a broker that was just unfenced may join the ISR.
+            // A broker may just have been unfenced, so each leader checks whether more replicas can join the ISR.
             for partition in self.partitions() {
                 partition.tick();
             }

@@ -4,9 +4,10 @@
 //!
 //! - The leader (`leader.replication.throttled.rate`) delays sending records.
 //! - The follower (`follower.replication.throttled.rate`) pauses replication until its average rate is below the limit.
-//!   The leader sends such a replica one message at a time, so that few bytes are discarded when it pauses.
+//!   The leader sends a replica with this throttle one message at a time, so that the follower discards few bytes when
+//!   it pauses.
 //!
-//! THR-1: a throttle never delays a replica in the maximal ISR, because the high watermark waits for it.
+//! THR-1: a throttle never delays a replica in the maximal ISR, because the high watermark waits for that replica.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -21,7 +22,7 @@ use types::{BrokerId, Offset, TimestampMs};
 use crate::partition::Partition;
 use crate::replicas::ReplicaManager;
 
-/// A burst of one second's bytes passes without a delay.
+/// The throttle allows a burst of one second's worth of bytes without a delay.
 const BURST: Windows = Windows {
     count: 1,
     length_ms: 1_000,
@@ -213,10 +214,10 @@ mod tests {
             throttle.take(3_000);
             taken += 3_000;
         }
-        // The wait for the last 3,000 bytes isn't included.
+        // The loop ends right after the last 3,000 bytes are counted, so the elapsed time includes no wait for them.
         let seconds = begin.elapsed().as_secs_f64();
         assert!((46.9..48.2).contains(&seconds), "{seconds}");
-        // A higher rate shortens the wait. Without a rate there is none.
+        // A higher rate shortens the wait. With no rate set, there is no wait.
         throttle.configure(&rate("1000000000"));
         assert!(throttle.wait().is_some_and(|wait| wait <= Duration::from_millis(1)));
         throttle.configure(&rate("0"));

@@ -77,7 +77,7 @@ impl TransactionCalls {
     }
 
     /// Asks the transaction's coordinator to add the partitions (transaction version 2, KIP-890). With version 1, the
-    /// coordinator only verifies that the transaction has them.
+    /// coordinator only verifies that the partitions are already in the transaction.
     ///
     /// # Errors
     /// The coordinator's error code, or NETWORK_EXCEPTION if it didn't respond.
@@ -122,8 +122,8 @@ impl TransactionCalls {
         let _ = self.image_changes.subscribe().wait_for(is_over).await;
     }
 
-    /// Sends a call to a partition's leader. The call fails when the leader changes. So it waits for an unresponsive
-    /// leader only until that broker is fenced.
+    /// Sends a call to a partition's leader. A call to another broker fails when the partition's leader changes. So the
+    /// wait for an unresponsive leader ends when the controller fences that broker.
     pub(super) async fn call(
         &self,
         to: Leadership<'_>,

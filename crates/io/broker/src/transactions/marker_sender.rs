@@ -77,15 +77,16 @@ impl TransactionCalls {
             .call(leader, marker.producer, marker.version, Call::WriteMarker(write))
             .await
         {
-            // If the partition has a higher producer epoch, this transaction has already ended there.
+            // INVALID_PRODUCER_EPOCH counts as success. The partition has a higher producer epoch, so this transaction
+            // has already ended in that partition.
             Ok(_) | Err(ErrorCode::InvalidProducerEpoch) => Ok(()),
             Err(error) => Err(error),
         }
     }
 
     /// Confirms that a partition was deleted, and so needs no marker. A partition that is missing from this broker's
-    /// metadata may also be new. So this gets the controller's metadata offset with an empty AlterPartition request.
-    /// The deletion is confirmed only if this broker has reached that offset.
+    /// metadata may also be too new to appear in it. So this function fetches the controller's metadata offset with an
+    /// empty AlterPartition request. The deletion is confirmed only if this broker's metadata has reached that offset.
     async fn confirm_deleted(&self, partition: &TopicPartition) -> Result<(), ErrorCode> {
         let shared = self.replicas.shared();
         let empty = AlterPartitionRequest {

@@ -15,7 +15,8 @@ use types::BrokerEpoch;
 /// Capacity of the queue of calls to one broker. If it is full, further callers wait.
 const QUEUE_DEPTH: usize = 1_024;
 const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
-/// A stream is closed when a call has had no reply for this time. A running broker answers each call sooner.
+/// A stream is closed if a call stays unanswered for a whole interval of this length. A healthy broker always answers
+/// sooner.
 const SILENCE: Duration = Duration::from_secs(10);
 
 type Queued = (TransactionCall, oneshot::Sender<TransactionReply>);

@@ -32,7 +32,7 @@ use crate::partition::Partition;
 
 const ID: &str = "id";
 const PRODUCER: ProducerIdAndEpoch = ProducerIdAndEpoch::new(7, 0);
-/// Virtual time, which passes only when all tasks wait.
+/// A timeout in virtual time, which advances only when all tasks are idle.
 const IDLE: Duration = Duration::from_secs(10);
 
 struct Fixture {
@@ -59,7 +59,7 @@ fn batch(producer: ProducerIdAndEpoch) -> Batch {
 }
 
 impl Fixture {
-    /// [`PRODUCER`] owns [`ID`].
+    /// Creates a broker whose coordinator has assigned [`PRODUCER`] to the transactional id [`ID`].
     async fn new() -> Self {
         let (directory, (pool_gate, gate)) = (TempDir::new().unwrap(), watch::channel(true));
         let paths = [directory.path().to_str().unwrap()];
@@ -121,7 +121,7 @@ impl Fixture {
             .map(drop)
     }
 
-    /// Ends a transaction that has these partitions.
+    /// Adds `partitions` to a transaction, and then commits or aborts it.
     async fn end(&self, partitions: Vec<TopicPartition>, commit: bool) {
         self.calls.enlist(ID, PRODUCER, V2, partitions).await.unwrap();
         let end = EndTransaction {
@@ -132,7 +132,7 @@ impl Fixture {
         self.decide(ProducerOperation::End(end)).await.unwrap();
     }
 
-    /// Sends copies of a first batch in one request, whose timeout is 0.
+    /// Sends `copies` copies of the producer's first batch in one Produce request with a timeout of 0.
     async fn produce(&self, version: i16, producer: ProducerIdAndEpoch, copies: usize) -> Vec<ErrorCode> {
         let data = PartitionProduceData::default().with_records(Some(batch(producer).bytes));
         let topic = TopicProduceData::default()
@@ -159,7 +159,7 @@ impl Fixture {
         self.publish(&[change.into()]).await;
     }
 
-    /// Waits for stable records. Returns the last stable offset and the number of aborted transactions.
+    /// Fetches with `read_committed`. Returns the last stable offset and the number of aborted transactions.
     async fn read_committed(&self) -> (i64, usize) {
         let topic = FetchTopic::default()
             .with_topic(messages::TopicName("a".into()))
@@ -203,7 +203,8 @@ async fn batches_and_markers_need_a_producer_id_also_without_verification() {
 #[tokio::test(start_paused = true)]
 async fn a_produce_timeout_of_zero_still_waits_for_the_coordinator() {
     let broker = Fixture::new().await;
-    // Partition 2 has no leader, so the coordinator waits for its marker before it answers.
+    // Partition 2 has no leader, so its marker can't be written. The coordinator waits for that marker before it
+    // answers the request of the producer's next transaction.
     broker.end(vec![name(2)], true).await;
     let next = ProducerIdAndEpoch::new(PRODUCER.id.0, 1);
     assert_eq!(broker.produce(12, next, 1).await, [ErrorCode::ConcurrentTransactions]);
@@ -284,7 +285,7 @@ async fn an_unclean_leader_replaces_a_lost_marker() {
             .partition
             .append_in_transaction(batch(producer), Acks::All, None, guard)
             .unwrap();
-        // The transaction ends without a marker in this log.
+        // End the transaction without adding this partition, so that its log gets no marker.
         broker.end(Vec::new(), commit).await;
         assert_eq!(broker.read_committed().await, (0, 0));
         broker.elect_uncleanly().await;
@@ -297,7 +298,7 @@ async fn an_unclean_leader_leaves_a_transaction_open_that_is_ongoing_or_has_no_c
     for shard_leader in [1, 2] {
         let broker = Fixture::new().await;
         assert_eq!(broker.produce(12, PRODUCER, 1).await, [ErrorCode::None]);
-        // Broker 2 is unreachable.
+        // Broker 2 is unreachable, so the transaction has no coordinator if `shard_leader` is 2.
         let replicas = Some(proto::BrokerIds {
             ids: vec![shard_leader],
         });

@@ -16,7 +16,7 @@ use super::type_config::{LogId, TypeConfig};
 #[derive(Debug, Default)]
 pub(super) struct Matched {
     agreed: Mutex<BTreeMap<u64, (u64, u64)>>,
-    /// For each member, the time of its last report that it has lost acknowledged entries.
+    /// For each member, when it last reported the loss of entries that it had acknowledged.
     reverted: Mutex<BTreeMap<u64, Instant>>,
 }
 
@@ -30,7 +30,8 @@ pub(super) enum AppendOutcome {
     Other,
 }
 
-/// Minimum time between two accepted reports that the same member has lost acknowledged entries.
+/// Minimum time between two accepted reports in which a member says that it has lost acknowledged entries. A report
+/// that comes sooner is rejected as impossible.
 const REVERSION_PAUSE: Duration = Duration::from_secs(10);
 
 /// Maximum number of tracked members. No real quorum is this large.
@@ -66,7 +67,7 @@ impl Matched {
                 };
                 if known.is_some_and(|known| previous.index <= known) {
                     if !self.may_revert(target) {
-                        return Err("entries that were acknowledged are missing");
+                        return Err("the member reported a conflict at an entry that it had acknowledged");
                     }
                     matched.remove(&target);
                     return Ok(AppendOutcome::Reverted);
@@ -122,7 +123,7 @@ impl Resumption {
         }
     }
 
-    /// Whether to send another chunk of the snapshot, from the byte `position`.
+    /// Whether to send another chunk of the snapshot, starting at the byte offset `position`.
     pub(super) fn goes_on(&mut self, position: u64, piece_bytes: u64) -> bool {
         self.idle = if position > self.reached { 0 } else { self.idle + 1 };
         self.reached = self.reached.max(position);

@@ -60,7 +60,8 @@ pub(super) fn encode_records(records: &[MetadataRecord]) -> Bytes {
     bytes.into()
 }
 
-/// Decodes the format of [`encode_records`]. Each record takes at least one byte, so the input bounds the allocation.
+/// Decodes the format of [`encode_records`]. Each record occupies at least one byte, so the input's length limits how
+/// much memory is allocated.
 pub(super) fn decode_records(bytes: &Bytes) -> Result<Vec<MetadataRecord>, prost::DecodeError> {
     let mut rest = bytes.clone();
     let mut records = Vec::new();
@@ -129,7 +130,7 @@ impl RecentBatches {
         last.map_or(0, |batch| batch.index)
     }
 
-    /// The batches after `offset`. `None` when no batch in memory starts there.
+    /// The batches after `offset`. `None` if no batch in memory starts at `offset`.
     pub(super) fn since(&self, offset: MetadataOffset) -> Option<Vec<Arc<AppliedBatch>>> {
         let state = self.state.lock();
         if offset.0 == state.end {

@@ -54,7 +54,8 @@ pub enum RaftThreads {
     /// A separate runtime with its own thread, so that a busy broker can't delay heartbeats and cause an election. Long
     /// or blocking work runs on other threads.
     Own,
-    /// The runtime that calls [`MetadataQuorum::start`](super::MetadataQuorum::start). The simulator and tests use it.
+    /// The caller's runtime, on which [`MetadataQuorum::start`](super::MetadataQuorum::start) runs. The simulator and
+    /// tests use it.
     Current,
 }
 
@@ -69,7 +70,8 @@ pub struct QuorumConfig {
     pub port: u16,
     /// All controller listeners of this node. Empty if it has only one.
     pub listeners: Vec<MemberListener>,
-    /// The listener on which this node connects to the others: the first of `controller.listener.names`.
+    /// The listener that this node uses to connect to other controllers. It is the first of
+    /// `controller.listener.names`.
     pub listener_name: String,
     /// The metadata log directory. It is created if it doesn't exist.
     pub directory: PathBuf,
@@ -79,7 +81,7 @@ pub struct QuorumConfig {
     /// creates a new one.
     pub registered_in: Option<ClusterId>,
     /// The cluster id that `kafka-storage.sh format` wrote into the node's directories, if no broker has used them yet.
-    /// A node with an empty metadata log creates the cluster with this id, and joins no other.
+    /// A node with an empty metadata log creates the cluster with this id, and never joins a cluster with another id.
     pub formatted_for: Option<ClusterId>,
     /// `controller.quorum.voters`, or `controller.quorum.bootstrap.servers` (without node ids). May include this node.
     pub voters: Vec<VoterAddress>,
@@ -94,9 +96,9 @@ pub struct QuorumConfig {
     /// Maximum election timeout. It is also the leader's lease: for this long after a heartbeat, a follower refuses to
     /// vote for another node.
     pub election_max: Duration,
-    /// Number of entries after which the next snapshot is taken.
+    /// A snapshot is taken after this many new log entries.
     pub snapshot_entries: u64,
-    /// Number of bytes after which the next snapshot is taken.
+    /// A snapshot is taken after this many bytes of new log entries.
     pub snapshot_bytes: u64,
     /// Timeout for one follower to receive and install a snapshot.
     pub install_snapshot_timeout: Duration,
@@ -110,8 +112,8 @@ pub struct QuorumConfig {
     pub log_io: LogIo,
     /// The runtime of Raft's tasks.
     pub threads: RaftThreads,
-    /// The directory of the sled database that caches the metadata image across restarts. It is never on a simulated
-    /// disk. `None` disables the cache.
+    /// The directory of the sled database that caches the metadata image across restarts. sled always uses the real
+    /// file system, never a simulated disk. `None` disables the cache.
     pub image_cache: Option<PathBuf>,
     /// Seed for generated ids. `None` uses the operating system's randomness. The simulator must change the seed after
     /// wiping a disk, or the new disk would get the old directory id.
@@ -152,7 +154,7 @@ impl QuorumConfig {
         }
     }
 
-    /// How long the leader may be silent before this node probes the leader's port.
+    /// How long this node waits for a message from the leader before it probes the leader's port.
     pub(super) fn patience(&self) -> Duration {
         self.heartbeat * 3 / 2
     }

@@ -3,10 +3,11 @@
 //!
 //! A follower connects to the leader's port when a heartbeat is missing or the leader's connections have closed. If the
 //! connection is refused, the leader's process is dead. If the port accepts, the follower asks the process whether it
-//! still leads. A restarted process doesn't lead. If the leader is gone, the follower asks the remaining voters, itself
-//! included, in the order of their ids to stand for election. A voter refuses if its log is behind the follower's, or
-//! if the leader seems alive to it. The first voter that agrees uses openraft's leadership transfer, which ignores the
-//! old leader's lease.
+//! is still the leader, because it may have restarted.
+//!
+//! If the leader is gone, the follower asks the remaining voters to stand for election. It asks them in the order of
+//! their ids, and includes itself. A voter refuses if its log is behind the follower's, or if it considers the leader
+//! alive. The first voter that agrees uses openraft's leadership transfer, which ignores the old leader's lease.
 //!
 //! If the leader doesn't seem dead yet, the follower keeps probing the port briefly, because a killed process closes
 //! its connections before its listener. After that the ordinary election timeout applies. The fast election only starts
@@ -36,8 +37,8 @@ const REDIAL_FOR: Duration = Duration::from_millis(100);
 /// Watches the leader until the node stops. If this node is the leader, this task sends the heartbeats.
 ///
 /// openraft's own timer ticks five times per heartbeat interval, which would be most of an idle node's CPU use. The
-/// timer only triggers elections and heartbeats. So it is disabled while the leader's heartbeats arrive, or while this
-/// task sends them.
+/// timer only triggers elections and heartbeats. So it is disabled while the leader's heartbeats arrive, and while this
+/// node is the leader.
 pub(super) async fn watch_leader(node: Arc<Node>) {
     let mut leadership = node.leadership.subscribe();
     let started = Instant::now();
@@ -67,7 +68,7 @@ pub(super) async fn watch_leader(node: Arc<Node>) {
         };
         if leader == node.raft_id() {
             clock.tick(false);
-            // An error is ignored. It means that Raft has stopped, which the module `leadership` reports.
+            // An error means that Raft has stopped. It is ignored here, because the module `leadership` reports that.
             let _ = node.raft.trigger().heartbeat().await;
             pause = node.config.heartbeat;
             continue;
@@ -118,8 +119,8 @@ impl Node {
         self.elect_survivor(leader, vote).await;
     }
 
-    /// Probes the port of the leader that `vote` names, for up to `REDIAL_FOR`. Returns the reason why the leader
-    /// counts as dead. `None` if it may be alive, or if this node has a newer vote.
+    /// Probes the port of the leader elected in `vote`, for up to `REDIAL_FOR`. Returns the reason why the leader is
+    /// considered dead. Returns `None` if the leader may be alive, or if this node's vote has changed meanwhile.
     async fn why_dead(&self, leader: u64, member: &Member, vote: Vote) -> Option<&'static str> {
         let address = self.wire.address_of(member);
         // The leader has announced another address, so a refused connection at the old port proves nothing (RAFT-10).
@@ -190,12 +191,13 @@ impl Node {
         }
     }
 
-    /// Handles another voter's request that this node stands for election. Refuses if the leader seems alive to this
-    /// node, or if this node's log is shorter than the requester's.
+    /// Handles another voter's request that this node stand for election. Refuses if this node considers the leader
+    /// alive, or if this node's log is behind the requester's.
     pub(super) async fn stand_for(&self, vote: Vote, last_log_id: Option<LogId>, from: &Member) -> bool {
         let metrics = self.metrics();
         if metrics.vote.leader_id.term > vote.leader_id.term {
-            // An election is under way or already won, so the requester needn't ask any other voter.
+            // This node is already in a later term, so an election is under way or won. Agree, so that the requester
+            // doesn't ask another voter.
             return true;
         }
         let leader = vote.leader_id.voted_for;

@@ -42,15 +42,15 @@ pub enum QuorumError {
     /// The configuration is invalid.
     #[error("the configuration of the metadata quorum is invalid: {0}")]
     Config(String),
-    /// Raft refused to start; its storage is damaged.
-    #[error("this node's member of the metadata quorum can't start: {0}")]
+    /// Raft failed to start because its storage is damaged.
+    #[error("can't start the metadata quorum on this node: {0}")]
     Raft(String),
 }
 
 /// Why a batch of records wasn't written.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WriteError {
-    /// This node isn't the active controller in that term. Nothing was appended.
+    /// This node isn't the active controller in the term for which the records were computed. Nothing was appended.
     #[error("this node isn't the active controller in the epoch of this write")]
     NotLeader,
     /// Leadership or the majority was lost before the entry was committed, but it may still be committed later. The
@@ -85,7 +85,7 @@ pub enum WriteError {
     Fatal(String),
 }
 
-/// Why a majority didn't confirm a read.
+/// Why a majority of the voters didn't confirm this node's leadership for a read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// This node does not lead, or no majority answered.
@@ -120,7 +120,8 @@ pub enum MembershipError {
         /// The directory id of the process that asks to join.
         new: DirectoryId,
     },
-    /// The learner lacks entries of the leader. It remains a learner, and the caller should retry.
+    /// The learner hasn't replicated all of the leader's entries yet. It remains a learner, and the caller should
+    /// retry.
     #[error("node {0} has not caught up yet")]
     NotCaughtUp(BrokerId),
     /// The quorum has no member with this node id and directory id.
@@ -140,7 +141,7 @@ pub enum MembershipError {
     Unreachable {
         /// The node.
         node: BrokerId,
-        /// Why the node counts as unreachable, or what it answered.
+        /// Why the node is considered unreachable, or the node's own response.
         why: String,
     },
     /// The node didn't catch up before the deadline. The voters are unchanged.

@@ -23,7 +23,7 @@ pub struct Leadership {
     /// The current term, which is the controller epoch.
     pub term: u64,
     /// Whether this node is the active controller: it leads, a majority answered it recently, and it has applied the
-    /// first entry of its term. Then its image contains all committed records.
+    /// first entry of its term. An active controller's metadata image contains all committed records.
     pub active: bool,
 }
 
@@ -31,7 +31,7 @@ pub struct Leadership {
 pub(super) const MAJORITY_REMEDY: &str = "Start the unresponsive voters. If their disks are permanently lost, \
     `klamm quorum recover` makes one remaining controller the only voter.";
 
-/// How often a follower rereads openraft's metrics while they don't change.
+/// How often a follower rereads openraft's metrics even if they haven't changed.
 const FOLLOWER_LOOK: Duration = Duration::from_secs(1);
 
 /// Watches openraft's metrics until the node stops. It publishes the leadership, detects a stopped Raft core, and
@@ -75,8 +75,8 @@ pub(super) async fn follow_metrics(node: Arc<Node>) {
                 }
                 return;
             },
-            // A leader must notice when a majority has stopped acknowledging. The metrics don't change then, so this
-            // timer triggers the check. On a follower, the timer fires less often.
+            // A leader must notice when a majority has stopped acknowledging. That doesn't change openraft's metrics,
+            // so this timer triggers the check. On a follower, the timer fires less often.
             () = tokio::time::sleep(if leads { node.config.patience() } else { FOLLOWER_LOOK }) => {}
         }
     }
@@ -104,9 +104,10 @@ impl Node {
         }
     }
 
-    /// The remaining time during which no other controller can become active. After a majority has answered this
-    /// leader, it elects no other leader for `election_max` (the leader's lease). The fast election (see `election`)
-    /// ignores the lease, but it happens only after the leader's process has ended.
+    /// The remaining time during which no other controller can become active. After a voter has answered this leader,
+    /// that voter refuses to elect another leader for `election_max` (the leader's lease). The time counts from a
+    /// majority's last answer. The fast election (see `election`) ignores the lease, but it happens only after the
+    /// leader's process has ended.
     pub(super) fn undisputed_for(&self) -> Duration {
         let metrics = self.metrics();
         let membership = metrics.membership_config.membership();

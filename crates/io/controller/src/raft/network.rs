@@ -1,9 +1,9 @@
 //! openraft's network on top of [`RaftTransport`].
 //!
-//! ANSWER-1: anyone can add a learner at an address of their own, so not every response is trusted. A response may
-//! report a higher term, or a forced recovery of the quorum without this node. Such a report is believed only if the
-//! response has a voter's node id, directory id and cluster id. If a learner reports a higher term, the leader only
-//! starts an occasional election to pass that term (RAFT-9).
+//! ANSWER-1: any process can join as a learner, with an address that it controls, so not every response is trusted. A
+//! response may report a higher term, or a forced recovery of the quorum without this node. Such a report is trusted
+//! only if the response has a voter's node id, directory id and cluster id. If a learner reports a higher term, the
+//! leader only starts an occasional election to raise its own term above the learner's (RAFT-9).
 //!
 //! ANSWER-2: no response can make openraft panic or resend data endlessly (see `answers`).
 
@@ -52,7 +52,7 @@ const CHUNK_ATTEMPTS: u32 = 5;
 pub(super) struct Wire {
     pub(super) member: Member,
     pub(super) raft_id: u64,
-    /// The listener on which this node connects to the others.
+    /// The name of the listener that this node uses to connect to the other members.
     pub(super) listener_name: String,
     pub(super) identity: Arc<Identity>,
     pub(super) transport: Arc<dyn RaftTransport>,
@@ -229,7 +229,7 @@ impl Peer {
                     target: self.target,
                     timeout: deadline,
                 }),
-                // openraft waits before it retries an unreachable member.
+                // Report both errors as `Unreachable`, so that openraft pauses before it retries.
                 TransportError::Unreachable(_) | TransportError::Refused(_) => {
                     RPCError::Unreachable(Unreachable::new(&error))
                 }
@@ -305,7 +305,8 @@ impl Peer {
             {
                 Ok((Reply::SnapshotChunk(response), by_voter)) => return Ok((response, by_voter)),
                 Ok(_) => return Err(Self::malformed("expected a SnapshotChunk response").into()),
-                // The receiver keeps its position, so the same chunk can be sent again.
+                // Retry after a timeout. The receiver tracks its position in the snapshot, so a duplicate chunk is
+                // harmless.
                 Err(RPCError::Timeout(_)) if attempt < attempts => attempt += 1,
                 Err(error) => return Err(error.into()),
             }
@@ -318,7 +319,8 @@ impl Peer {
         snapshot: Snapshot,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let file = snapshot.snapshot;
-        // The first chunk is empty. It asks for the position where an interrupted transfer resumes.
+        // The first chunk is empty. The receiver replies with its position in the snapshot, so that an interrupted
+        // transfer can resume.
         let mut position = 0;
         let mut data = Bytes::new();
         let mut resumption = Resumption::of(file.length);

@@ -53,7 +53,8 @@ impl Node {
         self.wire.raft_id
     }
 
-    /// The leader, if this node is the leader or heard from it recently. An old vote may name a leader that is dead.
+    /// The leader, if this node is the leader or has received a message from the leader recently. Raft's metrics alone
+    /// aren't enough, because they may show a dead leader from an old vote.
     pub(super) fn leader_in_touch(&self) -> Option<(u64, Member)> {
         let leads = self.metrics().state.is_leader();
         self.leader().filter(|(leader, _)| {

@@ -31,8 +31,8 @@ const THREADS: usize = 1;
 /// Number of threads for blocking or long work, such as snapshots.
 const BLOCKING_THREADS: usize = 8;
 
-/// How long a controller that lost leadership waits to learn whether its write was committed. After a short stall it
-/// learns that within milliseconds. An isolated controller may never learn it.
+/// How long a controller that lost leadership waits to learn whether its write was committed. If the controller only
+/// stalled briefly, it learns the outcome within milliseconds. An isolated controller may never learn the outcome.
 const OUTCOME_DEADLINE: Duration = Duration::from_secs(5);
 
 /// The outcome of a write.
@@ -68,8 +68,9 @@ impl Drop for Inner {
 }
 
 impl MetadataQuorum {
-    /// Opens the metadata log and starts Raft. Returns without waiting for a cluster. The node joins or creates one in
-    /// the background. For that, the caller must pass the other members' requests to [`handle`](Self::handle).
+    /// Opens the metadata log and starts Raft. Returns without waiting for a cluster. The node joins or creates a
+    /// cluster in the background. That works only if the caller passes the other members' requests to
+    /// [`handle`](Self::handle).
     ///
     /// # Errors
     /// The directory is damaged or belongs to another node or cluster, or the configuration is invalid. Nothing was
@@ -117,7 +118,7 @@ impl MetadataQuorum {
     }
 
     /// The applied batches after `offset`, for the metadata stream. `None` if they aren't in memory any more, or if no
-    /// batch starts at `offset`. The broker then needs the whole image.
+    /// batch starts at `offset`. In that case the broker needs a snapshot of the whole metadata image.
     #[must_use]
     pub fn batches_since(&self, offset: MetadataOffset) -> Option<Vec<Arc<AppliedBatch>>> {
         self.inner.node.applied.recent.since(offset)
@@ -179,8 +180,8 @@ impl MetadataQuorum {
     /// isn't final yet, or if this node can't determine it.
     ///
     /// FATE-1: the outcome is final once this node has applied an entry of a later term, because terms never decrease
-    /// in a log. It is also final once the image has passed `decided_on`, because records based on that offset are then
-    /// refused (RAFT-3).
+    /// in a log. It is also final once the metadata image's offset is above `decided_on`, because records based on that
+    /// older offset are refused (RAFT-3).
     pub async fn write_outcome(
         &self,
         term: u64,
@@ -266,7 +267,7 @@ impl MetadataQuorum {
         self.inner.node.waiting.borrow().clone()
     }
 
-    /// Transfers leadership to the voter with the longest log, before this node stops. A follower does nothing.
+    /// Transfers leadership to the voter with the longest log, before this node stops. Does nothing on a follower.
     pub async fn resign(&self) {
         let _ = self.on_raft(|node| async move { node.resign().await }).await;
     }
@@ -314,7 +315,7 @@ impl MetadataQuorum {
         self.inner.node.node_id()
     }
 
-    /// The listener on which this node connects to other controllers.
+    /// The name of the listener that this node uses to connect to other controllers.
     pub(crate) fn listener_name(&self) -> &str {
         &self.inner.node.config.listener_name
     }

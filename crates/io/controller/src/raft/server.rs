@@ -1,12 +1,15 @@
 //! Handles the Raft requests of other members.
 //!
-//! The node refuses requests of another cluster, requests addressed to a directory id other than its own (RAFT-2), and
-//! requests of members that a forced recovery removed (RAFT-7). Raft doesn't see them. Only `Identify` is answered for
-//! every sender, so that nodes can find out that they belong elsewhere.
+//! The node refuses these requests before they reach openraft:
+//! - requests from another cluster;
+//! - requests addressed to a directory id other than its own (RAFT-2);
+//! - requests from members that a forced recovery removed (RAFT-7).
 //!
-//! A node without metadata adopts the cluster id of a member whose request names this node's exact node id and
-//! directory id. A request may claim that the quorum was recovered without this node. The node doesn't trust that
-//! claim, but asks the other members and the configured voters.
+//! Only `Identify` is answered for every sender, so that a node can find out that it has contacted the wrong cluster.
+//!
+//! A node without metadata adopts the cluster id of a member whose request is addressed to this node's exact node id
+//! and directory id. A request may claim that the quorum was recovered without this node. The node doesn't trust that
+//! claim, but checks it with the other members and the configured voters.
 
 use std::io;
 use std::path::PathBuf;

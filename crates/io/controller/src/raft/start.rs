@@ -155,7 +155,8 @@ fn raft_config(config: &QuorumConfig) -> Result<Config, QuorumError> {
         install_snapshot_timeout: milliseconds(config.install_snapshot_timeout),
         max_payload_entries: MAX_PAYLOAD_ENTRIES,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(config.snapshot_entries),
-        // `leadership::follow_metrics` purges the log, up to the older of two snapshots.
+        // Keep openraft from purging the log. `leadership::follow_metrics` purges it instead, up to the older of the
+        // two stored snapshots.
         max_in_snapshot_log_to_keep: u64::MAX,
         replication_lag_threshold: config.snapshot_entries.saturating_mul(2),
         enable_pre_vote: Some(true),
@@ -170,7 +171,7 @@ fn raft_config(config: &QuorumConfig) -> Result<Config, QuorumError> {
     raft.validate().map_err(|error| QuorumError::Config(error.to_string()))
 }
 
-/// Refuses a log whose purged entries aren't covered by any snapshot.
+/// Fails if entries were purged from the log that no snapshot contains.
 pub(super) fn check_history(log: &LogStore, snapshots: &Snapshots) -> Result<(), QuorumError> {
     let Some(purged) = log.purged() else { return Ok(()) };
     let newest = snapshots

@@ -53,7 +53,7 @@ impl Applied {
     }
 }
 
-/// The image and its position in the log.
+/// openraft's state machine: the metadata image, and the log position up to which entries were applied to it.
 #[derive(Debug)]
 pub(super) struct StateMachine {
     applied: Arc<Applied>,

@@ -6,7 +6,7 @@ use types::{BrokerId, ClusterId, DirectoryId};
 
 use super::{MemberListener, VoterAddress};
 
-/// The quorum as this node sees it.
+/// The state of the quorum, as known by this node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct QuorumStatus {
     /// The cluster id, if this node belongs to a cluster.

@@ -1,8 +1,8 @@
 //! The follower's end of one replication stream. Each log directory has two streams (lanes) to each leader broker: one
-//! for nearly caught-up replicas, and one for the others.
+//! for nearly caught-up replicas, and one for replicas that are far behind.
 //!
-//! A task keeps the stream open while it has partitions to replicate. After the stream breaks, it requests every
-//! partition again with a new request id (follow id). The task appends the leader's records itself, and acknowledges
+//! A task keeps the stream open while it has partitions to replicate. After the stream breaks, the task requests every
+//! partition again with a new request id (`FollowId`). The task appends the leader's records itself, and acknowledges
 //! several messages at once.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
@@ -64,7 +64,8 @@ pub(super) struct LaneTask {
     by_follow: HashMap<FollowId, TopicIdPartition>,
     retries: BTreeSet<(Instant, TopicIdPartition)>,
     acks: Arc<AckQueue>,
-    /// The probes on this stream that ask whether the leader is alive, and have no reply yet (see `metadata/peers`).
+    /// The numbers of the liveness probes sent on this stream that the leader hasn't answered yet (see
+    /// `metadata/peers`).
     questions: VecDeque<u64>,
 }
 
@@ -360,8 +361,8 @@ impl LaneTask {
             Err(error) => {
                 let partition = self.followed.get(&id).map(|followed| followed.turn.partition.name());
                 tracing::warn!(partition, %error, "could not truncate the log to match the leader's log");
-                // If the log is damaged, don't retry until the leader or the stream changes. Each retry would scan the
-                // segment.
+                // If the log is damaged, don't retry until the leader changes or the stream is reopened. Each retry
+                // would scan the damaged segment again.
                 if !error.is_damaged_log() {
                     self.retry(id);
                 }

@@ -1,7 +1,7 @@
 //! Assigns each follower replica of this broker to a replication stream. The stream depends on the leader's broker, the
-//! replica's data directory, and whether the replica is nearly caught up (its lane).
+//! replica's data directory, and the replica's `Lane` (nearly caught up, or far behind).
 //!
-//! It has the role of Kafka's `ReplicaFetcherManager`.
+//! This module is the counterpart of Kafka's `ReplicaFetcherManager`.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,7 +20,7 @@ use crate::partition::{FollowTurn, Partition};
 use crate::replicas::ReplicaManager;
 
 /// Capacity of the command queue of a replication stream's task. A full queue means that the task is blocked on its
-/// disk. The command is then dropped, because applying metadata must never wait for a stream.
+/// disk. New commands are then dropped, because applying metadata must never wait for a stream.
 const COMMAND_DEPTH: usize = 65_536;
 
 /// The state that all of this broker's replication streams to leaders (lanes) share.
@@ -108,8 +108,8 @@ impl ReplicaFetchers {
             network,
             identity,
             inter_broker_listener,
-            // A follow id identifies one request to replicate a partition. Ids from before a restart must not be
-            // reused, because the leader may still have an old stream open.
+            // A follow id identifies one request to replicate a partition. The first id comes from the clock, so that
+            // ids from before a restart aren't reused. The leader may still have a stream from before the restart open.
             follow_ids: AtomicU64::new(first_follow_id),
             turns: AtomicU64::new(1),
             runtime: tokio::runtime::Handle::current(),

@@ -15,7 +15,7 @@ use super::ready_queue::ReadyQueue;
 use crate::partition::ColdRead;
 use crate::replication::throttle::Sending;
 
-/// A replicated partition whose next records for the follower must be read from the disk.
+/// A read of a partition's next records for the follower, which must come from the disk because they aren't cached.
 #[derive(Debug)]
 pub(super) struct ColdFollow {
     pub(super) follow: FollowId,
@@ -39,8 +39,8 @@ struct Reading {
 }
 
 impl ColdReads {
-    /// Returns whether the partition identified by `follow` may be read from the directory now. If another read is
-    /// under way, queues the partition and returns false.
+    /// Returns whether the partition identified by `follow` may be read from the directory now. If another read from
+    /// that directory is under way, queues the partition and returns false.
     pub(super) fn begin(&self, directory: usize, follow: FollowId) -> bool {
         let mut reads = self.0.lock();
         if let Some(reading) = reads.get_mut(&directory) {
@@ -63,7 +63,8 @@ impl ColdReads {
         }
     }
 
-    /// Cancels the read of a directory that went offline. Returns the partitions that were waiting to read from it.
+    /// Cancels the current read from a directory that went offline. Returns the partitions that were waiting to read
+    /// from that directory.
     pub(super) fn end(&self, directory: usize) -> ReadyQueue {
         let ended = self.0.lock().remove(&directory);
         ended.map(|reading| reading.waiting).unwrap_or_default()

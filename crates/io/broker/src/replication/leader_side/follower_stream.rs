@@ -46,8 +46,8 @@ const REPLIES_MAX: usize = 100_000;
 const MARK_DELAY: Duration = Duration::from_millis(5);
 /// Maximum bytes of records in one message to the follower. A single larger batch may exceed it.
 const MESSAGE_BYTES: usize = 1 << 20;
-/// The message size limit for a follower that doesn't announce a limit. A larger message would break the stream for all
-/// its partitions.
+/// The message size limit for a follower that doesn't announce its own. A message above the follower's limit would
+/// break the stream for all its partitions.
 const LARGEST_PUSHES_BYTES: usize = 64 << 20;
 
 /// The state of one stream, shared by its reader, its writer and the partitions.
@@ -140,8 +140,8 @@ impl FollowerStream {
         }
     }
 
-    /// Queues a throttled partition for sending again after an acknowledgement, because the throttle may have been
-    /// waiting for it.
+    /// Queues a throttled partition for sending again after the follower's acknowledgement. With a follower throttle,
+    /// the leader sends no more records while earlier ones are unacknowledged.
     fn release(&self, follow: FollowId) {
         if self.held.lock().follows.remove(follow) {
             self.mark_ready(follow);
@@ -344,7 +344,7 @@ impl ReplicationService for ReplicationServer {
                     }
                     Some(FromFollower::Probe(_)) => stream.reply(ToFollower::Probed(ProbeReply {})),
                     Some(FromFollower::Hello(_)) => break,
-                    // Ignores an optional message that only a newer release knows.
+                    // Ignore an unknown message type. It is an optional message of a newer release.
                     None => {}
                 }
             }

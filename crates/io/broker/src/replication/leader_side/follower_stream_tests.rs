@@ -21,7 +21,8 @@ fn hello(largest_pushes_bytes: u64) -> FromFollower {
     })
 }
 
-/// Appends a record of `bytes` bytes to the topic, and returns a follow from the log start.
+/// Appends a record of `bytes` bytes to the topic. Returns a follower's request to replicate the topic from the log
+/// start offset.
 fn follow(lone: &LoneBroker, follow_id: u64, topic: &str, bytes: usize) -> FromFollower {
     let replicas = &lone.context().replicas;
     let partition = replicas.partition_by_name(topic, PartitionIndex(0)).unwrap();
@@ -45,8 +46,8 @@ fn follow(lone: &LoneBroker, follow_id: u64, topic: &str, bytes: usize) -> FromF
     })
 }
 
-/// Serves a follower that sends `messages`. When follow 2 has received records, it runs `then`, and waits until follow
-/// `last` has records, too. Returns the follows that received records.
+/// Serves a follower that sends `messages`. Calls `then` once the request with follow id 2 has received records, and
+/// waits until follow id `last` has received records too. Returns the follow ids that received records.
 async fn pushed(lone: &LoneBroker, messages: Vec<FromFollower>, then: impl FnOnce(), last: u64) -> BTreeSet<u64> {
     let replicas = &lone.context().replicas;
     let server = ReplicationServer::new(Arc::clone(replicas), PeerIdentity::new(BrokerId(1), None));
@@ -76,8 +77,8 @@ async fn pushed(lone: &LoneBroker, messages: Vec<FromFollower>, then: impl FnOnc
     pushed
 }
 
-/// Follows "large", whose first batch has 1.5 MiB, and "small". Returns the follows that received records before or
-/// with "small".
+/// Replicates the topics "large" (follow id 1, with a batch of 1.5 MiB) and "small" (follow id 2). Returns the follow
+/// ids that have received records by the time "small" has.
 async fn pushed_to(largest_pushes_bytes: u64) -> BTreeSet<u64> {
     let lone = LoneBroker::with_topics(&["large", "small"]).await;
     let messages = vec![
@@ -88,7 +89,8 @@ async fn pushed_to(largest_pushes_bytes: u64) -> BTreeSet<u64> {
     pushed(&lone, messages, || {}, 2).await
 }
 
-/// Followers of an earlier release send no limit, and close the stream at a batch above their own.
+/// Followers of an earlier release announce no size limit, and close the stream if a batch exceeds their built-in
+/// limit.
 #[tokio::test]
 async fn a_batch_that_the_follower_cannot_take_keeps_no_other_partition_from_it() {
     assert_eq!(pushed_to(0).await, BTreeSet::from([1, 2]));
@@ -103,7 +105,7 @@ async fn a_disk_that_hangs_keeps_only_the_partitions_waiting_that_are_read_from_
     let cold = follow(&lone, 1, "cold", 10);
     let replicas = &lone.context().replicas;
     for _ in 0..2 {
-        // After two rounds of the background task, no batch is left in memory.
+        // Two calls of `release_old` drop all cached batches, so the leader must read this partition from the disk.
         let partition = replicas.partition_by_name("cold", PartitionIndex(0));
         partition.unwrap().release_old();
     }
@@ -111,7 +113,7 @@ async fn a_disk_that_hangs_keeps_only_the_partitions_waiting_that_are_read_from_
     let messages = vec![hello(0), cold, follow(&lone, 2, "warm", 10)];
     let both = pushed(&lone, messages, || disk.resume(), 1);
     let both = timeout(Duration::from_secs(60), both).await;
-    // Otherwise a failing test would never end.
+    // Resume the disk after a timeout too. Otherwise the stalled read would keep a failing test from ending.
     disk.resume();
     assert_eq!(both, Ok(BTreeSet::from([1, 2])));
 }

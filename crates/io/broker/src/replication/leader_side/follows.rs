@@ -7,7 +7,7 @@ use types::{FollowId, TopicIdPartition};
 
 use crate::partition::Partition;
 
-/// The partitions that one stream replicates. Only the follower's newest request (follow) for each partition is kept.
+/// The partitions that one stream replicates. Only the follower's newest request to replicate each partition is kept.
 #[derive(Debug, Default)]
 pub(super) struct Follows {
     pub(super) by_id: HashMap<FollowId, Arc<Partition>>,

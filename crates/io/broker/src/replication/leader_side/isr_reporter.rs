@@ -1,8 +1,8 @@
 //! Sends the leaders' ISR proposals to the active controller (Kafka: AlterPartition). One request holds many
 //! partitions.
 //!
-//! A proposal is sent again until the metadata image shows its outcome or the controller refuses it. Repeating is
-//! harmless, because the controller compares the partition epoch.
+//! A proposal is sent again until the metadata image shows its outcome or the controller refuses it. A duplicate is
+//! harmless, because the controller refuses a proposal with an outdated partition epoch.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -60,7 +60,8 @@ impl Identity {
             ErrorKind::WouldBlock => QuorumError::InUse(config.directory.display().to_string()),
             _ => QuorumError::Io(about(&lock_path)(error)),
         })?;
-        // The metadata contains SCRAM keys and keystore passwords. A failure is only logged: some volumes refuse chmod.
+        // Restrict access to the directory, because the metadata contains SCRAM keys and keystore passwords. A failure
+        // is only logged, because some volumes refuse chmod.
         if let Err(error) = files.make_private(&config.directory) {
             let directory = config.directory.display();
             tracing::warn!(
@@ -108,8 +109,8 @@ impl Identity {
         Ok(identity)
     }
 
-    /// Generates a new directory id and empties the directory, so that a voter can rejoin as a new node. After a crash,
-    /// the next startup finishes the deletion.
+    /// Generates a new directory id and empties the directory, so that a voter can rejoin as a new node. If the process
+    /// crashes meanwhile, the next startup finishes emptying the directory.
     pub(crate) fn begin_anew(&self, files: &dyn FileSystem) -> std::io::Result<Self> {
         let (file, _) = SlotFile::open(files, &self.directory.join("identity"), true)?;
         let anew = Self {
@@ -199,7 +200,8 @@ impl Identity {
         self.cluster_id.subscribe()
     }
 
-    /// The id of a new cluster: the configured one, the one chosen before a crash, or a random one.
+    /// The cluster id for a new cluster. It is the configured id, else the id that this node stored before a crash,
+    /// else a random id.
     pub(crate) fn choose_cluster_id(&self) -> ClusterId {
         self.configured
             .clone()

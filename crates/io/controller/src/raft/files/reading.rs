@@ -1,4 +1,4 @@
-//! Reads bytes from a member's files, and reports invalid content.
+//! Reads bytes from a quorum member's files, and builds the error for invalid content.
 
 use std::error::Error;
 use std::io;

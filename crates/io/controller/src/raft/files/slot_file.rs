@@ -1,8 +1,8 @@
 //! Stores a small value twice in one file. Each copy (slot) has a checksum and a sequence number.
 //!
-//! A durable write syncs the first slot before it writes the second. So one slot is intact at any moment. After the
-//! write both contain the value, so a single damaged slot can't lose an acknowledged vote (RAFT-1). Opening a durable
-//! file rewrites the value, because the previous process's last sync may have failed.
+//! A durable write syncs the first slot before it writes the second. So at least one slot is intact at any moment.
+//! After the write, both slots contain the value, so a single damaged slot can't lose an acknowledged vote (RAFT-1).
+//! Opening a file with `durable` set rewrites the value, because the previous process's last sync may have failed.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -49,7 +49,8 @@ impl SlotFile {
                 newest = Some(found);
             }
         }
-        // The second slot is written only after the first is synced. So a file with two invalid slots has lost a value.
+        // The second slot is written only after the first is synced. So if the file extends into the second slot and
+        // neither slot is valid, a durable value was lost.
         if newest.is_none() && durable && length > SLOT_BYTES as u64 {
             return Err(invalid_data(format!(
                 "{}: both copies are damaged (offsets 0 and {SLOT_BYTES}), so this disk lost acknowledged \
@@ -118,8 +119,9 @@ pub(crate) fn about(path: &Path) -> impl FnOnce(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
-/// Runs `write`, which writes data back to where it was just read from. Ignores a full disk, which a copy-on-write file
-/// system may report even for a rewrite. The node must start anyway, and relies on the data that it has read.
+/// Runs `write`, which writes data back to the position from which it was just read. Ignores a disk-full error, which a
+/// copy-on-write file system may report even for a rewrite. The node must be able to start on a full disk, and then
+/// relies on the data that it has read.
 pub(crate) fn write_again(write: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
     match write() {
         Err(error) if is_full(&error) => Ok(()),

@@ -5,8 +5,8 @@
 //! magic 8 | version u32 | meta length u32 | meta (protobuf) | records, each prefixed by its length | crc32c u32
 //! ```
 //!
-//! Two snapshots are kept, and the log is purged up to the older one. So if the newer is damaged, the older one and the
-//! log still contain all metadata.
+//! Two snapshots are kept, and the log is purged only up to the older snapshot. So if the newer snapshot is damaged,
+//! the older snapshot and the log still contain all metadata.
 
 use std::io;
 use std::path::{Path, PathBuf};

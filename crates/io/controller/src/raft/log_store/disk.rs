@@ -28,7 +28,7 @@ use crate::raft::files::slot_file::SlotFile;
 use crate::raft::node::report_fatal;
 use crate::raft::type_config::TypeConfig;
 
-/// Disk space reserved for the metadata log. It is enough for tens of thousands of changes after other data has filled
+/// Disk space reserved for the metadata log. It holds tens of thousands of metadata changes after other data has filled
 /// the disk.
 pub(super) const METADATA_RESERVE_BYTES: u64 = 4 << 20;
 
@@ -55,7 +55,8 @@ pub(super) enum Operation {
         position: u64,
         frames: Vec<Bytes>,
     },
-    /// Truncates the log to `end`. Removes whole segments, newest first, and then shortens one.
+    /// Truncates the log to `end`. Removes the segments in `remove`, newest first, and then shortens the segment in
+    /// `cut`.
     Truncate {
         remove: Vec<u64>,
         cut: Option<(u64, u64)>,
@@ -73,8 +74,8 @@ pub(super) enum Operation {
         vote: Vec<u8>,
         done: Done,
     },
-    /// Stores the committed log id once the entries up to that id are synced. The id itself isn't synced, so a power
-    /// cut may restore an older id.
+    /// Stores the committed log id once the entries up to that id are synced. The id itself isn't synced, so the stored
+    /// id may revert to an older one in a power cut.
     Committed {
         committed: Vec<u8>,
     },
@@ -142,8 +143,8 @@ pub(super) fn segment_path(directory: &Path, segment: u64) -> PathBuf {
 }
 
 impl Disk {
-    /// Runs the operations in order, then syncs and acknowledges the appends among them. Returns false if some wait for
-    /// disk space. The caller must then call `run` again later, even without new operations.
+    /// Runs the operations in order, then syncs and acknowledges the appends among them. Returns false if some
+    /// operations wait for disk space. The caller must then call `run` again later, even without new operations.
     #[must_use]
     pub(super) fn run(&mut self, operations: Vec<Operation>) -> bool {
         self.room.waiting.extend(operations);
@@ -179,7 +180,7 @@ impl Disk {
         self.room.waiting.is_empty()
     }
 
-    /// Runs one operation. If the disk is full, gives the operation back so that it can be retried.
+    /// Runs one operation. If the disk is full, returns the operation as the error, so that it can be retried.
     fn apply(&mut self, operation: Operation) -> Result<(), Box<Operation>> {
         match operation {
             Operation::Create { segment } => {
@@ -319,8 +320,8 @@ impl Disk {
                 result = self.attempt(|disk| disk.committed.write_soon(&committed));
                 if found_disk_full(&result) {
                     // The append still succeeds, because its entries are synced. Only the committed log id wasn't
-                    // written, and the next sync retries that. An outdated id is harmless, because a power cut could
-                    // revert it anyway.
+                    // written, and the next sync retries that. An outdated id on disk is harmless, because Raft must
+                    // already tolerate losing the newest id in a power cut.
                     self.unsynced.committed = Some(committed);
                     result = Ok(());
                 }
@@ -363,7 +364,7 @@ impl Disk {
     }
 
     fn truncate(&mut self, remove: &[u64], cut: Option<(u64, u64)>) -> io::Result<()> {
-        // Remove the newest segment first, and make each removal durable. Then a crash leaves a prefix of the log.
+        // Remove the newest segment first, and make each removal durable, so that a crash leaves a log without gaps.
         for &segment in remove {
             self.remove(segment)?;
         }

@@ -6,8 +6,8 @@
 //! ```
 //!
 //! `durable` is the index after the last entry that was synced when the frame was written. A damaged frame had been
-//! synced if its index is below a later frame's `durable`, or below the committed index. Opening the log then fails
-//! (RAFT-4). Any other damaged frame was never acknowledged and is truncated.
+//! synced if its index is below a later frame's `durable`, or below the committed index. Damage to a synced frame makes
+//! opening the log fail (RAFT-4). Any other damaged frame was never acknowledged and is truncated.
 
 use bytes::{Buf, Bytes};
 use prost::Message;

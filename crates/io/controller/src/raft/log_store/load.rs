@@ -1,9 +1,9 @@
-//! Loads the log at startup. It checks every frame (an entry on disk), truncates unsynced frames at the end, and fails
-//! if a synced frame is damaged (RAFT-4).
+//! Loads the log at startup and checks every frame (an entry on disk). Damaged frames at the end that were never synced
+//! are truncated. If a synced frame is damaged, loading fails (RAFT-4).
 //!
-//! The last frames may exist only in the page cache. Either the process ended before their sync, or the sync failed.
-//! After a failed sync, later syncs may succeed without writing the data. So these frames are written again and synced
-//! (RAFT-1).
+//! The last frames may exist only in the page cache, because the process ended before their sync or because the sync
+//! failed. After a failed sync, later syncs may succeed without writing the data. So these frames are written again and
+//! synced (RAFT-1).
 
 use std::collections::BTreeMap;
 use std::io;
@@ -25,8 +25,8 @@ pub(super) struct Loaded {
     pub(super) files: BTreeMap<u64, Arc<dyn File>>,
 }
 
-/// Values stored outside the segments that prove which entries the log must contain. The segments are checked against
-/// them at startup.
+/// Values stored outside the segments, which prove which entries the log must contain. At startup, the segments are
+/// checked against these values.
 pub(super) struct Evidence {
     pub(super) purged: Option<LogId>,
     /// The log was synced up to this index at least.
@@ -108,8 +108,8 @@ impl Loader<'_> {
         let file = self.files.open(&path, OpenMode::READ_WRITE).map_err(about(&path))?;
         let bytes = read_bytes(file.as_ref(), 0, file.len()?)?;
         if let Err(what) = check_segment_header(&bytes) {
-            // A segment receives frames only after its header was synced. So a damaged header is harmless only in the
-            // last segment, if a crash interrupted its creation.
+            // Frames are written to a segment only after its header was synced. So a damaged header is harmless only if
+            // a crash interrupted the creation of the last segment.
             if !is_last || self.evidence.synced_end > self.expected() || was_durable(&bytes, self.expected()) {
                 return Err(self.damage(number, 0, &what));
             }

@@ -60,8 +60,8 @@ enum EntryLocation {
 }
 
 impl LogStore {
-    /// Opens the log in `config.directory`, and truncates unsynced entries at its end. If synced entries are damaged,
-    /// the error names the file and the offset (RAFT-4).
+    /// Opens the log in `config.directory`, and truncates damaged entries at its end that were never synced. If synced
+    /// entries are damaged, the error gives the file and the byte offset (RAFT-4).
     pub(in crate::raft) fn open(
         config: &QuorumConfig,
         file_system: Arc<dyn FileSystem>,
@@ -131,8 +131,8 @@ impl LogStore {
         self.submit_and_wait(|done| Operation::Flush { done }).await
     }
 
-    /// The newest known vote or acknowledgement of each other member. Also tracks what this member's log has lost in a
-    /// disk restore (RAFT-8).
+    /// The newest known vote or acknowledgement of each other member. `Promises` also tracks which of this member's own
+    /// votes and acknowledgements were lost when its disk was restored from an older copy (RAFT-8).
     pub(in crate::raft) fn promises(&self) -> &Promises {
         &self.0.promises
     }
@@ -149,7 +149,8 @@ impl LogStore {
         extent.keeps(promise)
     }
 
-    /// Stores the committed log id with the next sync. A power cut may restore the previous one.
+    /// Writes the committed log id with the next sync of the log. In a power cut, the stored id may revert to the
+    /// previous one.
     fn store_committed(&self, committed: LogId) {
         let operation = {
             let mut index = self.0.index.lock();
@@ -166,7 +167,7 @@ impl LogStore {
         self.0.writer.submit(vec![operation]);
     }
 
-    /// The log id of the last entry, or of the last purged one if there is no other.
+    /// The log id of the last entry. If the log is empty, it is the log id of the last purged entry.
     pub(in crate::raft) fn last_log_id(&self) -> Option<LogId> {
         self.0.index.lock().last_log_id()
     }

@@ -38,8 +38,8 @@ struct InMemory;
 
 impl StoreBuilder<TypeConfig, LogStore, StateMachine, ()> for InMemory {
     async fn build(&self) -> Result<((), LogStore, StateMachine), StorageError<TypeConfig>> {
-        // Each test has its own directory, because a snapshot is copied to another directory but adopted in the same
-        // one.
+        // Each store gets its own directory. `Snapshots::own` copies a snapshot only if its path is in another
+        // directory, and the suite passes snapshots between stores on different disks.
         static BUILT: AtomicU64 = AtomicU64::new(0);
         let directory = PathBuf::from(format!("/log-{}", BUILT.fetch_add(1, Ordering::Relaxed)));
         let disk = MemoryFileSystem::new();
@@ -201,7 +201,8 @@ async fn a_synced_log_survives_every_power_cut_and_an_unsynced_tail_is_cut() {
         let disk = Disk::new();
         let mut log = disk.open().unwrap();
         append(&mut log, 1, 0..9).await.unwrap();
-        // Write half of an entry, up to a position that depends on the seed, and cut the power.
+        // Stop the disk at a call that depends on the seed, and then cut the power. If that call is a write, only half
+        // of its bytes are written.
         disk.files.stop_after(seed % 7 + 1);
         let mut acknowledged = 9;
         for index in 9..20 {
@@ -273,7 +274,7 @@ async fn one_damaged_copy_of_the_vote_is_survived_and_two_are_refused() {
     disk.damage(&path, 17);
     disk.files.kill();
     assert_eq!(disk.open().unwrap().read_vote().await.unwrap(), Some(Vote::new(5, 6)));
-    // The start repaired the slot.
+    // Opening the log has repaired the first slot, so damage to the second slot loses nothing.
     disk.damage(&path, 4096 + 17);
     disk.files.kill();
     assert_eq!(disk.open().unwrap().read_vote().await.unwrap(), Some(Vote::new(5, 6)));

@@ -3,14 +3,14 @@
 //! A blank node, which has no metadata yet, asks every voter listed in its configuration for its identity. If any voter
 //! belongs to a cluster, the node joins that cluster. The node creates a cluster only if all listed voters answered,
 //! all are blank, and it has the lowest id. The new cluster's voters are exactly the (node id, directory id) pairs that
-//! answered. If some listed voters don't answer, the node waits and logs them, because one of them might belong to a
-//! cluster.
+//! answered. If some listed voters don't answer, the node logs their addresses and waits, because one of them might
+//! belong to a cluster.
 //!
 //! A member without contact to a leader also asks the listed voters. It may have been removed without knowing it, or
 //! the other members may have an outdated address for it.
 //!
 //! The node stops (`Node::report_fatal`) when most listed voters belong to another cluster, or when another live
-//! process has its id. Waiting wouldn't help in these cases.
+//! process has its node id. Waiting wouldn't help in these cases.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -67,7 +67,7 @@ pub(crate) struct ClusterMember {
 
 type Answers = BTreeMap<VoterAddress, Answer>;
 
-/// Why a node isn't yet a member of a quorum with a leader.
+/// The reason why a node isn't a member of a quorum yet, or has no contact to a leader.
 struct Wait {
     reason: String,
     /// Whether the leader refused this node because another running process has the same node id.
@@ -163,7 +163,7 @@ impl Node {
         let leads = metrics.state.is_leader();
         let alone = membership.voter_ids().count() <= 1;
         // A member in contact with a leader normally has nothing to check. But a leader that is the only voter asks the
-        // configured voters for their cluster, because it may be misconfigured.
+        // configured voters for their cluster ids. Its configuration may list the voters of another cluster.
         let in_touch = is_member && self.leader_in_touch().is_some();
         if in_touch && stored != Some(&self.wire.member) {
             self.announce_listeners().await;
@@ -276,9 +276,9 @@ impl Node {
         }))
     }
 
-    /// Stops this node if it is configured for the wrong cluster. That is assumed if the configured voters of other
-    /// clusters are at least half of the list, and no fewer than those of this cluster. So a single foreign voter can't
-    /// stop the nodes of a healthy quorum.
+    /// Stops this node if it is configured for the wrong cluster. That is assumed if at least half of the configured
+    /// voters belong to other clusters. They must also be at least as many as the configured voters of this node's
+    /// cluster. So a single voter of another cluster can't stop the nodes of a healthy quorum.
     fn refuse_strangers(&self, listed: &BTreeSet<VoterAddress>, answers: &Answers) -> Result<(), String> {
         let mut ours = usize::from(listed.is_empty());
         let mut strangers = Vec::new();
@@ -331,8 +331,8 @@ impl Node {
         Ok(())
     }
 
-    /// Joins the cluster of a node that answered. `None` when there is no cluster, or when this node is already a
-    /// member.
+    /// Asks to join the cluster of a node that answered. Returns `None` if no node that answered belongs to a cluster,
+    /// or if this node is already a member.
     async fn join_found(&self, is_member: bool, answers: &Answers) -> Option<Wait> {
         for answer in answers.values() {
             let Answer::Cluster(found) = answer else { continue };
@@ -344,8 +344,8 @@ impl Node {
             {
                 continue;
             }
-            // A member rejoins only if it was removed from the quorum. It counts as removed if it is missing from the
-            // membership of a node that is in contact with a leader.
+            // A member rejoins only if it was removed from the quorum. That is assumed if another node, which is in
+            // contact with a leader, doesn't list this node in its membership.
             let is_removed = found.leader.is_some() && found.membership.get_node(&self.raft_id()).is_none();
             if is_member && !is_removed {
                 continue;
@@ -377,7 +377,8 @@ impl Node {
                         is_member: false,
                     };
                 }
-                // The join is complete when this node's own log contains the membership.
+                // Keep waiting even after `Admitted`. The join is complete only when this node's own log contains a
+                // membership that includes it.
                 Outcome::Admitted | Outcome::InProgress | Outcome::NotLeader | Outcome::Unknown => {
                     let role = if wants_vote { "" } else { " as an observer" };
                     format!(
@@ -462,8 +463,8 @@ impl Node {
     }
 }
 
-/// Describes, for a log line, which configured voters and known members gave no usable answer. If all answered, an
-/// election is under way.
+/// Describes, for a log line, which configured voters and known members gave no usable answer. If all answered, the
+/// text says that an election is under way.
 fn describe_missing(answers: &Answers) -> String {
     let silent: Vec<String> = answers
         .iter()

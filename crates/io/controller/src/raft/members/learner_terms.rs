@@ -1,15 +1,16 @@
 //! Lets a learner (a member that doesn't vote) catch up although its term is higher than the leader's (RAFT-9).
 //!
-//! A voter without contact to the others may vote in a term that never gets a leader. If it is removed meanwhile, it
-//! returns as a learner. Then it refuses the leader's appends, because their term is lower.
+//! A voter without contact to the others may vote in a term that never gets a leader. If that voter is removed from the
+//! quorum meanwhile, it returns as a learner. It then refuses the leader's appends, because their term is lower than
+//! its own.
 //!
 //! The learner must not forget its vote. An operator may make it a voter again, and it could then vote twice in one
-//! term. Instead the leader adopts the learner's term and stands for election in the next one. The other voters vote
-//! for it at once, as in a leadership transfer.
+//! term. Instead the leader adopts the learner's term and stands for election in the next term. The other voters vote
+//! for the leader at once, as in a leadership transfer.
 //!
 //! A learner's response isn't trusted (ANSWER-1). So learners cause at most one election per [`ELECTION_INTERVAL`], and
-//! each election raises the term by little more than [`MAX_TERMS_AHEAD`]. So a faulty learner can't drive the term to
-//! its maximum value.
+//! each election raises the term by little more than [`MAX_TERMS_AHEAD`]. These limits keep a faulty learner from
+//! driving the term to its maximum value.
 //!
 //! The leader first checks that a majority still accepts it as the leader, so a deposed leader can't disrupt the
 //! quorum. If the leader crashes during these steps, an ordinary election follows.
@@ -120,8 +121,8 @@ impl Node {
             "starting an election to raise the Raft term"
         );
         // Adopt the learner's term by granting a fake vote request from the learner. The learner never receives this
-        // vote. The node casts no other vote in that term. The request's log id is made up, and only has to be higher
-        // than the leader's.
+        // vote, and this node casts no other vote in that term. The request's log id is made up. It only has to be
+        // higher than this node's last log id, so that the vote is granted.
         let vote = Vote::new(term, learner);
         let request = VoteRequest {
             vote,

@@ -1,12 +1,13 @@
 //! Stores a member's controller listeners in the membership (RAFT-10, KIP-853).
 //!
 //! Switching the quorum to another listener takes three rolling restarts. The first adds the new listener. The second
-//! puts it first in `controller.listener.names`. The third removes the old one. During the second, each node needs the
-//! other members' addresses on its own first listener, even without a leader. So the Raft log stores the addresses.
+//! puts it first in `controller.listener.names`. The third removes the old listener. During the second restart, each
+//! node connects to the other members on the listener that it lists first. It needs those addresses even while there is
+//! no leader, so the Raft log stores them.
 //!
 //! Nodes of Klamm 0.1 drop the listeners from the membership, so the listeners may never be stored. A member therefore
-//! works without waiting for them to be stored. It keeps announcing its listeners to the leader until its own log has
-//! them.
+//! works without waiting for them to be stored. It keeps announcing its listeners to the leader until its own log
+//! contains them.
 
 use crate::raft::members::bootstrap::JOIN_DEADLINE;
 use crate::raft::node::Node;
@@ -24,7 +25,7 @@ impl Member {
 }
 
 impl Node {
-    /// Asks the leader to store this member's listeners. If the leader refuses, it logs the reason.
+    /// Asks the leader to store this member's listeners. The reason for a refusal appears in the leader's log output.
     pub(super) async fn announce_listeners(&self) {
         let Some((id, leader)) = self.leader() else { return };
         if id == self.raft_id() {

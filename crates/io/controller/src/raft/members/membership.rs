@@ -1,12 +1,12 @@
 //! Admits nodes to the quorum, first as a learner and then as a voter, one change at a time.
 //!
-//! The new node repeats its request (see `bootstrap`). Each request advances the admission by one step with a timeout,
-//! so a dead learner blocks nothing. A voter may return with a new directory id, for example after a disk loss. Then a
-//! single change replaces the old voter with the new one, so the number of voters stays the same. That happens only if
-//! no process with the old directory id has been in contact recently (RAFT-2).
+//! The new node repeats its request (see `bootstrap`). Each request advances the admission by one step, and each step
+//! has a timeout, so a dead learner blocks no other change. A voter may return with a new directory id, for example
+//! after a disk loss. Then a single change replaces the old voter with the new one, so the number of voters stays the
+//! same. That happens only if no process with the old directory id has been in contact recently (RAFT-2).
 //!
-//! The rules for an operator's changes hold here, too (VOTER-1, VOTER-2). The new node must answer with its identity,
-//! and a majority of the resulting voters must be reachable.
+//! The rules for an operator's changes also apply to admissions (VOTER-1, VOTER-2). The new node must answer with its
+//! identity, and a majority of the resulting voters must be reachable.
 //!
 //! ADMIT-1: the lock `admissions` is held while a change is being committed, but not while nodes are asked for their
 //! identity. Otherwise an address that doesn't answer would block all changes. Another change may happen during those
@@ -27,7 +27,8 @@ use crate::raft::type_config::{Member, Metrics, TypeConfig};
 
 /// Timeout of a membership change. If a change takes longer, the leader has lost its majority.
 const CHANGE_DEADLINE: Duration = Duration::from_secs(10);
-/// A learner that lacks at most this many entries counts as caught up, because they are already on their way to it.
+/// A learner that lacks at most this many entries is considered caught up, because the missing entries are already in
+/// flight.
 pub(crate) const PROMOTION_LAG: u64 = 16;
 /// Maximum number of learners. The leader sends the whole log to each, and any node may ask to become one.
 const MAX_LEARNERS: usize = 32;
@@ -166,9 +167,10 @@ impl Node {
         Ok(true)
     }
 
-    /// Completes a change of the voters that an earlier leader left unfinished. Until then a commit needs a majority of
-    /// both the old and the new voters, and an old voter may have lost its disk. No join request would complete the
-    /// change, because the new node already sees itself as a voter.
+    /// Completes a change of the voters that an earlier leader left unfinished (a joint configuration). Until the
+    /// change is complete, a commit needs a majority of both the old and the new voters. That is a risk, because an old
+    /// voter may have lost its disk. No join request would complete the change, because the new node already considers
+    /// itself a voter.
     pub(crate) fn end_unfinished_change(self: &Arc<Self>) {
         let is_joint = |node: &Self| {
             let metrics = node.metrics();

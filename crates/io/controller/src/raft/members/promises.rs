@@ -4,11 +4,11 @@
 //! A promise is a member's vote in a term, or its acknowledgement of a leader's entries. Both are durable before the
 //! response (RAFT-1), so they survive a restart and a power cut. But restoring a disk from an older copy loses them,
 //! and the member can't notice that by itself. So each message to a member repeats the newest promise that the sender
-//! has received from it.
+//! has received from that member.
 //!
-//! A member that learns this way of a lost promise still honours it in elections. It doesn't vote in a term in which it
-//! may have voted already, nor for a candidate whose log lacks the promised entries. It doesn't stand for election
-//! until it has caught up.
+//! If such a message shows a member that it has lost a promise, the member still honours that promise in elections. It
+//! doesn't vote in a term in which it may have voted already, nor for a candidate whose log lacks the promised entries.
+//! It doesn't stand for election until it has caught up.
 
 use std::collections::BTreeMap;
 
@@ -103,8 +103,8 @@ impl Promises {
         self.received.lock().get(&member).map(|promise| promise.to_proto())
     }
 
-    /// Handles another member's report of what this member has voted or acknowledged earlier. `keeps` checks whether
-    /// this member's log still has that data. Returns true if the data is newly found to be missing.
+    /// Handles another member's report of this member's earlier vote or acknowledgement. `keeps` checks whether this
+    /// member's log still contains it. Returns true if this report is the first to reveal a loss.
     pub(crate) fn hear(&self, promise: Option<proto::Promise>, keeps: impl FnOnce(&Promise) -> bool) -> bool {
         let Some(promise) = promise.map(Promise::from_proto).filter(|promise| !keeps(promise)) else {
             return false;
@@ -119,8 +119,9 @@ impl Promises {
         first
     }
 
-    /// The vote or acknowledgement that this member has lost in a disk restore, if any. `term` is its current term, and
-    /// `last` the id of its last log entry.
+    /// The vote or acknowledgement that this member lost when its disk was restored from an older copy. `None` if it
+    /// lost nothing, or has caught up since. `term` is the member's current term, and `last` is the id of its last log
+    /// entry.
     pub(crate) fn owed(&self, term: u64, last: Option<LogId>) -> Option<Promise> {
         let mut owed = self.owed.lock();
         if owed.is_some_and(|owed| term >= owed.term && last >= owed.log_id) {
@@ -143,7 +144,8 @@ pub(crate) struct Extent {
     pub(crate) term: u64,
     /// Index of the last entry that was purged from the log after a snapshot.
     pub(crate) purged: Option<u64>,
-    /// Term of the entry at the index that this member once acknowledged, if the log has an entry there.
+    /// The term of the log entry at the acknowledged index of the `Promise` that is being checked. `None` if the log
+    /// has no entry at that index.
     pub(crate) term_there: Option<u64>,
 }
 

@@ -1,11 +1,12 @@
-//! Recovers a quorum that has lost its majority for good. It runs offline, on the log of one surviving voter.
+//! Recovers a quorum that has permanently lost its majority. The recovery runs offline, on the log of one surviving
+//! voter.
 //!
 //! The recovery appends one entry in a new term, which makes the survivor the only voter. After its next startup the
-//! survivor is the leader. Metadata that only the lost voters had committed is lost, so only an operator may start a
-//! recovery.
+//! survivor is the leader. Committed metadata that the survivor hadn't received is lost, so only an operator may start
+//! a recovery.
 //!
-//! The survivor increments its count of recoveries. By this count it recognises and refuses former voters that return
-//! with their old disks (RAFT-7).
+//! The survivor increments its stored count of recoveries. Former voters that return with their old disks have a lower
+//! count, so the survivor recognises and refuses them (RAFT-7).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -39,8 +40,8 @@ pub struct Survivor {
 }
 
 impl Survivor {
-    /// Opens the log of a stopped voter. As at startup, unsynced entries at the end are truncated. Nothing else is
-    /// changed.
+    /// Opens the log of a stopped voter. As at startup, damaged entries at the end that were never synced are
+    /// truncated. Nothing else is changed.
     ///
     /// # Errors
     /// The log is missing, in use, damaged, or not a voter's.

@@ -1,10 +1,10 @@
 //! A voter whose disk was restored from an older copy joins again with another directory id (RAFT-8).
 //!
-//! A disk can be restored only while its process is down. So a starting voter first asks the others what it has voted
-//! and acknowledged before. If its log lacks that data, it asks the leader for permission to join again with an empty
-//! directory. The leader agrees if every other voter answers and has caught up. Then the quorum doesn't depend on this
-//! voter, and no two voters are replaced at once. With permission, the node empties its directory and joins like a node
-//! with a blank disk.
+//! A disk can be restored only while its process is down. So a starting voter first asks the other voters for the votes
+//! and acknowledgements that they have received from it. If its log lacks that data, it asks the leader for permission
+//! to join again with an empty directory. The leader agrees if every other voter answers and has caught up. That
+//! ensures that the quorum doesn't depend on this voter, and that no two voters are replaced at once. With permission,
+//! the node empties its directory and joins like a node with a blank disk.
 //!
 //! Without permission the node remains a voter, and the leader sends the missing entries again. Until it has caught up,
 //! the node doesn't stand for election, and votes only for candidates that have those entries (see `promises`).
@@ -26,7 +26,7 @@ use crate::raft::proto::raft_request::Call;
 use crate::raft::proto::raft_response::Reply;
 use crate::raft::type_config::Member;
 
-/// The usual cause of a metadata log that lacks acknowledged records, for log lines.
+/// The `hint` field of the log lines that report a metadata log without records that it had acknowledged.
 pub(crate) const LOST_ENTRIES_HINT: &str = "check whether the disk was restored from a copy";
 /// How long a restored voter waits for the leader's permission to rejoin with an empty directory. The leader asks every
 /// other voter first.
@@ -34,7 +34,8 @@ const LEAVE_DEADLINE: Duration = Duration::from_secs(5);
 
 impl Node {
     /// Whether this voter must rejoin with an empty directory: its log lacks acknowledged data, and the leader agrees.
-    /// Waits at most one heartbeat interval for the other voters, because those that are also starting don't answer.
+    /// Waits at most one heartbeat interval for the other voters' answers, because voters that are also starting don't
+    /// answer.
     pub(crate) async fn is_to_join_anew(&self) -> bool {
         if !self.wire.identity.has_voted() {
             return false;

@@ -4,9 +4,10 @@
 //! VOTER-1: a new node must answer with its identity first. Then it replicates the log as a learner, and becomes a
 //! voter when it has caught up. If it dies meanwhile, the request times out and the voters are unchanged.
 //!
-//! VOTER-2: a majority of the voters that result from a change must be reachable. The leader asks each of them before
-//! the change, because a voter that has just died would still seem alive by its last contact. Without such a majority
-//! the change could neither be committed nor reverted. So it is refused, and the error names the silent voters.
+//! VOTER-2: a majority of the voters that result from a change must be reachable. The leader contacts each of them
+//! before the change. The time of the last contact isn't enough, because it makes a voter that has just died seem
+//! alive. Without a reachable majority, the change could be neither committed nor reverted. So the change is refused,
+//! and the error lists the unresponsive voters.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -58,13 +59,14 @@ impl Node {
             return Err(MembershipError::AlreadyVoter(node));
         }
         let answered = self.check_answers(&member).await?;
-        // Prefer the node's own list of listeners, because the operator gave the address of only one.
+        // Prefer the node's own list of listeners, because the operator gave the address of only one listener.
         let member = if answered.listeners.is_empty() {
             member
         } else {
             answered
         };
-        // If an unresponsive voter has the same node id but another directory id, the same change removes that voter.
+        // An unresponsive voter may have the new voter's node id, but another directory id. The change that adds the
+        // new voter then also removes the old one.
         let replaced = |voter: &u64| {
             membership
                 .get_node(voter)

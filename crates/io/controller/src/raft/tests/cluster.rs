@@ -93,7 +93,8 @@ async fn a_silent_leader_is_replaced_by_the_timeout_and_cannot_write_any_more() 
     );
 }
 
-/// The old leader may believe for longer that it is active, but the majority refuses its requests.
+/// The isolated old leader may still consider itself active after its lease has expired, but the majority refuses its
+/// requests.
 #[tokio::test(start_paused = true)]
 async fn a_leader_parted_from_its_majority_is_not_undisputed_when_another_is_active() {
     for _ in 0..5 {

@@ -10,7 +10,8 @@ use super::strangers::{append, join_of, listen, member_of, stranger};
 use super::type_config::Vote;
 use super::*;
 
-/// Makes a follower stand for election in the next term; its requests to the others are lost while it is silent.
+/// Makes a follower stand for election in the next term. If the follower is in `Hub::silent`, its vote requests to the
+/// other members are lost.
 async fn stand_alone(leader: &MetadataQuorum, follower: &MetadataQuorum) {
     let (leader_member, member) = (member_of(leader), member_of(follower));
     let term = leader.leadership().borrow().term;

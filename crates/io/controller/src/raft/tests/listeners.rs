@@ -6,7 +6,7 @@ use super::strangers::member_of;
 use super::type_config::Member;
 use super::*;
 
-/// A listener's name, and the distance of its port from the node's usual one.
+/// A listener's name, and the offset of its port from the node's usual port.
 type Kind = (&'static str, u16);
 const OLD: Kind = ("OLD", 0);
 const NEW: Kind = ("NEW", 100);
@@ -70,7 +70,8 @@ async fn start(cluster: &mut Cluster, node: i32, kinds: &[Kind]) -> MetadataQuor
     quorum
 }
 
-/// Waits until every running node knows the voter's listeners, and receives a new record.
+/// Waits until every running node has stored the voter's listeners. Then writes a record, and waits until every running
+/// node has applied it.
 async fn stored(cluster: &Cluster, node: i32, kinds: &[Kind]) {
     let is_current = |voter: &ReplicaStatus| match kinds {
         [only] => voter.listeners.is_empty() && voter.address.port == port(node) + only.1,
@@ -132,7 +133,7 @@ async fn restart_each_majority(cluster: &mut Cluster, nodes: &BTreeMap<i32, &[Ki
     }
 }
 
-/// The leader must also replicate to the voter's new address without a new term.
+/// The leader must replicate to the voter's new address without starting a new term.
 #[tokio::test(start_paused = true)]
 async fn a_voter_that_missed_all_rolls_returns_without_an_election() {
     let mut cluster = Cluster::started(3).await;
@@ -152,7 +153,7 @@ async fn an_operator_adds_a_voter_with_all_its_listeners_by_one_address() {
     let mut cluster = Cluster::started(3).await;
     cluster.agree(cluster.write("a").await).await;
     roll(&mut cluster, &[1, 2, 3], &[OLD, NEW]).await;
-    // The new node finds no controller, so it doesn't join by itself.
+    // The new node's configured voter address has no controller, so the node can't join by itself.
     cluster.voters = vec![address(9)];
     let new = start(&mut cluster, 4, &[NEW, OLD]).await;
     let leader = cluster.active().await;

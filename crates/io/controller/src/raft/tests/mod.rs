@@ -25,7 +25,7 @@ use types::{BrokerId, DirectoryId, MetadataOffset};
 
 use super::*;
 
-/// The processes by port, and the interrupted connections.
+/// The in-memory network: the process that listens on each port, and the ports that are cut off.
 #[derive(Debug, Default)]
 struct Hub {
     listening: Mutex<BTreeMap<u16, MetadataQuorum>>,
@@ -175,7 +175,7 @@ impl Cluster {
         Ok(quorum)
     }
 
-    /// Kills a process. Its port refuses at once, and all written data stays.
+    /// Kills a process. Its port refuses connections at once, and its disk keeps all written data.
     async fn kill(&mut self, node: i32) {
         let quorum = self.hub.listening.lock().remove(&port(node)).unwrap();
         self.disks[&node].kill();
@@ -220,7 +220,7 @@ impl Cluster {
         .await
     }
 
-    /// Writes a record through the active controller, like the writer does.
+    /// Writes a record through the active controller, as the controller's `writer` module does.
     async fn write(&self, name: &str) -> MetadataOffset {
         let deadline = tokio::time::Instant::now() + Duration::from_secs(60);
         loop {

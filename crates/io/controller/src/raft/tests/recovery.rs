@@ -60,7 +60,7 @@ async fn a_learner_that_lacks_purged_entries_gets_a_snapshot() {
     cluster.kill(lagging).await;
     cluster.start(lagging).await.unwrap();
     cluster.agree(MetadataOffset(101)).await;
-    // A wiped node recovers, too.
+    // A node with a wiped disk catches up, too.
     cluster.kill(lagging).await;
     cluster.wipe(lagging);
     cluster.start(lagging).await.unwrap();

@@ -50,7 +50,8 @@ async fn a_restored_voter_joins_anew_with_another_directory_id() {
     .await;
     let offset = cluster.write("b").await;
     cluster.agree(offset).await;
-    // The new directory is a real voter: with one of the others down, its vote is needed for the majority.
+    // The node is a full voter under its new directory id. With another voter down, this write needs the node for a
+    // majority.
     let other = (1..=3).find(|other| *other != node).unwrap();
     cluster.kill(other).await;
     cluster.write("c").await;
@@ -76,7 +77,8 @@ async fn a_restored_voter_stays_one_while_another_is_down() {
     assert!(offset >= MetadataOffset(7), "{offset}");
 }
 
-/// In a quorum of two, admitting a new directory needs both voters, so the old directory can't leave first.
+/// In a quorum of two, admitting a new directory id needs both voters. So the restored voter can't empty its directory
+/// and rejoin.
 #[tokio::test(start_paused = true)]
 async fn a_restored_voter_of_two_stays_one() {
     let mut cluster = Cluster::started(2).await;
@@ -121,7 +123,8 @@ async fn two_restored_voters_of_three_lose_nothing_and_are_replaced_one_after_th
     assert_eq!(cluster.active().await.status().voters.len(), 3);
 }
 
-/// The leader remembers across a restart what the restored voter acknowledged. It starts before the lagging voter.
+/// The old leader remembers across its own restart what the restored voter had acknowledged. The test starts the old
+/// leader before the lagging voter.
 #[tokio::test(start_paused = true)]
 async fn a_voter_restored_while_all_were_down_elects_nobody_who_lacks_what_it_had() {
     for _ in 0..5 {

@@ -1,4 +1,4 @@
-//! Foreign processes at the address of a supposed controller.
+//! Tests with a process that isn't a real controller, but answers at a quorum member's address.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -27,7 +27,8 @@ fn cluster_id(cluster: &Cluster) -> String {
     cluster.running()[0].cluster_id().borrow().clone().unwrap().0
 }
 
-/// Listens as `member`, and responds with `answer`. If that returns `None` for `Identify`, sends the member's identity.
+/// Starts a fake process at `member`'s address that responds with `answer`. If `answer` returns `None` for `Identify`,
+/// the process sends the member's identity.
 pub(super) fn listen(
     cluster: &Cluster,
     member: Member,
@@ -144,7 +145,7 @@ async fn a_newcomer_that_takes_its_word_back_ends_nobody() {
         Call::Append(_) => Some(append(Outcome::Success, None, None)),
         _ => None,
     });
-    // The fake process joins as a learner, because the leader trusts the responses of voters.
+    // The fake process joins as a learner and not as a voter, because the leader trusts the responses of voters.
     let join = |leader: MetadataQuorum| async move { leader.handle(join_of(&stranger(), false, &leader)).await };
     join(leader.clone()).await;
     eventually("the stranger as a learner", || {
@@ -196,7 +197,8 @@ async fn nobody_ends_because_a_message_says_that_the_quorum_was_recovered() {
     let cluster = Cluster::started(3).await;
     cluster.write("a").await;
     let leader = cluster.active().await;
-    // Add a learner at a foreign address. The members ask it for its identity, too.
+    // Add a fake process as a learner. When the members check the claim of a forced recovery, they also ask this
+    // learner.
     listen(&cluster, stranger(), |_, _| None);
     leader.handle(join_of(&stranger(), false, &leader)).await;
     for to in cluster.running() {

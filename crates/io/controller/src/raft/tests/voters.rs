@@ -34,7 +34,7 @@ async fn a_removed_voter_follows_as_a_learner_and_votes_again_by_the_operators_w
     let (node, directory) = (removed.node_id(), removed.directory_id());
     cluster.active().await.remove_voter(node, directory).await.unwrap();
     assert_eq!(voters(&cluster.active().await).len(), 2);
-    // The removed voter learns of its removal by asking, and remembers it after a restart.
+    // The removed voter finds out about its removal by asking the other members, and remembers it after a restart.
     for _ in 0..2 {
         eventually("the removed voter as a learner", || {
             cluster
@@ -183,7 +183,8 @@ async fn a_survivor_is_made_the_only_voter_and_those_left_behind_are_refused() {
     cluster.write("d").await;
 }
 
-/// The lost voters continued meanwhile and removed the survivor, so no Raft message reaches it.
+/// The two voters that were presumed lost keep running as the old quorum and remove the survivor. So they send it no
+/// Raft messages.
 #[tokio::test(start_paused = true)]
 async fn a_left_behind_majority_that_forgot_the_survivor_is_told_when_it_is_back() {
     let mut cluster = Cluster::started(3).await;
@@ -252,7 +253,7 @@ async fn a_stranger_among_the_listed_ends_itself_and_nobody_else() {
     for node in 1..=3 {
         cluster.kill(node).await;
     }
-    // Node 3 gets a disk from another cluster.
+    // Give node 3 the disk of another cluster, by letting it create a cluster alone.
     cluster.wipe(3);
     let all = std::mem::replace(&mut cluster.voters, vec![address(3)]);
     cluster.start(3).await.unwrap();
@@ -284,7 +285,7 @@ async fn nodes_whose_disks_were_formatted_for_a_cluster_found_that_one_after_res
     cluster.change = |config| config.formatted_for = Some(ClusterId("formatted".to_owned()));
     cluster.start(1).await.unwrap();
     cluster.kill(1).await;
-    // The directory of node 1 has stored the cluster id.
+    // Node 1 has stored the formatted cluster id in its directory, so it no longer needs `formatted_for`.
     cluster.change = |_| {};
     for node in 1..=2 {
         cluster.start(node).await.unwrap();
