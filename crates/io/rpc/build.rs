@@ -3,7 +3,8 @@
 use std::path::Path;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    // The variable is read at run time, because checkouts with a common target directory share this compiled script.
+    // `CARGO_MANIFEST_DIR` is read at run time, not with `env!`. Checkouts with a common target directory share this
+    // compiled script, so a compiled-in path could point to another checkout.
     let root = Path::new(&std::env::var_os("CARGO_MANIFEST_DIR").ok_or("CARGO_MANIFEST_DIR isn't set")?)
         .join("../../../proto");
     for file in [

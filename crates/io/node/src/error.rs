@@ -31,7 +31,7 @@ pub enum NodeError {
         "this node has the controller role, but no controller listener: check controller.listener.names and listeners"
     )]
     NoControllerListener,
-    /// The metadata quorum doesn't start.
+    /// The metadata quorum failed to start on this node.
     #[error(transparent)]
     Quorum(QuorumError),
     /// The controller's listeners can't be served.
@@ -58,10 +58,11 @@ pub enum NodeFault {
     /// This node's member of the metadata quorum has a fatal error, so its metadata log can't be used any more.
     #[error(transparent)]
     Quorum(#[from] FatalError),
-    /// The broker has a fault after which the process can't continue.
+    /// The broker has hit a fatal error, or its session with the controller has ended unexpectedly.
     #[error("{0}")]
     Broker(String),
-    /// This node's release doesn't support the cluster's format level (the formats that all nodes write).
+    /// This node's Klamm release doesn't support the cluster's format level, the version of the formats that nodes
+    /// write.
     #[error("{0}")]
     Release(String),
     /// The controller belongs to another cluster.

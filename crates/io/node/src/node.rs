@@ -78,11 +78,12 @@ impl<P: Ports> Node<P> {
         Ok(node)
     }
 
-    /// Waits for a fault that is fatal for this node. The process must end then.
+    /// Waits for a fault that is fatal for this node. The caller must end the process when this returns.
     pub async fn fault(&self) -> NodeFault {
         let quorum = self.controller.as_deref().map(Controller::quorum);
         let of_roles = fault(quorum, self.broker.as_ref());
-        // Only a node without a broker checks its release here. A broker's release is checked when it registers.
+        // Only a controller-only node checks here that its Klamm release is compatible with the cluster. For a broker,
+        // the controller checks this when the broker registers.
         let (Some(controller), None) = (&self.controller, &self.broker) else {
             return of_roles.await;
         };

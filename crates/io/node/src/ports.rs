@@ -24,7 +24,7 @@ pub struct PortError {
 /// Binds a node's listeners and accepts connections on them. The node calls `serve_broker` as soon as its broker has
 /// started, and `serve_controller` as soon as its controller has started.
 pub trait Ports: Debug + Send + Sync + 'static {
-    /// Listeners that are bound, but not served yet: their connections wait.
+    /// Listeners that are bound, but not served yet. Incoming connections wait in the socket's backlog.
     type Bound: Send + 'static;
     /// The broker's listeners while they are served.
     type Serving: Debug + Send + Sync + 'static;
@@ -32,11 +32,11 @@ pub trait Ports: Debug + Send + Sync + 'static {
     /// Binds the listeners of one role.
     fn bind(&self, listeners: &[Listener]) -> impl Future<Output = Result<Self::Bound, PortError>> + Send;
 
-    /// Serves the controller's listeners until the process ends. It is called on the quorum's runtime, so that client
-    /// load can't delay the controller.
+    /// Serves the controller's listeners until the process ends. The node calls this on the metadata quorum's Tokio
+    /// runtime, so that client load can't delay the controller.
     ///
     /// # Errors
-    /// When the runtime can't take over a listener.
+    /// When a listener's socket can't be moved to that runtime.
     fn serve_controller(&self, bound: Self::Bound, controller: &Arc<Controller>, services: Services) -> io::Result<()>;
 
     /// Serves the broker's listeners. `services` handles the calls of other brokers.

@@ -6,8 +6,8 @@ use serde_json::Value;
 
 use crate::OAuthError;
 
-/// The largest accepted token. It bounds the work before the signature is checked. Tokens with hundreds of groups have
-/// about 16 KiB.
+/// The maximum size of a token. It limits the parsing work that is done before the signature is checked. A token that
+/// lists hundreds of groups is about 16 KiB long.
 const MAX_TOKEN_BYTES: usize = 128 << 10;
 
 /// A JWT, split into its parts. Indexing `header` or `claims` with a missing name gives JSON null.

@@ -11,8 +11,8 @@ use crate::http::Patience;
 use crate::key_set::KeySet;
 use crate::location::Location;
 
-/// A token with an unknown key id (`kid`) causes a reload of the provider's keys at most once in this interval.
-/// Otherwise any client could flood the provider.
+/// A token with an unknown key id (`kid`) causes a reload of the provider's keys at most once in this interval. Without
+/// this limit, any client could flood the provider with requests by sending made-up key ids.
 pub(crate) const UNKNOWN_KEY_INTERVAL_MS: u64 = 5000;
 /// The delay before a failed read of the provider's keys is retried, unless the refresh interval is shorter.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);

@@ -19,7 +19,8 @@ use crate::{OAuthError, unsecured};
 const RENEW_AT_PERCENT: i64 = 80;
 /// The assumed lifetime of a token that doesn't state one.
 const DEFAULT_LIFETIME_MS: i64 = 60_000;
-/// The pause after a failed request. It protects the identity provider, because nodes reconnect quickly.
+/// The delay before a failed token request is retried. Nodes reconnect quickly, and each login would otherwise send
+/// another request to the identity provider.
 const RETRY_MS: i64 = 1000;
 
 /// Provides the OAuth tokens with which a client or a node logs in.

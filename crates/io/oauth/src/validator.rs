@@ -19,7 +19,8 @@ enum Rules {
 }
 
 impl Validator {
-    /// Reads the JWKS and starts a task that refreshes it. It retries an unavailable server for 10 s, then fails.
+    /// Reads the identity provider's keys (JWKS) and starts a task that refreshes them. If the provider is unavailable,
+    /// the read is retried for 10 s before this call fails.
     pub async fn start(validation: &OAuthValidation) -> Result<Self, OAuthError> {
         Self::start_with(validation, Patience::DEFAULT).await
     }
@@ -36,8 +37,8 @@ impl Validator {
         }))
     }
 
-    /// Checks the signature, then the claims. Only a token with an unknown key waits for the identity provider.
-    /// The error is for the log, not for the client.
+    /// Checks the token's signature, then its claims. The call waits for the identity provider only if the token's key
+    /// id (`kid`) is unknown. The error is meant for the log and must not be sent to the client.
     pub async fn validate(&self, token: &Secret, now_ms: i64) -> Result<ValidToken, OAuthError> {
         let jwt = Jwt::parse(token.expose())?;
         let (config, keys) = match &self.0 {

@@ -15,7 +15,8 @@ use crate::host_addresses;
 /// The configured limits.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Limits {
-    /// `max.connections`: the limit for all listeners together, and for each listener without its own.
+    /// `max.connections`: the limit for all listeners together. It is also the limit for each listener that has no
+    /// entry in `by_listener`.
     pub max: usize,
     /// `listener.name.NAME.max.connections`, by the listener's name.
     pub by_listener: HashMap<String, usize>,
@@ -34,7 +35,8 @@ pub struct ConnectionLimits {
 #[derive(Debug, Default)]
 struct Open {
     limits: Limits,
-    /// The addresses of the hosts in `limits.by_host`, as far as they are resolved.
+    /// The connection limit for each IP address of the hosts in `limits.by_host`. A host name that hasn't been resolved
+    /// yet has no entry.
     limits_by_address: HashMap<IpAddr, usize>,
     all: usize,
     by_listener: HashMap<String, usize>,
@@ -88,9 +90,9 @@ impl ConnectionLimits {
         self.open_within(false, listener, address)
     }
 
-    /// Like [`ConnectionLimits::open`], for a listener that only brokers use. `max.connections` of all listeners
-    /// together doesn't apply, so that clients on other listeners can't stop replication. The listener's own limit
-    /// applies.
+    /// Like [`ConnectionLimits::open`], for a listener that only brokers use. The node-wide `max.connections` limit
+    /// doesn't apply, so clients on other listeners can't block replication by using up all connections. The listener's
+    /// own limit still applies.
     ///
     /// # Errors
     /// A limit is reached. The error is the configuration key of that limit.
@@ -218,7 +220,7 @@ mod tests {
         );
         let _one = connections.open("A", HERE).unwrap();
         assert!(connections.open("A", HERE).is_err());
-        // The name is resolved in the background.
+        // The host name is resolved in the background, so the test retries until its limit takes effect.
         connections.set(by_host("localhost", 2));
         let found = async {
             while connections.open("A", HERE).is_err() {

@@ -10,8 +10,8 @@ use tokio::time::sleep;
 
 use crate::connections::ConnectionLimits;
 
-/// The pause before a failed DNS lookup is retried. Lookups are retried because a short failure of the name server must
-/// not remove the host's limit.
+/// The delay before a failed DNS lookup is retried. A host's connection limit applies only once its name is resolved.
+/// Without retries, a short DNS outage would leave that limit disabled.
 const AGAIN: Duration = Duration::from_secs(30);
 
 /// The per-host limits whose host is an IP address, and so needs no DNS lookup.

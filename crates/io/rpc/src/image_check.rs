@@ -1,7 +1,8 @@
-//! Compares this node's metadata image with that of the active controller, by a digest at the same offset.
+//! Compares this node's metadata image with the active controller's, by comparing their digests at the same metadata
+//! offset.
 //!
-//! Images differ only because of a bug, for example if two releases replay a record differently. The node reports it
-//! and keeps running, because the wrong image may be the active controller's.
+//! The images can differ only because of a bug, for example if two releases replay a record differently. The node logs
+//! a mismatch and keeps running, because the wrong image may be the active controller's.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -49,8 +50,9 @@ impl ImageCheck {
         digest
     }
 
-    /// Repeats the comparison for as long as the node runs. `ask` fetches the active controller's digest at a metadata
-    /// offset. It returns no digest if the controller's image is at another offset.
+    /// Compares the metadata images periodically, for as long as the node runs. `ask` fetches the active controller's
+    /// digest at a metadata offset. `ask` returns `None` if the controller's image is at another offset, and the
+    /// comparison is then skipped.
     pub async fn run<F>(&self, image: impl Fn() -> Arc<MetadataImage>, ask: impl Fn(MetadataOffset) -> F)
     where
         F: Future<Output = Option<u32>>,
@@ -71,7 +73,7 @@ impl ImageCheck {
             } else if !differed {
                 tracing::error!(
                     metadata_offset = %offset, local_checksum = ours, controller_checksum = theirs,
-                hint = "see 'Images that differ' in docs/upgrades.md",
+                    hint = "see 'Images that differ' in docs/upgrades.md",
                     "this node's metadata image differs from the active controller's"
                 );
             }

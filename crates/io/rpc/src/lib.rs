@@ -1,10 +1,11 @@
 //! The internal transport between nodes.
 //!
-//! `Network` defines the calls to other nodes. The simulator's implementation carries the same typed messages, without
-//! gRPC and sockets. `Services` has the handlers for these calls. `grpc` is the real implementation.
+//! `Network` defines the calls to other nodes, and `Services` holds the handlers for these calls. The module `grpc`
+//! implements `Network` for production. The simulator's implementation carries the same typed messages, without gRPC
+//! and sockets.
 //!
 //! Every call has a [`proto::PeerHeader`]. [`PeerIdentity::check`] compares the cluster id and release in that header
-//! with this node's. By then, the crate `login` has authenticated the connection.
+//! with this node's. That check isn't authentication: the crate `login` has already authenticated the connection.
 
 mod address;
 mod connections;

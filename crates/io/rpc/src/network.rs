@@ -91,8 +91,8 @@ pub trait Network: Debug + Send + Sync + 'static {
         deadline: Duration,
     ) -> Result<Link<BrokerToController, ControllerToBroker>, NetworkError>;
 
-    /// Opens a replication stream to a leader. Nearly caught-up replicas and lagging ones use separate connections
-    /// (lanes). `deadline` only applies to the opening.
+    /// Opens a replication stream to a leader. Nearly caught-up replicas and lagging replicas use separate connections,
+    /// and `lane` selects the connection. `deadline` only limits the time to open the stream.
     async fn replication(
         &self,
         to: &PeerAddress,
@@ -100,7 +100,8 @@ pub trait Network: Debug + Send + Sync + 'static {
         deadline: Duration,
     ) -> Result<Link<FollowerToLeader, LeaderToFollower>, NetworkError>;
 
-    /// Opens a stream for calls about transactions. `deadline` only applies to the opening.
+    /// Opens a stream for calls between a transaction coordinator and partition leaders. `deadline` only limits the
+    /// time to open the stream.
     async fn transactions(
         &self,
         to: &PeerAddress,

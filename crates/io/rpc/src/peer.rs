@@ -1,8 +1,8 @@
-//! Checks the caller of every internal service.
+//! Checks the cluster id and the Klamm release of every node that calls an internal service.
 //!
-//! A peer sends its cluster id and its release. These aren't secret, and only guard against mistakes. Nodes of two
-//! clusters often connect by mistake, for example with two compose files in one network. So the error names both
-//! cluster ids and a remedy.
+//! The caller sends both in the header of its call. They aren't secret, so the check only guards against
+//! misconfiguration. Nodes of two clusters often connect by mistake, for example when two Docker Compose projects share
+//! a network. The error therefore states both cluster ids and how to fix the mistake.
 
 use std::sync::{Arc, OnceLock};
 
@@ -12,8 +12,8 @@ use types::{BrokerEpoch, BrokerId, ClusterId};
 
 use crate::proto::PeerHeader;
 
-/// The protocol version in the header of each call. Klamm 0.1 refuses any other value. Later releases instead compare
-/// which data format versions (levels) they support.
+/// The protocol version in the header of each call. It is sent for Klamm 0.1, which refuses any other value. Later
+/// releases ignore it, and instead compare the format levels (data format versions) that they support.
 const PROTOCOL_VERSION: u32 = 2;
 
 /// The identity of this node for its peers. The cluster id is set once and never changes.
@@ -40,8 +40,8 @@ pub enum PeerRefusal {
         /// This node's cluster id.
         ours: String,
     },
-    /// The peer's release shares no format level with this node's release, or doesn't support the cluster's level. A
-    /// level is the set of formats that all nodes of a cluster write.
+    /// The peer's release supports none of the format levels that this node's release supports, or doesn't support the
+    /// cluster's current level. A format level is the version of the data formats that all nodes of a cluster write.
     #[error("node {0} can't join: {1}")]
     Level(BrokerId, LevelMismatch),
     /// The call lacks the header with the caller's node id, cluster id and release.
@@ -105,8 +105,9 @@ impl PeerIdentity {
         }
     }
 
-    /// Checks only the caller's release. Raft messages use this check, because they carry their own cluster id. One
-    /// Raft message asks for the cluster id, so it must be accepted without one.
+    /// Checks the caller's release, but not its cluster id. Raft calls use this check, because the Raft messages inside
+    /// them carry their own cluster id. The Raft message that asks for the cluster id must also be accepted from a node
+    /// that has no id yet.
     ///
     /// # Errors
     /// `NoHeader` if the call has no header. `Level` if the caller's release is incompatible with this node's.

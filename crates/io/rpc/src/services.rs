@@ -56,21 +56,21 @@ pub trait ControllerService: Debug + Send + Sync + 'static {
     /// The peer isn't allowed to call.
     async fn change_voters(&self, call: ChangeVotersCall) -> Result<ChangeVotersReply, CallRefused>;
 
-    /// Handles a broker's session. Returns when it ends.
+    /// Serves a broker's session with this controller, and returns when the session ends.
     async fn session(&self, link: Link<ControllerToBroker, BrokerToController>);
 }
 
 /// The leader's side of replication.
 #[async_trait]
 pub trait ReplicationService: Debug + Send + Sync + 'static {
-    /// Handles a follower's stream. Returns when it ends.
+    /// Serves a follower's replication stream, and returns when the stream ends.
     async fn stream(&self, link: Link<LeaderToFollower, FollowerToLeader>);
 }
 
 /// Handles the calls between transaction coordinators and the leaders of partitions.
 #[async_trait]
 pub trait TransactionService: Debug + Send + Sync + 'static {
-    /// Handles another broker's stream. Returns when it ends.
+    /// Serves another broker's stream of transaction calls, and returns when the stream ends.
     async fn calls(&self, link: Link<TransactionReply, TransactionCall>);
 }
 

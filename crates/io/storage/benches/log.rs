@@ -10,7 +10,7 @@ use records::{BatchBuilder, NewRecord, stamp};
 use storage::{Log, LogConfig, OpenInput, ReadRequest, RealFileSystem};
 use types::{LeaderEpoch, Offset, TimestampMs, TopicId, Uuid};
 
-/// Bytes of a record, and records of a batch.
+/// `RECORD` is the size of a record in bytes. `RECORDS` lists the numbers of records per batch that are measured.
 const RECORD: usize = 1_000;
 const RECORDS: [usize; 3] = [1, 16, 1_000];
 

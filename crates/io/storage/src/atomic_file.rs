@@ -76,8 +76,8 @@ pub fn read_text(file_system: &dyn FileSystem, path: &Path) -> io::Result<Option
     }
 }
 
-/// Like [`read_text`], but a file that isn't UTF-8 or is too large has an empty text. It is for files whose invalid
-/// content must not stop the startup.
+/// Like [`read_text`], but returns an empty string if the file isn't UTF-8 or is too large. Use it for files whose
+/// invalid content must not prevent the broker from starting.
 pub(crate) fn read_text_leniently(file_system: &dyn FileSystem, path: &Path) -> io::Result<Option<String>> {
     match read_text(file_system, path) {
         Err(error) if error.kind() == io::ErrorKind::InvalidData => Ok(Some(String::new())),
@@ -85,11 +85,12 @@ pub(crate) fn read_text_leniently(file_system: &dyn FileSystem, path: &Path) -> 
     }
 }
 
-/// Creates a directory and its missing ancestors, durably. All ancestors are synced even if the directory exists: an
-/// earlier process may have created it, and died before the sync.
+/// Creates a directory and its missing ancestors, durably. All ancestors are synced even if the directory already
+/// exists, because an earlier process may have created it and died before the sync.
 ///
 /// # Errors
-/// The disk's error. When the directory existed, ancestors that this user may not sync are skipped.
+/// The disk's error. If the directory already existed, an ancestor that this process isn't allowed or able to sync is
+/// skipped without an error.
 pub fn create_dir_durably(file_system: &dyn FileSystem, path: &Path) -> io::Result<()> {
     let existed = file_system.exists(path)?;
     file_system.create_dir_all(path)?;
@@ -109,7 +110,8 @@ pub fn create_dir_durably(file_system: &dyn FileSystem, path: &Path) -> io::Resu
     Ok(())
 }
 
-/// Whether a sync failed because the directory is a mount point, or belongs to the system or to another user.
+/// Whether a sync failed because this process can't sync that directory at all. This happens with a mount point, or
+/// with a directory of the system or of another user.
 fn is_foreign(error: &io::Error) -> bool {
     matches!(
         error.kind(),

@@ -5,17 +5,18 @@
 //!    ↘     ↓
 //!      offline           offline: a read, write or sync failed or hangs; this lasts until the process restarts
 //! ```
-//! - HEALTH-1: offline is final. A failed or hanging write may have lost bytes, so it is never retried (promise DISK in
-//!   docs/glossary.md). After such a write, the file `klamm.incarnation` is removed. That file tells a broker that
-//!   restarts without a reboot of the machine that no writes are lost. If the disk refuses the removal,
-//!   [`DirectoryHealth::is_wrongly_marked`] is true.
+//! - HEALTH-1: an offline directory stays offline. A failed or hanging write may have lost bytes, so it is never
+//!   retried (promise DISK in docs/glossary.md). After such a write, the file `klamm.incarnation` is removed. If the
+//!   file remained, a broker that restarts without a reboot of the machine would assume that no writes were lost. If
+//!   the removal fails, [`DirectoryHealth::is_wrongly_marked`] is true.
 //! - HEALTH-2: a directory is marked as full before its reserved disk space is freed, so that records can't use that
 //!   space.
 //! - HEALTH-3: a full directory is online again only after [`DirectoryHealth::resume`], because the broker has to write
 //!   its checkpoints first.
 //!
-//! This module has no clock. Each running disk call has a sequence number (ticket). The caller polls the oldest ticket.
-//! If that ticket stays the same for a long time, its disk call is hanging.
+//! This module detects hanging disk calls without a clock of its own. Each running disk call has a sequence number, its
+//! ticket. The broker polls the oldest ticket with `oldest_pending`. If that ticket stays the same for a long time, its
+//! disk call is hanging.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -38,10 +39,11 @@ const ONLINE: u8 = 0;
 const FULL: u8 = 1;
 const OFFLINE: u8 = 2;
 
-/// No writes are lost. The file `klamm.incarnation` tells a restart in the same boot so, and may stay.
+/// No writes have been lost, so `klamm.incarnation` can remain. If the broker restarts without a reboot, it concludes
+/// from that file that its logs are complete.
 const MARK_RIGHT: u8 = 0;
-/// Writes are lost, but `klamm.incarnation` may still exist. A restart in the same boot would then assume that none are
-/// lost.
+/// Writes have been lost, but `klamm.incarnation` may still exist. If the broker restarted without a reboot, it would
+/// wrongly conclude from that file that its logs are complete.
 const MARK_WRONG: u8 = 1;
 /// Writes are lost, and `klamm.incarnation` is removed. Without that file, the next startup assumes an unclean
 /// shutdown.
@@ -155,7 +157,8 @@ impl DirectoryHealth {
         self.reason.get().map_or("", String::as_str)
     }
 
-    /// Sets the callback for state changes, once. It runs on the thread that changes the state, so it must not block.
+    /// Sets the callback for state changes. Only the first call has an effect. The callback runs on the thread that
+    /// changes the state, so it must not block.
     pub fn on_change(&self, listener: impl Fn() + Send + Sync + 'static) {
         let _ = self.listener.set(Box::new(listener));
     }
@@ -174,9 +177,9 @@ impl DirectoryHealth {
         self.fail(reason);
     }
 
-    /// Takes the directory offline after a failed write or sync. The page cache may treat the lost bytes as written. So
-    /// this also removes `klamm.incarnation`, which makes the next startup assume an unclean shutdown. Blocks on the
-    /// disk.
+    /// Takes the directory offline after a failed write or sync. The page cache may still return bytes that never
+    /// reached the disk, so a restarted broker wouldn't notice the loss. This method therefore also removes
+    /// `klamm.incarnation`, which makes the next startup assume an unclean shutdown. Blocks on the disk.
     pub(crate) fn fail_change(&self, reason: &str) {
         let first = self.go_offline(reason);
         self.lose_writes();
@@ -187,7 +190,8 @@ impl DirectoryHealth {
             self.changed();
         }
         // Sync the removal of the incarnation file last. The sync may hang on the failed disk, and must not delay the
-        // `on_change` callback above. If the sync fails, the file may come back, so call the callback again.
+        // `on_change` callback above. If the sync fails, the file may reappear and `is_wrongly_marked` is true again,
+        // so the callback is called a second time.
         if is_removed && !self.sync_names() {
             self.changed();
         }
@@ -200,16 +204,16 @@ impl DirectoryHealth {
             .compare_exchange(MARK_RIGHT, MARK_WRONG, Ordering::AcqRel, Ordering::Acquire);
     }
 
-    /// Whether writes are lost but `klamm.incarnation` still exists. A restart in the same boot would then assume that
-    /// no writes are lost.
+    /// Whether writes have been lost, but `klamm.incarnation` still exists. If the broker restarted without a reboot,
+    /// it would wrongly conclude from that file that its logs are complete.
     #[must_use]
     pub fn is_wrongly_marked(&self) -> bool {
         self.mark.load(Ordering::Acquire) == MARK_WRONG
     }
 
-    /// After lost writes, durably removes `klamm.incarnation`, so that the next startup assumes an unclean shutdown.
-    /// Blocks on the disk. A failure isn't reported to the `on_change` callback, because the callback would retry for
-    /// ever.
+    /// Durably removes `klamm.incarnation` if writes have been lost, so that the next startup assumes an unclean
+    /// shutdown. Blocks on the disk. A failure doesn't trigger the `on_change` callback, because the callback would
+    /// cause another attempt, in an endless loop.
     pub fn unmark(&self) {
         if self.is_wrongly_marked() && self.remove_mark() {
             let _ = self.sync_names();
@@ -267,7 +271,8 @@ impl DirectoryHealth {
         }
     }
 
-    /// Frees the reserved disk space for a small write (HEALTH-2). Returns false when none is reserved.
+    /// Marks the directory as full, and then frees its reserved disk space so that a small write can succeed
+    /// (HEALTH-2). Returns false if no space was reserved.
     pub fn release_reserve(&self) -> bool {
         self.note_full();
         self.reserve.release()
@@ -279,7 +284,8 @@ impl DirectoryHealth {
             Ok(()) => {}
             Err(error) if crate::room::is_full(&error) => self.note_full(),
             Err(error) => {
-                // This doesn't take the directory offline. If the disk has failed, the next write will fail, too.
+                // A failed reservation doesn't take the directory offline. If the disk has failed, the next write fails
+                // too, and that takes the directory offline.
                 tracing::warn!(path = %self.path.display(), %error, "failed to reserve disk space for checkpoints and indexes");
             }
         }
@@ -312,7 +318,7 @@ impl DirectoryHealth {
 
     /// Sets whether the last append was slow.
     pub fn note_slow(&self, slow: bool) {
-        // All threads read the flag, so it is written only when it changes.
+        // Write the flag only when it changes. All threads read it, and each write would invalidate their cached copy.
         if self.is_slow() != slow {
             self.slow.store(slow, Ordering::Relaxed);
         }
@@ -330,8 +336,8 @@ impl DirectoryHealth {
         PendingCall(free)
     }
 
-    /// The sequence number of the oldest running disk call. If a later check returns the same, that call is still
-    /// running.
+    /// The sequence number (ticket) of the oldest running disk call. If a later check returns the same number, that
+    /// disk call has been running the whole time.
     #[must_use]
     pub fn oldest_pending(&self) -> Option<u64> {
         self.tickets

@@ -9,8 +9,8 @@ pub(crate) const INDEX: &str = "index";
 pub(crate) const TIME_INDEX: &str = "timeindex";
 pub(crate) const TXN_INDEX: &str = "txnindex";
 pub(crate) const SNAPSHOT: &str = "snapshot";
-/// Suffix for a deleted segment's files until they are removed. It prevents a half-removed segment from being loaded at
-/// startup.
+/// The suffix that a deleted segment's files have until they are removed from disk. Startup doesn't load files with
+/// this suffix, so it never loads a segment that was only partly removed.
 pub(crate) const DELETED: &str = "deleted";
 /// An extra suffix for the files of a segment that compaction is still writing, as in `.log.cleaned`.
 pub(crate) const CLEANED: &str = "cleaned";

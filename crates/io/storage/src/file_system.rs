@@ -1,12 +1,12 @@
-//! The file system as this crate uses it. The real disk and the simulated one implement it.
+//! The file system interface that this crate uses. The real disk and the simulated disk both implement it.
 //!
 //! Every implementation follows these rules, and the conformance suite in `testing` checks them:
 //! - FS-1: written bytes are visible to all readers at once. They survive the end of the process, but not a power cut.
-//! - FS-2: bytes of a file survive a power cut once `sync_data` returned `Ok`. After an `Err` they may be lost: reads
-//!   may go on returning them, and later syncs succeed without writing them.
-//! - FS-3: names that were created, renamed or removed survive a power cut once `sync_dir` of their directory returned
-//!   `Ok`.
-//! - FS-4: a rename replaces its target in one step.
+//! - FS-2: the bytes of a file survive a power cut once `sync_data` has returned `Ok`. After an `Err` they may be lost.
+//!   Reads may still return those bytes, and later syncs may succeed without writing them to disk.
+//! - FS-3: the creation, renaming or removal of a file survives a power cut once `sync_dir` of its directory has
+//!   returned `Ok`.
+//! - FS-4: a rename replaces its target atomically.
 
 use std::fmt::Debug;
 use std::io::{self, IoSlice};
@@ -142,10 +142,11 @@ pub trait FileSystem: Debug + Send + Sync {
     /// The disk's error.
     fn create_dir_all(&self, path: &Path) -> io::Result<()>;
 
-    /// Denies the machine's other users access to a directory and all files in it. A simulated disk has no users.
+    /// Denies the machine's other users access to a directory and all files in it. The default implementation does
+    /// nothing, because a simulated disk has no users.
     ///
     /// # Errors
-    /// The directory belongs to another user, or the disk's error.
+    /// Fails if the directory belongs to another user, or with the disk's error.
     fn make_private(&self, _path: &Path) -> io::Result<()> {
         Ok(())
     }

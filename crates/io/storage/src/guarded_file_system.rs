@@ -2,11 +2,11 @@
 //!
 //! - GUARD-1: nothing is read or written in an offline directory.
 //! - GUARD-2: any call that hits a disk fault takes the directory offline.
-//! - GUARD-3: on a full disk, writes to `.log` files are refused. Any other write that finds the disk full frees the
-//!   reserved disk space, and is retried once with the same bytes at the same position. That is safe, because no caller
-//!   has been told that the write succeeded.
-//! - GUARD-4: calls that change the disk are tracked while they run, to detect one that hangs. Removals aren't tracked,
-//!   because they may take long on a healthy disk.
+//! - GUARD-3: on a full disk, writes to `.log` files are refused. Any other write that fails on a full disk frees the
+//!   reserved disk space. It is then retried once, with the same bytes at the same position. The retry is safe, because
+//!   the first attempt was never reported as successful.
+//! - GUARD-4: calls that change the disk are tracked while they run, so that a hanging call can be detected. Removals
+//!   aren't tracked, because they can take a long time even on a healthy disk.
 
 use std::io::{self, ErrorKind, IoSlice};
 use std::path::Path;
@@ -127,7 +127,7 @@ fn is_disk_fault(error: &io::Error) -> bool {
 
 /// Whether the process or the system has run out of file handles or memory. That isn't a fault of the disk.
 pub(crate) fn is_process_limit(error: &io::Error) -> bool {
-    /// Too many open files, in the system or in the process.
+    /// The `errno` values for too many open files: `ENFILE` for the whole system, and `EMFILE` for this process.
     const ENFILE: i32 = 23;
     const EMFILE: i32 = 24;
     error.kind() == ErrorKind::OutOfMemory || matches!(error.raw_os_error(), Some(ENFILE | EMFILE))

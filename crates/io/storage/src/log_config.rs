@@ -24,7 +24,8 @@ pub struct LogConfig {
     pub segment_bytes: u32,
     /// `segment.ms`: an active segment older than this is rolled at the next append.
     pub segment_ms: i64,
-    /// `segment.jitter.ms`: the most that is subtracted from `segment_ms`. The amount differs for each segment.
+    /// `segment.jitter.ms`: the maximum jitter that is subtracted from `segment_ms`. The actual jitter differs for each
+    /// segment.
     pub segment_jitter_ms: i64,
     /// `segment.index.bytes`: a segment whose index reaches this size is rolled.
     pub segment_index_bytes: u32,
@@ -71,8 +72,8 @@ impl Default for LogConfig {
 }
 
 impl LogConfig {
-    /// Whether acknowledgements wait for a sync. That is true only with `flush.messages=1`. With any other value, Kafka
-    /// too acknowledges before the sync.
+    /// Whether records are acknowledged only after they are synced. That is true only with `flush.messages=1`. With any
+    /// other value, records are acknowledged before the sync, as in Kafka.
     #[must_use]
     pub fn acknowledges_synced_end(&self) -> bool {
         self.flush_messages == Some(1)

@@ -12,9 +12,9 @@ use crate::room;
 
 /// Why an operation on a log failed: an offset out of range, invalid input, or a fault of the disk.
 ///
-/// After a change has failed with `Storage`, the log takes no more changes (`Poisoned`), and the broker takes the log
-/// directory offline (promise DISK). Reads below the log end still work. A full disk is the exception: it doesn't
-/// poison the log, and the append or flush may be retried ([`LogError::is_passing`]).
+/// After a change has failed with `Storage`, the log refuses all further changes with `Poisoned`. The broker then takes
+/// the log directory offline (promise DISK in `docs/glossary.md`). Reads below the log end still work. A full disk is
+/// the exception: it doesn't poison the log, and the append or flush may be retried ([`LogError::is_passing`]).
 #[derive(Debug, Error)]
 pub enum LogError {
     /// The disk failed.
@@ -86,7 +86,7 @@ pub enum LogError {
         reason: String,
     },
     /// The directory belongs to another topic of the same name.
-    #[error("{path} holds topic id {found}, not {expected}")]
+    #[error("{path} belongs to topic id {found}, but the cluster metadata has topic id {expected} for this topic")]
     InconsistentTopicId {
         /// The partition's directory.
         path: PathBuf,
@@ -98,7 +98,7 @@ pub enum LogError {
 }
 
 impl LogError {
-    /// The file or directory of the error, if it has one.
+    /// The path of the file or directory that the error is about. `None` if the error isn't about a file.
     #[must_use]
     pub fn path(&self) -> Option<&Path> {
         match self {

@@ -19,7 +19,8 @@ pub fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 
-/// ROOM-1: turns a lack of disk space or memory during a sync into a fault, because written bytes are lost.
+/// Turns an error of a sync into a disk fault if it reports a lack of disk space, memory or file handles (ROOM-1). Such
+/// an error isn't temporary in a sync, because the written bytes may be lost.
 pub(crate) fn lost_by_sync(error: io::Error) -> io::Error {
     if is_full(&error) || is_process_limit(&error) {
         return io::Error::other(format!("sync failed, written data may be lost: {error}"));

@@ -33,7 +33,7 @@ impl Authority {
             .map_err(|error| TlsError::new(format!("creating the authority {name}"), error))
     }
 
-    /// The authority's certificate, which serves as a truststore.
+    /// The authority's certificate in PEM format. It can be used directly as a truststore.
     #[must_use]
     pub fn certificate_pem(&self) -> String {
         self.0.pem()

@@ -38,10 +38,10 @@ impl Client {
         }))
     }
 
-    /// Runs the handshake with `host`, a name or an IP address. The caller sets the deadline.
+    /// Runs the handshake with `host`, a name or an IP address. The caller must apply its own timeout.
     ///
-    /// With TLS 1.3, the server's refusal of this client's certificate arrives after the handshake: see
-    /// [`HandshakeError::inside`].
+    /// With TLS 1.3, this call can succeed although the server rejects the client's certificate. The rejection then
+    /// arrives as an I/O error on the stream: see [`HandshakeError::inside`].
     pub async fn connect(&self, host: &str, mut tcp: TcpStream) -> Result<Stream, HandshakeError> {
         let host = host.trim_matches(['[', ']']).to_owned();
         let (setup, is_node) = (self.setup.current(), self.is_node);

@@ -103,7 +103,8 @@ fn split_at_slash(text: &str) -> Option<(&str, &str)> {
     })
 }
 
-/// Converts a Java regular expression for the `regex` crate. In Java, classes such as `\w` match only ASCII.
+/// Converts a Java regular expression to the syntax of the `regex` crate. Classes such as `\w` become ASCII classes,
+/// because they match only ASCII in Java, but all of Unicode in `regex`.
 fn from_java(pattern: &str) -> String {
     const ESCAPES: [(&str, &str); 16] = [
         ("d", "[[:digit:]]"),

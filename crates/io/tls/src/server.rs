@@ -23,13 +23,16 @@ pub struct Server(Reloadable);
 pub struct Accepted {
     /// The encrypted connection to the peer.
     pub stream: Stream,
-    /// The certificate's subject after `ssl.principal.mapping.rules`. `None` stands for ANONYMOUS.
+    /// The user name that `ssl.principal.mapping.rules` derives from the certificate's subject. `None` means that the
+    /// peer is ANONYMOUS.
     pub principal: Option<String>,
-    /// Whether the peer announced itself as a Klamm node and has a trusted certificate. Such a peer must not be served
-    /// as a Kafka client, because its certificate may allow only server authentication.
+    /// Whether the peer announced itself as a Klamm node and has a trusted certificate. A node is accepted even if its
+    /// certificate allows only server authentication, but a Kafka client isn't. So such a peer must not be served as a
+    /// Kafka client.
     pub is_node: bool,
-    /// Set if the peer announced itself as a Klamm node, but its certificate isn't trusted. It holds the reason. With
-    /// `ssl.client.auth=none` this doesn't fail the handshake, because the node may still log in with SASL.
+    /// Why the peer's certificate isn't trusted, if the peer announced itself as a Klamm node. With
+    /// `ssl.client.auth=none`, an untrusted certificate doesn't fail the handshake, because the node may still log in
+    /// with SASL.
     pub node_refusal: Option<HandshakeError>,
 }
 
@@ -45,7 +48,8 @@ impl Server {
         Ok(Arc::new(Self(Reloadable::new(config)?)))
     }
 
-    /// Runs the handshake. The caller sets the deadline: dropping the future closes the connection.
+    /// Runs the server's side of the handshake. The caller must apply its own timeout. Dropping the future closes the
+    /// connection.
     pub async fn accept(self: &Arc<Self>, mut tcp: TcpStream) -> Result<Accepted, HandshakeError> {
         let Hello {
             received,
@@ -82,8 +86,9 @@ impl Server {
 
     /// Reloads the keystore and truststore if they have changed, and returns whether it did. Blocks on file I/O.
     ///
-    /// Changed settings apply at once. Changed files apply at the second call that sees the same content, because
-    /// another program may still be writing them. After an error the old stores stay, and the next call tries again.
+    /// Changed settings apply at once. A changed file is loaded only when two calls in a row read the same content,
+    /// because another program may still be writing it. After an error the old stores stay in use, and the next call
+    /// tries again.
     pub fn refresh(&self, config: &TlsConfig) -> Result<bool, TlsError> {
         self.0.refresh(config)
     }

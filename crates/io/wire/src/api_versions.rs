@@ -1,8 +1,9 @@
 //! The response to an `ApiVersions` request with an unsupported version (KIP-511).
 //!
-//! Clients newer than Kafka 4.4 start with a version above 5. They all understand a version 0 response, and retry with
-//! a version from the range that it lists. So this response must equal Kafka's: `UNSUPPORTED_VERSION` (35), one entry
-//! with the versions of `ApiVersions` itself, and header version 0.
+//! Clients newer than Kafka 4.4 first send `ApiVersions` with a version above 5. Every client understands a version 0
+//! response, and retries with a version from the range in that response. So the response must be identical to Kafka's.
+//! It has the error `UNSUPPORTED_VERSION` (35), one entry with the versions of `ApiVersions` itself, and header
+//! version 0.
 
 use bytes::{BufMut, BytesMut};
 use kafka_protocol::messages::ApiKey;

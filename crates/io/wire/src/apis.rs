@@ -1,8 +1,8 @@
 //! The APIs that this crate supports, and the versions of their headers.
 //!
-//! The ranges are those of Apache Kafka 4.4, as far as the codec (`kafka-protocol`) supports them. No other version is
-//! left out, because a client that is pinned to a Kafka release may use any version of that release. The broker chooses
-//! which APIs it advertises.
+//! The version ranges are those of Apache Kafka 4.4, as far as the codec (`kafka-protocol`) supports them. A version
+//! that both Kafka and the codec support is never left out. A client that is pinned to a Kafka release may use any
+//! version of that release. The broker chooses which APIs it advertises.
 
 pub use kafka_protocol::messages::ApiKey;
 
@@ -135,8 +135,9 @@ pub fn request_header_version(key: i16, version: i16) -> Option<i16> {
         .map(|key| key.request_header_version(version))
 }
 
-/// The header version of a response: 1 for flexible versions, else 0. `ApiVersions` always has 0 (KIP-511), because its
-/// client doesn't know the broker's versions yet. `None` for an unknown key.
+/// The header version of a response: 1 for flexible versions, else 0. An `ApiVersions` response always has header
+/// version 0, because the client doesn't yet know which versions the broker supports (KIP-511). `None` for an unknown
+/// API key.
 #[must_use]
 pub fn response_header_version(key: i16, version: i16) -> Option<i16> {
     if key == ApiKey::ApiVersions as i16 {

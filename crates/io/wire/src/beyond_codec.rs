@@ -1,9 +1,9 @@
 //! API versions that Kafka 4.4 has and the codec (`kafka-protocol`) lacks. Their bytes are converted to or from the
 //! newest version that the codec has.
 //!
-//! BEYOND-1: the length fields of a message are valid before its conversion. The decode guard has already checked each
-//! request against the schema of its original version, and responses come from the codec. The conversion still checks
-//! the lengths, and returns an error instead of panicking.
+//! BEYOND-1: the length fields of a message are valid before its conversion. The module `decode_guard` has already
+//! checked each request against the schema of its original version, and responses come from the codec. The conversion
+//! still checks the lengths, and returns an error instead of panicking.
 //!
 //! | API | version | what the version adds | how the addition is converted |
 //! | --- | --- | --- | --- |
@@ -23,11 +23,12 @@ use types::{TopicId, Uuid};
 
 use crate::varint;
 
-/// The size of the fields before the metrics in a PushTelemetry request: two ids, `terminating`, the compression type.
+/// The size of the fields before the metrics in a PushTelemetry request: the client instance id, the subscription id,
+/// `terminating`, and the compression type.
 const BEFORE_METRICS: usize = 16 + 4 + 1 + 1;
 
-/// The codec lacks topic ids in some requests, so an id is passed as a name that begins with this character. Real topic
-/// names can't contain it.
+/// The prefix of a topic name that encodes a topic id. For some requests the codec (`kafka-protocol`) has no topic id
+/// field, so the id is passed in the name field. Real topic names can't contain this character.
 const ID_MARK: char = '\0';
 
 /// The codec has no field for a WriteTxnMarkers marker's transaction version, so this tagged field carries it.
@@ -86,8 +87,9 @@ pub(crate) fn request_codec_version(api_key: i16, version: i16) -> i16 {
     }
 }
 
-/// Replaces the null metrics of a PushTelemetry request by empty ones, before the decode guard checks the request.
-/// Clients without metrics may send either form. Any other request is returned without a copy.
+/// Replaces null metrics in a PushTelemetry request by empty bytes, because clients without metrics may send either
+/// form. This runs before the module `decode_guard` checks the request against its schema. Any other request is
+/// returned without a copy.
 pub(crate) fn without_null_metrics(api_key: i16, body: Bytes) -> Bytes {
     let is_null = api_key == ApiKey::PushTelemetry as i16 && body.get(BEFORE_METRICS) == Some(&0);
     if !is_null {
@@ -163,7 +165,7 @@ pub(crate) fn request_for_codec(api_key: i16, version: i16, body: Bytes) -> Opti
 }
 
 /// The cluster id and node id that the client expects to reach, from an ApiVersions request of v5 or later. Returns
-/// `None` and -1 if the request doesn't name them.
+/// `(None, -1)` if the request doesn't contain these ids.
 #[must_use]
 pub fn expected_node(version: i16, body: &Bytes) -> (Option<String>, i32) {
     let mut expected = (None, -1);
@@ -180,7 +182,8 @@ pub fn expected_node(version: i16, body: &Bytes) -> (Option<String>, i32) {
     expected
 }
 
-/// Converts a response body of the codec to this version; `None` if the body is invalid.
+/// Converts a response body from the version that the codec has encoded to the `version` that the client requested.
+/// `None` if the body is invalid.
 pub(crate) fn response_from_codec(api_key: i16, version: i16, body: Bytes) -> Option<Bytes> {
     match (ApiKey::try_from(api_key), version) {
         (Ok(ApiKey::DescribeLogDirs), 5) => Rewrite::of(body, |body| {
@@ -308,7 +311,8 @@ impl Rewrite {
         Some(())
     }
 
-    /// Copies a topic of OffsetCommit or TxnOffsetCommit, and replaces its id by a name that stands for the id.
+    /// Copies a topic of an OffsetCommit or TxnOffsetCommit request. Replaces its topic id by a name that encodes the
+    /// id (see `ID_MARK`).
     fn topic_with_offsets(&mut self) -> Option<()> {
         self.id_to_name()?;
         self.array(|partition| {
@@ -480,7 +484,8 @@ mod tests {
             .with_listeners(vec![listener]);
         let mut body = BytesMut::new();
         request.encode(&mut body, 0).unwrap();
-        // The new field comes before the tags at the end.
+        // Turn the version 0 body into version 1, by inserting `ack_when_committed` before the final byte, which is the
+        // count of tagged fields.
         let end = body.split_off(body.len() - 1);
         body.put_u8(0);
         body.unsplit(end);

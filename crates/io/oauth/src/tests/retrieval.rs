@@ -1,4 +1,4 @@
-//! Tokens from an identity provider, a file and JAAS options.
+//! Tests of retrieving tokens from an identity provider, from a file and from JAAS options.
 
 use config::security::{OAuthValidation, Secret, TokenSource};
 use serde_json::json;

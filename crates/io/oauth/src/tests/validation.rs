@@ -1,4 +1,4 @@
-//! Signatures, claims and the rotation of keys.
+//! Tests of token validation: signatures, claims and key rotation.
 
 use std::time::Duration;
 

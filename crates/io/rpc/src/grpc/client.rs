@@ -50,8 +50,8 @@ pub struct GrpcNetwork {
 }
 
 impl GrpcNetwork {
-    /// Creates a network with one login for connections to controllers and one for brokers. With `None`, gRPC begins
-    /// without a login.
+    /// Creates a network with one login for connections to controllers, and another for connections to brokers. If a
+    /// login is `None`, those connections start gRPC without logging in.
     #[must_use]
     pub fn with_logins(to_controllers: Option<Arc<dyn NodeLogin>>, to_brokers: Option<Arc<dyn NodeLogin>>) -> Self {
         Self {
@@ -102,7 +102,7 @@ impl GrpcNetwork {
         deadline: Duration,
         call: impl Future<Output = Result<T, Status>>,
     ) -> Result<T, NetworkError> {
-        // The deadline includes the time until the connection is open. tonic's own timeout doesn't.
+        // The deadline also covers the time to open the connection, which tonic's own timeout doesn't cover.
         match tokio::time::timeout(deadline, call).await {
             Err(_) => Err(NetworkError::Timeout {
                 to: to.clone(),

@@ -1,5 +1,6 @@
-//! A connection that counts against two limits while it is open: the node's `max.connections`, and the limit for
-//! connections from other nodes. Reads fail once the peer may no longer call the internal services.
+//! A gRPC connection that counts against two limits while it is open: the node's `max.connections`, and
+//! `NODE_CONNECTIONS`, the limit for connections from other nodes. Reads fail once the peer loses its permission to
+//! call the internal services.
 
 use std::io;
 use std::pin::Pin;

@@ -16,7 +16,7 @@ use tonic::codegen::{BoxFuture, Service, StdError};
 use super::settings::CONNECT_TIMEOUT;
 use crate::PeerAddress;
 
-/// Proves to another node that this one belongs to the cluster.
+/// Authenticates this node to another node, to prove that it belongs to the cluster.
 #[async_trait]
 pub trait NodeLogin: Debug + Send + Sync + 'static {
     /// Logs in on a new connection. The implementation sets its own deadline for the login.

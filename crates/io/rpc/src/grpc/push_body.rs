@@ -22,7 +22,7 @@ use crate::proto::{LeaderToFollower, PushBatch};
 /// Record data smaller than this is copied into the buffer of the other fields, instead of being sent as a separate
 /// slice. Each slice becomes an HTTP/2 frame, which costs a system call.
 const PIECE_MIN_BYTES: usize = 16 << 10;
-/// The size of gRPC's prefix: whether the message is compressed, and its length.
+/// The size of the prefix of a gRPC message: one byte for the compression flag, and four bytes for the length.
 pub(super) const PREFIX_BYTES: usize = 5;
 /// The field numbers in replication.proto.
 const PUSHES: u32 = 2;

@@ -22,8 +22,8 @@ use crate::proto::replication_server::{Replication, ReplicationServer};
 use crate::proto::{ProbeReply, Push, PushBatch, Unfollow};
 use crate::services::Services;
 
-/// The responses to a message: a push with as many bytes as the message's number, another push, and a reply without
-/// records.
+/// Builds the leader's two responses to a test message. The first holds two pushes, and the request's `follow_id` sets
+/// the number of record bytes in the first push. The second response is a probe reply, which has no records.
 fn answers(unfollow: &FollowerToLeader) -> [LeaderToFollower; 2] {
     let Some(ToLeader::Unfollow(Unfollow { follow_id })) = unfollow.message else {
         unreachable!()
@@ -41,7 +41,7 @@ fn answers(unfollow: &FollowerToLeader) -> [LeaderToFollower; 2] {
     .map(|message| LeaderToFollower { message: Some(message) })
 }
 
-/// Sizes that need several frames, exactly one frame, and only a part of one.
+/// Record sizes in bytes. They cover records that fill part of an HTTP/2 frame, exactly one frame, and several frames.
 const SIZES: [u64; 6] = [0, 1, 100_000, FRAME_BYTES as u64, 3_000_000, 5];
 
 fn question(size: u64) -> FollowerToLeader {

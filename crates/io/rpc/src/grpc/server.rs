@@ -96,8 +96,8 @@ impl GrpcServer {
     /// Serves gRPC on a connection that has logged in. `slot` keeps it counted against the connection limits. The
     /// connection is closed if the HTTP/2 preface doesn't arrive in time.
     pub async fn serve(&self, mut stream: Connection, slot: ConnectionSlot, permission: Option<Permission>) {
-        // tonic sets TCP_NODELAY only on connections from its own listener. Without the option, a call takes 40 ms
-        // longer.
+        // tonic sets TCP_NODELAY only on connections that its own listener accepts, so it must be set here. Without it,
+        // a call takes 40 ms longer.
         let _ = stream.tcp().set_nodelay(true);
         // The HTTP/2 preface is read here with a timeout, because tonic would wait for it for ever.
         let mut start = [0; PREFACE.len()];

@@ -1,11 +1,13 @@
 //! The limits and timeouts of gRPC connections.
 //!
 //! Each setting follows from a measurement or a failure:
-//! - HTTP/2 windows of 8 and 16 MiB. Bulk transfers are ten times slower with the default of 64 KiB.
-//! - Frames of 1 MiB, and TCP_NODELAY.
-//! - Keep-alive on idle connections. Otherwise a call to a half-open peer would never end.
-//! - Messages as large as the largest batch. tonic's default is 4 MiB.
-//! - Separate connections for control messages, replication at the log end, and followers that catch up. h2 has one
+//! - The HTTP/2 windows are 8 MiB per stream and 16 MiB per connection. Bulk transfers are ten times slower with the
+//!   default of 64 KiB.
+//! - Frames are up to 1 MiB, and TCP_NODELAY is set.
+//! - Keep-alive pings are also sent on idle connections. Without them, a call on a half-open connection would never
+//!   end.
+//! - A message can be as large as the largest record batch. tonic's default limit is 4 MiB.
+//! - Control messages, replication at the log end, and followers that catch up use separate connections. h2 has one
 //!   lock for each connection, and bulk transfers must not delay a Raft vote.
 
 use std::time::Duration;
@@ -17,7 +19,8 @@ pub(super) const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 /// The largest HTTP/2 frame.
 pub(super) const FRAME_BYTES: u32 = 1 << 20;
 /// Maximum number of concurrent calls and streams on one connection. The calling node queues further calls. Any client
-/// can connect to a PLAINTEXT listener, so this limit and the next three bound the resources that a client can use.
+/// can connect to a PLAINTEXT listener, so its use of resources must be bounded. This limit does that, together with
+/// `HEADER_LIST_BYTES`, `PENDING_RESETS` and `HANDSHAKE_DEADLINE`.
 pub(super) const CONCURRENT_STREAMS: u32 = 128;
 /// The size limit for the HTTP/2 headers of one call. Klamm's own headers take a few hundred bytes.
 pub(super) const HEADER_LIST_BYTES: u32 = 16 << 10;
@@ -38,8 +41,8 @@ pub(super) const MESSAGE_BYTES: usize = 64 << 20;
 /// The largest message in which a leader pushes records to a follower. A Produce request is at most 2 GiB, because its
 /// size is an `i32`. So every accepted batch fits, together with the records of other partitions.
 pub const PUSHES_BYTES: usize = (2 << 30) + (16 << 20);
-/// How often a gRPC client pings its server. It is short, so that a node quickly detects a dead peer and tries another
-/// one.
+/// How often a gRPC client pings its server. The interval is short, so that a node quickly detects a dead peer and can
+/// try another peer.
 pub(super) const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
 /// How often a gRPC server pings its clients, to free the resources of dead ones. These pings don't decide whether a
 /// node is alive: heartbeats and acknowledgements do.

@@ -1,6 +1,7 @@
 //! The checkpoints of a log directory, in Kafka's format: a line `topic partition offset` for each partition.
 //!
-//! Each file is replaced as a whole every few seconds. An outdated offset only slows down the next startup.
+//! Each file is replaced as a whole every few seconds, so its offsets can be outdated after a crash. That only makes
+//! the next startup slower.
 
 use types::{Offset, PartitionIndex, TopicName, TopicPartition};
 

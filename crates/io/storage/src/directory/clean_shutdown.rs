@@ -1,5 +1,6 @@
-//! `.kafka_cleanshutdown`, the clean-shutdown marker. It is written when every log of the directory is closed and
-//! synced, and removed before the first append. As in Kafka 4, it contains the broker epoch.
+//! `.kafka_cleanshutdown`, the clean-shutdown marker. The broker writes it once every log of the directory is closed
+//! and synced. After the next startup, the broker removes it before the first append. As in Kafka 4, the marker
+//! contains the broker epoch.
 
 use types::BrokerEpoch;
 
@@ -21,8 +22,9 @@ impl LogDirectory {
         Ok(text.map(|text| parse(&text)))
     }
 
-    /// Durably removes the clean-shutdown marker. Call it after all logs are loaded, so that a crash during loading
-    /// still counts as a clean shutdown. Call it before the first append, because a later crash must count as unclean.
+    /// Durably removes the clean-shutdown marker. Call this only after all logs are loaded. Then a crash during loading
+    /// leaves the marker in place, and the logs are still treated as cleanly closed. Call it before the first append,
+    /// because a crash after an append must be treated as an unclean shutdown.
     ///
     /// # Errors
     /// `Storage` if the marker can't be removed, or the directory can't be synced.

@@ -1,15 +1,16 @@
 //! The file `klamm.incarnation`: the operating system's boot id and the broker epoch of the last process that wrote to
 //! a log directory.
 //!
-//! If the clean-shutdown marker is missing at startup, the broker uses this file to find out whether writes may be
-//! lost:
-//! - The boot id differs from the current one: the machine has restarted, and unsynced writes may be lost. The file
-//!   keeps the old boot id until the controller has committed the broker's new registration. So the loss is still
-//!   detected if the broker crashes again before that.
-//! - The file is missing: a write or sync has failed, and the file was removed. The page cache may hold bytes that the
-//!   disk lacks. The broker also removes the file when it finds that a log has lost records.
-//! - The file's creation time differs from the one written in it: the directory is a copy, and may lack later writes. A
-//!   copy isn't recognised if an earlier release wrote the file, or if the file system records no creation time.
+//! If the clean-shutdown marker is missing at startup, the broker uses this file to find out whether writes may have
+//! been lost. It assumes a loss in three cases:
+//! - The file's boot id differs from the current boot id. The machine has restarted, so unsynced writes may be lost.
+//!   The file keeps the old boot id until the controller has committed the broker's new registration. So the loss is
+//!   still detected if the broker crashes again before that.
+//! - The file is missing. The broker removes it when a write or sync fails, because the page cache may then hold bytes
+//!   that aren't on disk. The broker also removes the file when it finds that a log has lost records.
+//! - The file's actual creation time differs from the creation time stored in it. The directory is a copy, and may lack
+//!   later writes. A copy isn't recognised if an earlier release wrote the file, or if the file system records no
+//!   creation time.
 
 use std::path::Path;
 

@@ -36,7 +36,8 @@ pub struct DirectoryRemoval {
     path: PathBuf,
 }
 
-/// The pending removal of one partition's renamed directory. `None` when the partition had no directory.
+/// The result of renaming one partition's directory for deletion: a task that removes the renamed directory. `None` if
+/// the partition had no directory.
 pub type RetiredPartition = Result<Option<DirectoryRemoval>, DirectoryError>;
 
 impl DirectoryRemoval {
@@ -129,7 +130,8 @@ impl LogDirectory {
         self.file_system.sync_dir(&self.path).during("sync", &self.path)
     }
 
-    /// Whether the partition's log here is marked as moved to another log directory (MOVE-3).
+    /// Whether the partition's directory contains the marker file `klamm.left`, which means that its log has moved to
+    /// another log directory (MOVE-3).
     ///
     /// # Errors
     /// `Storage` if the check for the marker file fails.
@@ -138,8 +140,8 @@ impl LogDirectory {
         self.file_system.exists(&mark).during("stat", &mark)
     }
 
-    /// Removes the marker file that says the partition's log has moved to another log directory (MOVE-3). Call it when
-    /// no other log directory has the partition.
+    /// Removes the marker file `klamm.left`, which says that the partition's log has moved to another log directory
+    /// (MOVE-3). Call this only if no other log directory contains a log of the partition.
     ///
     /// # Errors
     /// `Storage` if the marker file can't be removed.
@@ -206,8 +208,9 @@ impl LogDirectory {
         }
     }
 
-    /// Finds an unused directory name. The name built from `unique` may still be in use by an earlier replica that
-    /// awaits removal. In that case `unique` is incremented.
+    /// Finds an unused directory name, which `name_of` builds from the partition and the UUID `unique`. The directory
+    /// of an earlier replica that awaits removal may still have that name. In that case `unique` is incremented until
+    /// the name is free.
     fn free_name(
         &self,
         partition: &TopicPartition,
@@ -239,7 +242,8 @@ impl LogDirectory {
         Ok(retired.map(removal).collect())
     }
 
-    /// Returns those of `partitions` that have no directory among the [`leftovers`](Self::leftovers).
+    /// Filters `partitions`, keeping those that have no `-delete` or `-future` directory in this log directory. See
+    /// [`leftovers`](Self::leftovers).
     ///
     /// # Errors
     /// `Storage` if the directory can't be listed.

@@ -107,7 +107,8 @@ fn a_copied_incarnation_is_recognised() {
     let created = |path: &Path| RealFileSystem.file_stat(path).unwrap().created_ns;
     loop {
         std::fs::copy(&from, &to).unwrap();
-        // Both files may have been created in the same tick of the system's clock.
+        // The test needs a copy with a different creation time. If both files were created in the same tick of the
+        // system clock, copy the file again.
         if created(&from).is_none() || created(&from) != created(&to) {
             break;
         }
@@ -163,7 +164,7 @@ fn retired_partitions_are_removed_later() {
     assert_eq!(directory.partitions().unwrap().len(), 1);
     assert!(matches!(removals.as_slice(), [Ok(None), Ok(Some(_))]));
     assert_eq!(directory.leftovers().unwrap().len(), 1);
-    // The replica is created and deleted again before the first directory is removed.
+    // The replica is created and deleted a second time, while the directory of its first deletion still awaits removal.
     let path = directory.partition_path(&partition("orders", 0));
     disk.create_dir_all(&path).unwrap();
     removals.extend(

@@ -52,8 +52,8 @@ impl Log {
                 found.push(*entry);
             }
             if entry.last_stable_offset >= up_to {
-                // Every transaction that began below `up_to` had ended by this marker, so no later entry overlaps the
-                // range.
+                // When this entry's abort marker was written, every transaction that began below `up_to` had already
+                // ended. So no later entry overlaps the range.
                 break;
             }
         }
@@ -83,7 +83,8 @@ impl Log {
         }
         entries.extend(&active.aborted);
         entries.sort_by_key(|entry| entry.last_offset);
-        // Kafka's cleaner may list a transaction in several segments.
+        // Remove duplicates, because Kafka's log cleaner may list the same transaction in the `.txnindex` of several
+        // segments.
         entries.dedup();
         self.aborted.entries = entries;
         Ok(())

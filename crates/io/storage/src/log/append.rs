@@ -95,11 +95,11 @@ impl Log {
         }))
     }
 
-    /// Finishes an append with the result of its write.
+    /// Finishes a pending append. `written` is the result of `PendingAppend::write`.
     ///
     /// # Errors
-    /// The error in `written`. The log then accepts no more changes. A temporary error, such as a full disk, leaves the
-    /// log as it was before the append (APPEND-3).
+    /// The error in `written`. After a temporary error, such as a full disk, the log is as it was before the append
+    /// (APPEND-3). After any other error, the log accepts no more changes.
     pub fn finish_append(&mut self, pending: PendingAppend, written: Result<(), LogError>) -> Result<(), LogError> {
         self.check_not_poisoned()?;
         self.segments.active().keep_file(pending.file.get());
@@ -174,8 +174,9 @@ impl Log {
             let limits = roll_limits(headers, now);
             let active = self.segments.active();
             if active.should_roll(&self.config, &limits) {
-                // The new segment starts at the log end, even if the batch starts after a gap. Recovery would mistake
-                // missing offsets between two segments for lost data (REC-2).
+                // The new segment starts at the log end offset, even if an offset gap precedes the batch. A gap between
+                // two segments would look like lost data to recovery (REC-2). The exception is a gap so large that the
+                // batch's offsets don't fit into 32-bit relative offsets.
                 let joined = limits.last_offset.0.saturating_sub(self.log_end_offset.0) <= i64::from(i32::MAX);
                 self.roll_at(if joined { self.log_end_offset } else { first.base_offset }, now)?;
             } else if active.size_bytes == 0 && !active.reaches(limits.last_offset) {
@@ -188,7 +189,8 @@ impl Log {
         Ok(())
     }
 
-    /// How many of the leading batches fit into one segment. The first batch always counts, even if it is too large.
+    /// The number of batches, from the start of `headers`, that fit into one segment. The first batch is always
+    /// included, even if it is larger than a segment.
     fn group_len(&self, headers: &[BatchHeader]) -> usize {
         let Some(first) = headers.first() else { return 0 };
         let mut bytes = 0_u64;
@@ -218,8 +220,9 @@ impl Log {
         }
     }
 
-    /// Truncates the file after its last whole batch. That needs no disk space and opens no file. If the truncation
-    /// fails, the file's content is unknown.
+    /// Truncates the active segment's file after its last whole batch. This needs no disk space and opens no file, so
+    /// it also works on a full disk or without free file handles. If the truncation fails, the file's content is
+    /// unknown.
     fn undo_torn_write(&self) -> Result<(), LogError> {
         let active = self.segments.active();
         let Some(file) = active.opened_file() else {
@@ -249,8 +252,9 @@ impl Log {
         let completed = self.producers.on_append(header, bytes, now);
         if let Some(aborted) = completed.and_then(|ended| self.producers.index_entry(&ended)) {
             if active.aborted.is_empty() {
-                // The next flush creates `.txnindex`. That flush must also sync the directory, before the recovery
-                // point passes this abort marker.
+                // This is the segment's first aborted transaction, so the next flush creates its `.txnindex` file. That
+                // flush must also sync the directory, so that the file is durable before the recovery point passes this
+                // abort marker.
                 self.durability.on_names_changed();
             }
             self.aborted.push(aborted);

@@ -40,8 +40,8 @@ impl FlushState {
         self.poisoned.store(true, Ordering::Release);
     }
 
-    /// Whether the log no longer owns its directory. Check it after opening a file by name, because the file may belong
-    /// to a new partition of the same name.
+    /// Whether the log no longer owns its directory, for example after a topic deletion. Check this after opening a
+    /// file by path. If it is true, the opened file may belong to a new partition of the same name.
     pub(crate) fn is_given_up(&self) -> bool {
         self.given_up.load(Ordering::Acquire)
     }
@@ -135,8 +135,8 @@ impl Durability {
         &self.version.flushes
     }
 
-    /// Invalidates all planned flushes and reads. `progress` proves that the caller holds the lock that keeps flushes
-    /// out.
+    /// Invalidates all planned flushes and reads. The `progress` argument proves that the caller holds
+    /// `FlushState::exclusive`, so no flush is running.
     pub(crate) fn begin_truncation(&mut self, progress: &mut FlushProgress) {
         progress.truncations += 1;
         progress.aborted_written = Offset::ZERO;
@@ -167,8 +167,9 @@ impl Durability {
         self.directory_synced = true;
     }
 
-    /// Resets the state after the log has moved to a copy that is durable up to `log_end_offset`. Flushes that were
-    /// planned earlier still refer to the old directory.
+    /// Resets the state after the log has moved to another log directory, where its copy is durable up to
+    /// `log_end_offset`. The log gets a new `FlushState`, because flushes that were planned earlier still refer to the
+    /// old directory.
     pub(crate) fn relocate(&mut self, log_end_offset: Offset) {
         self.recovery_point = log_end_offset;
         self.names_synced = self.names_version;

@@ -4,13 +4,14 @@
 //! epochs:   | 1 ........ | 3 ............... | 4 ........ |
 //! offsets:  0            10                  25           log end
 //! ```
-//! - EPOCH-1: epochs rise strictly, and start offsets never fall. Followers rely on this order to find their truncation
-//!   offset.
-//! - EPOCH-2: when compaction has left a gap before an epoch's first batch, the epoch starts where the gap starts. So a
-//!   follower truncates its own records in the gap, which the leader of that epoch may have overwritten.
+//! - EPOCH-1: epochs increase strictly, and start offsets never decrease. Followers rely on this order to find their
+//!   truncation offset.
+//! - EPOCH-2: when compaction has left an offset gap before an epoch's first batch, the epoch starts where the gap
+//!   starts. A follower that has records of an older epoch in that gap therefore truncates them. They may have
+//!   diverged, because the new epoch's leader may have written other records at those offsets.
 //!
-//! Recovery derives the entries from the batch headers that it scans. So the file only needs the entries for older
-//! batches.
+//! Recovery rebuilds the entries for the batches that it scans from their headers. So the file only needs the entries
+//! for the batches before those.
 
 use types::{EpochEnd, LeaderEpoch, Offset};
 
@@ -47,8 +48,9 @@ impl EpochCache {
         self.entries.last().copied()
     }
 
-    /// Adds an epoch that starts at `start_offset`, unless it is known. Entries that contradict it are removed, as in
-    /// Kafka.
+    /// Adds an epoch that starts at `start_offset`. Does nothing if `epoch` is already the latest epoch and starts no
+    /// later. As in Kafka, existing entries are removed if their epoch or their start offset isn't below the new
+    /// entry's.
     pub(crate) fn assign(&mut self, epoch: LeaderEpoch, start_offset: Offset) {
         if epoch.0 < 0
             || self

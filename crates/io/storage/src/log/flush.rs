@@ -1,12 +1,13 @@
 //! Makes a log durable, outside its lock.
 //!
-//! - FLUSH-1: the recovery point rises only after all records below it, with their leader epochs and file names, were
-//!   synced without an error.
+//! - FLUSH-1: the recovery point advances only after all records below it were synced without an error. The sync must
+//!   also cover their leader epochs and the directory entries of their files.
 //! - FLUSH-2: after a failed sync the log is *poisoned*: it accepts no more changes. The sync is never retried, because
 //!   a later sync may succeed without writing the lost bytes.
-//! - FLUSH-3: a truncation and a flush exclude each other. A flush that was planned before a truncation does nothing.
-//! - FLUSH-4: once the log gives up its directory, for example after a topic deletion, no flush writes to it and no
-//!   read opens a file in it. A new partition of the same name may own the path by then.
+//! - FLUSH-3: a truncation and a flush never run at the same time. A flush that was planned before a truncation does
+//!   nothing.
+//! - FLUSH-4: a log can stop owning its directory, for example after a topic deletion. From then on no flush writes to
+//!   the directory, and no read opens a file in it. A new partition of the same name may own the path by then.
 //!
 //! A flush syncs the segments from the recovery point on, through the file handles that wrote them. It also syncs the
 //! indexes of newly closed segments, new leader epochs, and directories. Of the active segment's indexes it syncs only
@@ -94,7 +95,8 @@ impl FlushTask {
             return Ok(flushed);
         }
         self.sync(&mut progress).inspect_err(|error| {
-            // A full disk or too many open files isn't a failed sync (ROOM-1). The next flush repeats the work.
+            // A temporary error, such as a full disk or too many open files, doesn't mean that a sync has lost data
+            // (ROOM-1). So the log isn't poisoned, and the next flush repeats the work.
             if !error.is_passing() {
                 flushes.poison();
             }
@@ -106,8 +108,8 @@ impl FlushTask {
         for (path, file) in &self.segments {
             file.sync_data().during("sync", path)?;
         }
-        // Skip `.txnindex` if a later flush has already written it, because compaction may have replaced the file
-        // since.
+        // Skip `.txnindex` if a flush that was planned later has already written these entries. Compaction may have
+        // replaced the file since then, and writing the old entries would corrupt it.
         if let Some((path, existing, entries)) = &self.aborted
             && self.up_to > progress.aborted_written
         {
@@ -194,7 +196,7 @@ impl Log {
         })
     }
 
-    /// Returns a task that stops this log's flushes. Call it when the log takes no more appends.
+    /// Returns a task that stops this log's flushes. Call it once nothing more will be appended to the log.
     pub fn end_flushes(&self) -> FlushesEnd {
         FlushesEnd(Arc::clone(self.durability.flushes()))
     }

@@ -1,5 +1,5 @@
-//! A segment's file that is opened by its first read. On a slow disk, opening takes as long as reading. So no file may
-//! be opened under the log's lock, or on a thread of the async runtime.
+//! A segment's file that is opened by its first read. On a slow disk, opening a file blocks as long as reading it. So
+//! no file may be opened under the log's lock, or on a thread of the async runtime.
 
 use std::io;
 use std::sync::{Arc, OnceLock};
@@ -46,8 +46,8 @@ impl LazyFile {
         };
         let (file, is_kept) = match open(LOG) {
             Ok(file) => (file, true),
-            // Retention has renamed the segment. Its files stay for `file.delete.delay.ms`, for reads that began
-            // before.
+            // Retention has renamed the segment's files to `.deleted`. They are kept for `file.delete.delay.ms`, so
+            // that reads that began before the rename can finish.
             Err(error) if error.kind() == io::ErrorKind::NotFound => (open(&format!("{LOG}.{DELETED}"))?, false),
             Err(error) => return Err(error),
         };

@@ -39,8 +39,8 @@ pub struct OpenInput {
     pub recovery_point: Offset,
     /// Whether the log directory had its clean-shutdown marker at startup.
     pub clean_shutdown: bool,
-    /// Whether to rewrite everything past the recovery point. That is needed after a failed sync, because the page
-    /// cache may treat bytes as written that the disk lacks.
+    /// Whether to rewrite everything past the recovery point. This is needed after a failed sync. The page cache may
+    /// then hold bytes that never reached the disk, and a later sync would skip them.
     pub distrusts_cache: bool,
     /// The log start offset from `log-start-offset-checkpoint`. Zero when it is unknown.
     pub log_start_offset: Offset,
@@ -53,11 +53,11 @@ pub struct OpenInput {
 impl Log {
     /// Opens the log in `directory`, or creates it. Blocks on the disk, so run it on a blocking thread.
     ///
-    /// The log ends before the first batch past the recovery point that is damaged or out of order.
+    /// Recovery truncates the log at the first batch past the recovery point that is damaged or out of order.
     ///
-    /// An interrupted truncation leaves the log shorter than its checkpoint. [`Log::recovery_point`] is then below
-    /// `input.recovery_point`. Checkpoint the lower value before the first append. Otherwise the old checkpoint would
-    /// cover new records that aren't synced.
+    /// After an interrupted truncation, the log may end below its checkpointed recovery point. [`Log::recovery_point`]
+    /// is then below `input.recovery_point`, and the caller must checkpoint the lower value before the first append.
+    /// Otherwise the old checkpoint would claim that new, unsynced records are durable.
     ///
     /// # Errors
     /// `InconsistentTopicId` if the directory belongs to another topic of the same name. `Storage` if a file can't be
@@ -118,15 +118,16 @@ impl Log {
         Ok(log)
     }
 
-    /// Brings offsets, epochs and producer states in line with the segments that were found.
+    /// Restores the recovery point, the log start offset, the leader epochs and the producer states, so that they match
+    /// the segments on disk.
     fn restore_offsets(&mut self, input: &OpenInput) -> Result<(), LogError> {
         let trusted = if input.clean_shutdown {
             self.log_end_offset
         } else {
             input.recovery_point
         };
-        // Don't raise the recovery point to the first segment's base offset. Until the directory is synced, a power cut
-        // can restore deleted segments, and their records may never have been synced.
+        // The recovery point may be below the first segment's base offset, and must not be raised to it. Until the
+        // directory is synced, a power cut can restore deleted segments, whose records may never have been synced.
         let recovery_point = trusted.min(self.log_end_offset);
         self.durability.set_recovery_point(recovery_point);
         self.log_start_offset = self.segments.first_base_offset().max(input.log_start_offset);

@@ -135,8 +135,9 @@ impl Log {
         self.epochs.assign(epoch, start_offset);
     }
 
-    /// Removes epochs that began at the log end and never got a record, because their leader was replaced at once. A
-    /// follower does this before it compares its epochs with the leader's, which may not know such an epoch.
+    /// Removes epochs that start at the log end. Such an epoch has no records, because its leader was replaced before
+    /// it appended any. A follower calls this before it compares its epochs with the current leader's, because that
+    /// leader's log may lack such an epoch.
     pub fn forget_epochs_without_records(&mut self) {
         self.epochs.truncate_from_end(self.log_end_offset);
     }
@@ -182,8 +183,9 @@ impl Log {
         self.tail = TailCache::new(self.config.tail_cache_bytes, budget.clone(), self.log_end_offset);
     }
 
-    /// Makes the next append keep the batches from `offset` on in memory, if they fit, because a follower still needs
-    /// them. That append must contain exactly one batch, which is always true on a leader.
+    /// Tells the cache of newest batches that some follower hasn't been sent the batches from `offset` on. The next
+    /// append keeps those batches in memory, if they fit. That append must contain exactly one batch, which is always
+    /// true on a leader.
     pub fn unsent_from(&mut self, offset: Option<Offset>) {
         self.tail.unsent_from(offset);
     }

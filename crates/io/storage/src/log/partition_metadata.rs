@@ -33,7 +33,7 @@ pub(crate) fn write(file_system: &dyn FileSystem, directory: &Path, topic_id: To
 }
 
 /// Rewrites `partition.metadata` with the same content after a failed sync, so that the next flush syncs it (REC-4).
-/// The file isn't emptied first, because the process may end in between.
+/// The file is overwritten in place. If it were truncated first, a crash before the write would lose the topic id.
 pub(crate) fn write_again(file_system: &dyn FileSystem, directory: &Path, topic_id: TopicId) -> Result<(), LogError> {
     let path = directory.join(PARTITION_METADATA);
     let file = file_system.open(&path, OpenMode::READ_WRITE).during("open", &path)?;

@@ -1,10 +1,12 @@
 //! A log's producer states. They are saved in Kafka's `<offset>.snapshot` files, and restored by replaying the batches
 //! after a snapshot.
 //!
-//! A snapshot is written when a segment is rolled, and at a clean shutdown. A flush writes one too, if many bytes were
-//! appended since the last one. The newest three are kept. The newest one at or below the high watermark is also kept,
-//! because later ones can't show which transaction markers are uncommitted (LSO-2). A damaged snapshot is removed, and
-//! the one before it is loaded.
+//! A snapshot is written when a segment is rolled, and at a clean shutdown. A flush also writes a snapshot once
+//! `SNAPSHOT_INTERVAL_BYTES` have been appended since the previous snapshot.
+//!
+//! The newest three snapshots are kept, and so is the newest snapshot at or below the high watermark. Snapshots above
+//! the high watermark may be unusable, because they don't show which transaction markers are uncommitted (LSO-2). If a
+//! snapshot is damaged, it is removed and the previous snapshot is loaded instead.
 
 use bytes::Bytes;
 use partition::producer_state::{CompletedTransaction, ProducerStates, decode_snapshot, encode_snapshot};
@@ -22,8 +24,8 @@ use crate::log_error::{LogError, StorageContext};
 use crate::log_files::LogFiles;
 use crate::segment::{AbortedTransaction, aborted_transactions};
 
-/// Several snapshots are kept, because a truncation below the oldest one replays the whole log. A snapshot takes 46
-/// bytes for each of a producer's recent batches.
+/// The number of newest producer snapshots that are kept. After a truncation below the oldest snapshot, the whole log
+/// must be replayed, so one snapshot isn't enough. A snapshot needs 46 bytes for each of a producer's recent batches.
 const SNAPSHOTS_KEPT: usize = 3;
 
 /// A flush writes a snapshot once this many bytes were appended since the last snapshot. This bounds the replay after
@@ -103,8 +105,8 @@ impl LogProducers {
         (self.bytes_since_snapshot >= SNAPSHOT_INTERVAL_BYTES).then(|| encode_snapshot(&self.states))
     }
 
-    /// If the flush wrote a producer snapshot, resets the byte count that triggers the next one. Bytes appended during
-    /// the flush aren't counted.
+    /// Resets `bytes_since_snapshot` if the finished flush wrote a producer snapshot. Bytes that were appended during
+    /// the flush don't count towards the next snapshot.
     pub(crate) fn on_flushed(&mut self) {
         if self.bytes_since_snapshot >= SNAPSHOT_INTERVAL_BYTES {
             self.bytes_since_snapshot = 0;
@@ -136,7 +138,8 @@ impl LogProducers {
         self.states.clear();
         self.unreplicated = UnreplicatedTransactions::default();
         self.bytes_since_snapshot = 0;
-        // Offsets below the first segment are committed, because only committed segments are deleted.
+        // All offsets below the first segment are committed, because a segment is deleted only if all its records are
+        // committed.
         let committed = self.high_watermark.max(first_base_offset);
         for offset in snapshot_offsets(&files.names()?).into_iter().rev() {
             let path = files.path(offset, SNAPSHOT);
@@ -146,8 +149,9 @@ impl LogProducers {
                     Ok(entries) if !is_snapshot_usable(&entries, offset, committed) => continue,
                     Ok(mut entries) => {
                         if offset < first_base_offset {
-                            // The snapshot's open transactions may have ended in deleted segments. The replay reopens
-                            // those that still have records.
+                            // The snapshot is older than the first segment, so its open transactions may have ended in
+                            // segments that are now deleted. Treat them as ended. Replaying the log reopens each
+                            // transaction that still has records.
                             for entry in &mut entries {
                                 entry.current_txn_first_offset = None;
                             }
@@ -207,8 +211,8 @@ pub(crate) fn write_snapshot(files: &LogFiles, offset: Offset, content: &[u8]) -
 }
 
 impl Log {
-    /// Declares that producers with ids below `next` may have written to this partition, even if the log has no state
-    /// for them. See [`ProducerStates::may_have_forgotten_below`].
+    /// Records that any producer with an id below `next` may have written to this partition, even if the log has no
+    /// state for that producer. See [`ProducerStates::may_have_forgotten_below`].
     pub fn may_have_forgotten_producers_below(&mut self, next: ProducerId) {
         self.producers.states.may_have_forgotten_below(next);
     }

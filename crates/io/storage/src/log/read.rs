@@ -188,8 +188,9 @@ impl FileRead {
     pub(crate) fn locate(&self) -> Result<Option<Located>, LogError> {
         let from = self.request.from;
         if let Some(position) = self.cache.position(self.segment, from) {
-            // An earlier read ended at this position. The batch there is the right one if it starts at `from`, or after
-            // a gap that begins at `from`.
+            // An earlier read ended at this file position, so try it before the index. The scan accepts the batch there
+            // if it starts at `from`, or after an offset gap that begins at `from`. If the scan reports `Corrupt`, fall
+            // back to the index.
             match self.scan(position, from).next_header() {
                 Ok(found) => return Ok(found),
                 Err(LogError::Corrupt { .. }) => {}

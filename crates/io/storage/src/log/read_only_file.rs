@@ -5,7 +5,7 @@ use std::io::{self, IoSlice};
 
 use crate::file_system::File;
 
-/// The reads of a [`ReadOnlyFile`], as [`File`] describes them.
+/// The read operations behind a [`ReadOnlyFile`]. They behave like the methods of [`File`] with the same names.
 pub(crate) trait ReadAt: Debug + Send + Sync {
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize>;
     fn read_cached_at(&self, length: usize, position: u64) -> io::Result<Vec<u8>>;

@@ -1,17 +1,18 @@
-//! Recovers the log end from the segment files at startup.
+//! Recovers the log end offset from the segment files at startup.
 //!
 //! ```text
 //! | loaded as it is | scanned: CRC, order, epochs | removed             |
 //!    recovery point ^                     log end ^ first damaged batch
 //! ```
-//! - REC-1: everything below the recovery point is loaded as it is. Everything above is read, and the log ends before
-//!   the first batch that is damaged or out of order. Only the batches decide where the log ends.
-//! - REC-2: past the recovery point each segment must start where the one before ends. Offsets that are missing between
-//!   two segments were lost in a power cut, so all later segments are removed. Compaction leaves gaps too, so only
-//!   segments below the recovery point may be compacted.
+//! - REC-1: everything below the recovery point is loaded without checks. Everything above it is scanned, and the log
+//!   is truncated at the first batch that is damaged or out of order. The log end offset is derived from the batches
+//!   alone.
+//! - REC-2: past the recovery point, each segment must start where the previous one ends. An offset gap between two
+//!   segments means that a power cut lost records, so all segments after the gap are removed. Compaction leaves gaps
+//!   too, so only segments below the recovery point may be compacted.
 //! - REC-3: recovery time depends on the bytes past the recovery point, not on the size of the log.
-//! - REC-4: after a failed sync, bytes may be in the page cache only, and later syncs don't write them. Recovery writes
-//!   them again, so that the next flush syncs them like a new append.
+//! - REC-4: after a failed sync, some bytes may exist only in the page cache, and later syncs don't write them to disk.
+//!   Recovery writes those bytes again, so that the next flush syncs them like a new append.
 
 use std::sync::Arc;
 
@@ -122,7 +123,8 @@ impl Log {
     /// Closes the scanned segment, because another one follows.
     fn close_scanned(&mut self) -> Result<(), LogError> {
         let active = self.segments.active_mut();
-        // Ignore a full disk, so that startup succeeds. Reads still work without index entries: they scan the segment.
+        // Ignore temporary errors such as a full disk, so that startup succeeds. Reads still work without index
+        // entries, because they can scan the segment.
         ignore_passing(active.write_indexes(self.files.fs()))?;
         // The placeholder is never used: the caller replaces it by the next segment at once.
         let placeholder = ActiveSegment::bare(&self.files, active.base_offset, active.created);
@@ -130,8 +132,8 @@ impl Log {
         Ok(())
     }
 
-    /// Scans the active segment from the last valid index entry on. Returns false when its end is damaged.
-    /// `Check::Everything` truncates the file there.
+    /// Scans the active segment from the last valid index entry on. Returns false if it finds a damaged batch. With
+    /// `Check::Everything`, the file is also truncated at that batch.
     fn scan_active(&mut self, check: Check) -> Result<bool, LogError> {
         let active = self.segments.active_mut();
         let file = active.file(self.files.fs())?;
@@ -155,8 +157,8 @@ impl Log {
                 Ok(Some(located)) if active.reaches(located.header.last_offset()) => {
                     active.note_batch(self.files.fs(), &self.config, &located.header)?;
                     if std::mem::take(&mut first) {
-                        // The scan rebuilds the leader epochs from here on, so drop the later ones that the checkpoint
-                        // file listed.
+                        // The scan rebuilds the leader epochs from this batch on. So drop the epochs from
+                        // `leader-epoch-checkpoint` that start at this batch or later.
                         self.epochs.truncate_from_end(located.header.base_offset);
                     }
                     let start = if std::mem::replace(&mut joins, true) {
@@ -207,7 +209,7 @@ impl Log {
     }
 
     fn remove_segments(&mut self, bases: &[Offset]) -> Result<(), LogError> {
-        // Remove the newest segment first, so that a crash in between leaves no gap in the offsets.
+        // Remove the newest segment first, so that a crash partway through this loop leaves no gap in the offsets.
         for base_offset in bases.iter().rev() {
             tracing::warn!(
                 directory = %self.directory().display(), segment_base_offset = %base_offset,
@@ -220,7 +222,8 @@ impl Log {
         Ok(())
     }
 
-    /// Rebuilds the leader epochs from the batch headers of the closed segments. The recovery scan adds the later ones.
+    /// Rebuilds the leader epochs from the batch headers of the closed segments. The recovery scan then adds the epochs
+    /// of the remaining segments.
     fn derive_closed_epochs(&mut self) -> Result<(), LogError> {
         for segment in self.segments.closed() {
             let scan = SegmentScan::open(&self.files, segment.base_offset, segment.size_bytes)?;
@@ -231,7 +234,8 @@ impl Log {
         Ok(())
     }
 
-    /// Rebuilds the leader epochs from the beginning of the active segment, which the recovery scan skips.
+    /// Rebuilds the leader epochs of the active segment's first part. The recovery scan skips that part, because it
+    /// starts at the last valid index entry.
     fn derive_head_epochs(&mut self) -> Result<(), LogError> {
         let active = self.segments.active();
         let (file, path) = (active.file(self.files.fs())?, active.path().to_owned());

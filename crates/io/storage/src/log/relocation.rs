@@ -1,16 +1,19 @@
 //! Moves a log to another log directory while it is in use (KIP-113). The log is copied in the background, and then
-//! switches to the copy. Kafka calls the copy the future replica. The steps, from left to right:
+//! switches to the copy. Kafka calls the copy the future replica. The steps are:
+//! 1. Copy the log to a `-future` directory, while appends continue.
+//! 2. Pause appends, copy the rest, and sync the copy.
+//! 3. Write the marker file `klamm.left` in the old log's directory.
+//! 4. Rename the copy's directory to the partition's name.
+//! 5. Resume appends, which now go to the copy.
 //!
-//! ```text
-//! copy to `-future` directory | writers wait: copy the rest, sync | mark the old log | rename the copy | continue there
-//! ```
+//! These invariants hold:
 //! - MOVE-1: a copy is valid as long as the log was neither truncated nor compacted. After a truncation or compaction,
 //!   copying starts over.
 //! - MOVE-2: the copy gets the partition's name only when the content and the names of all its files are durable. Until
 //!   then it has a `-future` name, and the next startup removes it.
-//! - MOVE-3: before the copy is renamed, a durable marker file is written in the old log. If startup finds two logs of
-//!   a partition, it uses the one without the marker. Startup uses a marked log only if every log directory is readable
-//!   and none has another log of the partition.
+//! - MOVE-3: before the copy is renamed, the marker file is durably written in the old log's directory. If startup
+//!   finds two logs of a partition, it uses the one without the marker. Startup uses a log with the marker only if
+//!   every log directory is readable and none has another log of the partition.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -42,7 +45,8 @@ pub struct LogContent {
 }
 
 impl LogContent {
-    /// Whether the log was neither truncated nor compacted between the snapshots `self` and `other`.
+    /// Whether the log was neither truncated nor compacted between the two `Log::content` calls that returned `self`
+    /// and `other`.
     #[must_use]
     pub fn is_same_log(&self, other: &Self) -> bool {
         self.version == other.version
@@ -182,7 +186,7 @@ impl LogCopy {
     pub fn finish(&mut self, content: &LogContent) -> Result<(), LogError> {
         let (_, left) = self.copy(content, u64::MAX)?;
         if left > 0 {
-            let gone = io::Error::new(io::ErrorKind::NotFound, "a segment is missing");
+            let gone = io::Error::new(io::ErrorKind::NotFound, "a segment was deleted before it was copied");
             return Err(gone).during("copy", self.from.directory());
         }
         if let Some(last) = content.segments.last() {
@@ -205,7 +209,7 @@ impl LogCopy {
         self.to.sync_names()
     }
 
-    /// Whether at most `bytes` of `content` are left to copy. Then appends can be paused while the rest is copied.
+    /// Whether at most `bytes` of `content` are left to copy. If so, the caller can pause appends and copy the rest.
     #[must_use]
     pub fn is_near(&self, content: &LogContent, bytes: u64) -> bool {
         content.version == self.version && self.bytes_left(content) <= bytes

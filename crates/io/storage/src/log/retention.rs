@@ -1,8 +1,9 @@
 //! Deletes the oldest segments: by `retention.ms`, by `retention.bytes`, or because they are below the log start.
 //!
-//! - RET-1: only whole segments below the high watermark are deleted, oldest first. An empty active segment stays.
-//! - RET-2: a segment's files are renamed under the log's lock. That is fast, and keeps the next startup from loading
-//!   them. A task outside the lock removes them.
+//! - RET-1: only whole segments below the high watermark are deleted, oldest first. An empty active segment is never
+//!   deleted.
+//! - RET-2: a segment's files are renamed to `.deleted` under the log's lock. Renaming is fast, and keeps the next
+//!   startup from loading the segment. A `DeletionTask` then removes the files outside the lock.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -65,8 +66,9 @@ pub struct Retired {
 }
 
 impl Log {
-    /// Deletes the segments that exceed `retention.ms` or `retention.bytes`, or are below the log start. It reads no
-    /// file. A segment of unknown age is kept, so run [`Log::ages_for_retention`] first.
+    /// Deletes the segments that exceed `retention.ms` or `retention.bytes`, or are below the log start. This method
+    /// reads no file. `retention.ms` doesn't delete a segment whose age hasn't been read from disk yet, so run
+    /// [`Log::ages_for_retention`] first.
     ///
     /// # Errors
     /// `Storage` if rolling the active segment or renaming a file fails. `Poisoned` if an earlier write or sync failed.
@@ -76,8 +78,8 @@ impl Log {
         self.delete_oldest(count, now)
     }
 
-    /// Raises the log start (DeleteRecords), and deletes the segments below it. The caller makes sure that `offset`
-    /// isn't above the high watermark, and checkpoints the log start.
+    /// Advances the log start offset (DeleteRecords), and deletes the segments below it. The caller must ensure that
+    /// `offset` isn't above the high watermark, and must checkpoint the new log start offset.
     ///
     /// # Errors
     /// `OffsetOutOfRange` if `offset` is above the log end. `Storage` if a file can't be renamed. `Poisoned` if an

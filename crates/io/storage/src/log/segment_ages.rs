@@ -29,8 +29,8 @@ impl AgeCheck {
     /// `Storage` if a segment or its indexes can't be read.
     pub fn run(self) -> Result<(), LogError> {
         match self.learn() {
-            // Retention or compaction has removed a segment since this task was created. The next check reads the
-            // remaining segments.
+            // Retention or compaction has removed a segment since this task was created, which isn't an error. The next
+            // `AgeCheck` reads the ages of the remaining segments.
             Err(error) if ClosedSegment::is_gone(&error) => Ok(()),
             learned => learned,
         }

@@ -7,11 +7,12 @@
 //! - TAIL-1: the tail is contiguous, and ends at the log end. Its size is limited.
 //! - TAIL-2: while the tails of all logs exceed their common memory limit, each append drops batches from its own log's
 //!   tail. So with thousands of busy partitions, reads fall back to the segment files.
-//! - TAIL-3: the leader caches a batch longer while it hasn't sent the batch to every follower. Without this, a few
-//!   large batches would force the leader to read from files for its followers.
+//! - TAIL-3: the tail may exceed its usual size to keep batches that the leader hasn't sent to every follower yet.
+//!   Otherwise a few large batches would evict unsent batches, and the leader would have to read those from the segment
+//!   files.
 //!
-//! A cached batch is a slice that keeps its whole buffer alive, and that buffer may be much larger. So the broker drops
-//! the cached batches of idle logs.
+//! A cached batch is a `Bytes` slice that keeps its whole underlying buffer allocated, and that buffer may be much
+//! larger than the batch. So the broker drops the cached batches of idle logs.
 
 use std::collections::VecDeque;
 

@@ -1,13 +1,13 @@
 //! Finds offsets by timestamp, for ListOffsets (KIP-79, KIP-734).
 //!
-//! A look-up copies the list of segments under the log's lock, and searches them outside it. The time index gives a
-//! position before the matching batch. The search scans headers from there, and decodes the matching batch to find the
-//! record.
+//! A look-up copies the list of segments under the log's lock, and searches them outside the lock. The time index gives
+//! a position before the matching batch. The search scans headers from that position, and decodes the matching batch to
+//! find the record.
 //!
 //! TIME-1: a stored batch's MaxTimestamp may be too low, because older versions of the client Sarama don't set it. For
-//! such a batch, the search compares the first record's timestamp instead. It also decodes the last such batch that it
-//! skipped, because a later record in that batch may match. So the result is exact if the records are in the order of
-//! their timestamps.
+//! a batch with a MaxTimestamp that is too low, the search compares the first record's timestamp instead. The search
+//! also decodes the last of these batches that it skipped, because a later record in that batch may match. So the
+//! result is exact if the records are in the order of their timestamps.
 
 use records::Batch;
 use types::{Offset, TimestampMs};
@@ -90,8 +90,8 @@ impl TimeLookup {
         Ok(found.map(|found| (found.timestamp, found.offset)))
     }
 
-    /// The largest timestamp in the log, and its first offset. `None` when no record has a timestamp. Blocks on the
-    /// disk.
+    /// The largest timestamp in the log, and the offset of the first record that has it. `None` when no record has a
+    /// timestamp. Blocks on the disk.
     ///
     /// # Errors
     /// As [`TimeLookup::find`].

@@ -5,13 +5,15 @@
 //! | kept ...... | removed .......................... |
 //!               ^ offset: the new log end            ^ old log end
 //! ```
-//! - TRUNC-1: after a crash at any moment the reopened log is either the result of the truncation, or a prefix of the
-//!   log before it. To ensure that, segments are removed newest first.
-//! - TRUNC-2: the file's length, the leader epochs and the directory are synced before the call returns, because
-//!   offsets below the old recovery point may be written again. For the same reason the caller has to checkpoint a
-//!   lowered recovery point before the next append.
-//! - TRUNC-3: a damaged batch header below the truncation offset fails the truncation before any change. Ending the log
-//!   at the damage would remove acknowledged records from a replica that may still be elected as the leader.
+//! - TRUNC-1: after a crash at any moment, the reopened log is either the fully truncated log, or a prefix of the
+//!   original log. To ensure that, segments are removed newest first.
+//! - TRUNC-2: the truncated segment, the leader epochs and the directory are synced before the call returns. New
+//!   records may be written at offsets below the old recovery point, and a power cut must not bring the old records
+//!   back. The caller has to checkpoint a lowered recovery point before the next append, so that recovery checks those
+//!   new records.
+//! - TRUNC-3: if a batch header below the truncation offset is damaged, the truncation fails before it changes
+//!   anything. Truncating at the damaged batch instead would remove acknowledged records from a replica that may still
+//!   be elected as the leader.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -33,7 +35,7 @@ const PENDING_TRUNCATION: &str = "truncation.pending";
 
 /// The result of a truncation.
 #[derive(Debug)]
-#[must_use = "the owner runs the deletion, and checkpoints a lowered recovery point"]
+#[must_use = "the caller must run the deletion, and checkpoint a lowered recovery point"]
 pub struct TruncateOutcome {
     /// The new log end. It is below the requested offset when that was inside a batch, or in a gap between batches.
     pub log_end_offset: Offset,
@@ -56,7 +58,8 @@ impl Log {
     ///
     /// # Errors
     /// `Storage` if a file can't be changed or synced. `Poisoned` if an earlier write or sync failed. `Corrupt` if the
-    /// segment of `offset` has a damaged batch header below it. The log is then unchanged and stays usable (TRUNC-3).
+    /// segment that contains `offset` has a damaged batch header below `offset`. After `Corrupt`, the log is unchanged
+    /// and stays usable (TRUNC-3).
     pub fn truncate_to(&mut self, offset: Offset, now: TimestampMs) -> Result<TruncateOutcome, LogError> {
         self.check_not_poisoned()?;
         if offset >= self.log_end_offset {
@@ -174,7 +177,8 @@ impl Log {
         // Write the in-memory index entries first, because reopening the segment reads its indexes from the files.
         let active = self.segments.active_mut();
         if base_offset == active.base_offset {
-            // Ignore a full disk. Reads still work without index entries: they scan the segment.
+            // Ignore temporary errors such as a full disk. Reads still work without index entries, because they can
+            // scan the segment.
             ignore_passing(active.write_indexes(self.files.fs()))?;
         }
         let mut active = ActiveSegment::reopen(&self.files, base_offset, log_end_offset, created)?;
@@ -200,8 +204,8 @@ impl Log {
         let path = self.directory().join(LEADER_EPOCH_CHECKPOINT);
         match write_file_atomically(self.files.fs(), &path, self.epochs.encode().as_bytes()) {
             // A full disk is harmless here. The old `leader-epoch-checkpoint` still lists the removed epochs, but
-            // startup drops epochs above the lowered recovery point. The next flush writes the file before it raises
-            // that point.
+            // startup drops epochs above the lowered recovery point. The next flush rewrites the checkpoint file before
+            // it advances the recovery point.
             Err(error) if is_full(&error) => {}
             written => {
                 written.during("write", &path)?;
@@ -260,12 +264,15 @@ impl Log {
         self.directory().join(PENDING_TRUNCATION)
     }
 
-    /// Creates the marker file `truncation.pending`. If the marker exists when the log is opened, the log is synced
-    /// first.
+    /// Creates the marker file `truncation.pending`. If `Log::open` finds this marker, it syncs the log before any
+    /// append.
     ///
-    /// A process that is killed during a truncation leaves a shorter file, but a later power cut may undo the
-    /// truncation. Without the sync, appended batches could end up next to batches that were truncated. The marker
-    /// itself needs no sync: a power cut that loses it has also lost everything else that wasn't durable.
+    /// If the process is killed during a truncation, the segment file may be shortened but not yet synced. A later
+    /// power cut could then undo the truncation, and mix the removed batches with batches that were appended after the
+    /// restart. The sync in `Log::open` prevents that.
+    ///
+    /// The marker itself needs no sync. It can only be lost in a power cut, and after a power cut no unsynced changes
+    /// are left.
     fn note_pending_truncation(&self) -> Result<(), LogError> {
         let path = self.pending_truncation();
         let created = self.files.fs().open(&path, OpenMode::CREATE);
@@ -282,7 +289,7 @@ impl Log {
     }
 
     /// Syncs a log that recovery or an interrupted truncation has shortened. Otherwise a power cut could bring the
-    /// removed batches back next to new ones.
+    /// removed batches back, mixed with batches that were appended later.
     pub(super) fn make_cut_durable(&mut self) -> Result<(), LogError> {
         let active = self.segments.active();
         let file = active.file(self.files.fs())?;

@@ -1,8 +1,8 @@
 //! `.txnindex`: the aborted transactions whose markers are in the segment, in Kafka's 34-byte entries.
 //!
-//! A fetch response lists those that overlap its records, for `read_committed` consumers. Few segments have any, so the
-//! file is created with the first entry. New entries are written by the next flush or roll, not by the append. Recovery
-//! rebuilds the entries past the recovery point.
+//! A fetch response to a `read_committed` consumer lists the aborted transactions that overlap its records. Few
+//! segments have aborted transactions, so the file is created only with its first entry. New entries are written by the
+//! next flush or roll, not by the append. Recovery rebuilds the entries past the recovery point.
 
 use std::path::Path;
 
@@ -70,8 +70,8 @@ pub(crate) fn read(file_system: &dyn FileSystem, path: &Path) -> Result<Vec<Abor
         .collect())
 }
 
-/// Writes `entries` after the file's first `existing` entries. Bytes that the file already has aren't rewritten,
-/// because a torn write could damage synced entries.
+/// Writes `entries` after the file's first `existing` entries. If the file already contains some of `entries`, those
+/// bytes aren't written again, because a torn write could damage entries that are already synced.
 pub(crate) fn write(
     file_system: &dyn FileSystem,
     path: &Path,
@@ -114,7 +114,8 @@ pub(crate) fn truncate(
     if file_system.exists(path).during("stat", path)? {
         let file = file_system.open(path, OpenMode::READ_WRITE).during("open", path)?;
         file.set_len((kept * ENTRY_BYTES) as u64).during("truncate", path)?;
-        // Sync the truncation. If a power cut restored a removed entry, it would hide committed records at its offsets.
+        // Sync the truncation, so that a power cut can't restore a removed entry. New records may be committed at that
+        // entry's offsets, and `read_committed` consumers would skip them as aborted.
         file.sync_data().during("sync", path)?;
     }
     Ok(entries)

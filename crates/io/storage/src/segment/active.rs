@@ -44,7 +44,8 @@ pub(crate) struct ActiveSegment {
     pub(crate) last_append: TimestampMs,
     path: PathBuf,
     file: OnceLock<Arc<dyn File>>,
-    /// The first batch's largest timestamp, if it has one. `segment.ms` counts from it.
+    /// The first batch's largest timestamp, if it has one. The segment's age for `segment.ms` is measured from this
+    /// timestamp.
     rolling_timestamp: Option<TimestampMs>,
     max_timestamp: Option<MaxTimestamp>,
     /// Whether some batch has a record that is newer than its header's MaxTimestamp.
@@ -68,12 +69,12 @@ impl ActiveSegment {
         for suffix in [INDEX, TIME_INDEX, TXN_INDEX] {
             files.remove(&files.path(base_offset, suffix))?;
         }
-        // Create the `.log` last, so that a full disk in an earlier step leaves no empty segment. After a restart, the
-        // log would end at such a segment.
+        // Create the `.log` last, so that a failure in an earlier step, such as a full disk, leaves no empty segment
+        // behind. After a restart, such a segment would be mistaken for the end of the log.
         Self::create_in_new_directory(files, base_offset, now)
     }
 
-    /// As [`Self::create`], in a directory that has no files of other segments.
+    /// Like [`Self::create`], but doesn't remove leftover index files. Use it when the directory is known to have none.
     pub(crate) fn create_in_new_directory(
         files: &LogFiles,
         base_offset: Offset,
@@ -203,7 +204,7 @@ impl ActiveSegment {
         Ok(Arc::clone(self.file.get_or_init(|| file)))
     }
 
-    /// The file, if it is open. If it isn't, this process has no unsynced writes in it.
+    /// The segment's file, if it is open. `None` implies that this process has no unsynced writes to the file.
     pub(crate) fn opened_file(&self) -> Option<&Arc<dyn File>> {
         self.file.get()
     }
@@ -237,8 +238,9 @@ impl ActiveSegment {
         self.max_timestamp
     }
 
-    /// The time from which `retention.ms` counts: the largest timestamp. If that is missing, or a header's MaxTimestamp
-    /// is too low, the result is at least the time of the last append.
+    /// The time from which the segment's age for `retention.ms` is measured: normally its largest timestamp. If no
+    /// batch has a timestamp, it is the time of the last append. If some header's MaxTimestamp is too low, it is the
+    /// later of the two.
     pub(crate) fn newest(&self) -> TimestampMs {
         match self.max_timestamp {
             Some((timestamp, _)) if self.understates => timestamp.max(self.last_append),

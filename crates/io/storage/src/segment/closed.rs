@@ -1,4 +1,4 @@
-//! A segment that takes no more appends.
+//! A closed segment, which is no longer appended to.
 
 use std::sync::Arc;
 
@@ -41,10 +41,11 @@ impl ClosedSegment {
         }
     }
 
-    /// Whether every record is older than `time`. `None` when that depends on timestamps that [`Self::learn_age`] has
-    /// to read first.
+    /// Whether every record is older than `time`. `None` when the answer depends on timestamps that [`Self::learn_age`]
+    /// hasn't read from disk yet.
     ///
-    /// The file's modification time decides if no batch has a timestamp, or if a header's MaxTimestamp is too low.
+    /// If no batch has a timestamp, or a header's MaxTimestamp is too low, the file's modification time is compared
+    /// with `time` instead.
     pub(crate) fn is_older(&self, time: TimestampMs) -> Option<bool> {
         match self.times.indexed()? {
             Some((largest, _)) if largest >= time => Some(false),
@@ -73,13 +74,14 @@ impl ClosedSegment {
         self.times.read_indexed(files, self.base_offset)
     }
 
-    /// The timestamps of the batches after the last index entry.
+    /// The timestamps of the batches after the last entry of the offset index. The first call reads those batches'
+    /// headers from disk.
     pub(crate) fn tail(&self, files: &LogFiles) -> Result<Tail, LogError> {
         self.times.read_tail(files, self.base_offset, self.size_bytes)
     }
 
-    /// The first batch's timestamp. `max.compaction.lag.ms` counts from it. `None` until
-    /// [`Self::learn_first_timestamp`] has read it.
+    /// The first batch's timestamp, from which the segment's age for `max.compaction.lag.ms` is measured. `None` until
+    /// [`Self::learn_first_timestamp`] has read the timestamp from disk.
     pub(crate) fn first_timestamp(&self) -> Option<TimestampMs> {
         let stamped = self.times.first()?;
         Some(stamped.unwrap_or(self.created.min(self.last_append)))

@@ -1,9 +1,11 @@
 //! The two kinds of index entries, in Kafka's on-disk format.
 //!
-//! - Offset index, 8 bytes: the last offset of a batch, relative to the segment, and the position of the batch.
+//! - Offset index, 8 bytes: the last offset of a batch, relative to the segment's base offset, and the position of the
+//!   batch.
 //! - Time index, 12 bytes: the largest timestamp so far, and the relative last offset of its batch.
 //!
-//! Keys rise strictly in both, for binary search. An entry is a hint: readers check that its batch is there.
+//! In both indexes the keys increase strictly, which allows a binary search. An entry is only a hint, so readers verify
+//! it against the batch in the `.log` file.
 
 /// An index entry that can be stored in an index file and found by binary search.
 pub(crate) trait IndexEntry: Copy + std::fmt::Debug {

@@ -1,7 +1,8 @@
-//! Iterates over the batches of a segment file, by headers alone or with their bytes.
+//! Iterates over the batches of a segment file, reading either only their headers or the whole batches.
 //!
-//! It reads the file in chunks, and skips the bytes that it doesn't need. A batch that is longer than the rest of the
-//! segment is corrupt, so a damaged length can't make a buffer larger than the file.
+//! The scan reads the file in chunks, and skips the bytes that it doesn't need. A batch that claims to be longer than
+//! the rest of the segment is reported as corrupt. So a damaged length field can't make the scan allocate a buffer
+//! larger than the file.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -86,10 +87,11 @@ impl SegmentScan {
         self.position >= self.end
     }
 
-    /// The header of the next batch; `None` at the end.
+    /// The header of the next batch, or `None` at the end of the scan.
     ///
     /// # Errors
-    /// `Corrupt` when the next bytes aren't a whole batch, or its offset is too low. The scan stays where it is.
+    /// `Corrupt` if the next bytes aren't a whole batch, or if the batch's base offset is too low. The scan's position
+    /// doesn't advance then.
     pub(crate) fn next_header(&mut self) -> Result<Option<Located>, LogError> {
         if self.position >= self.end {
             return Ok(None);

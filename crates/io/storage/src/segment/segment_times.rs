@@ -68,7 +68,8 @@ impl SegmentTimes {
                 base.plus(i64::from(entry.relative_offset)),
             )),
             _ => {
-                // A missing time index is cached as `None`. But a missing `.log` is an error: the segment is gone.
+                // Without a time index entry, check that the segment still exists. A missing time index is cached as
+                // `None`, but a missing `.log` is an error, because it means that the segment was deleted.
                 let log = files.path(base, LOG);
                 files.fs().file_len(&log).during("stat", &log)?;
                 None
@@ -94,8 +95,9 @@ impl SegmentTimes {
             match scan.next_header() {
                 Ok(Some(located)) => tail.note(&located.header),
                 Ok(None) => break,
-                // The segment is damaged, or compaction has just replaced it. Mark its timestamps as unreliable. That
-                // doesn't affect a replacement segment, which has its own timestamps.
+                // The segment is damaged, or compaction has just replaced its file. Set `understates`, so that the
+                // timestamps read so far aren't trusted. A compacted segment isn't affected by this, because it has its
+                // own `SegmentTimes`.
                 Err(LogError::Corrupt { .. }) => {
                     tail.understates = true;
                     break;

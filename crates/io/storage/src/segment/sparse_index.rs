@@ -1,7 +1,7 @@
 //! The indexes of the active segment, which keep their newest entries in memory. This module also searches index files.
 //!
-//! Entries are written in groups, and no acknowledgement waits for their sync. After an unclean shutdown recovery
-//! rebuilds the index past the recovery point.
+//! Entries are written in groups, and no acknowledgement to a producer waits for an index to be synced. After an
+//! unclean shutdown, recovery rebuilds the entries past the recovery point.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -10,8 +10,8 @@ use crate::file_system::{File, FileSystem, OpenMode};
 use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::segment::index_entry::IndexEntry;
 
-/// Maximum number of index entries that are only in memory. They take half a KiB, and cover 256 KiB of log at Kafka's
-/// index interval.
+/// Maximum number of index entries that are held in memory before they are written to the file. 64 offset index entries
+/// use half a KiB, and cover 256 KiB of log at Kafka's default `index.interval.bytes`.
 const MAX_PENDING: usize = 64;
 
 /// The offset index or the time index of the active segment.
@@ -87,7 +87,7 @@ impl<E: IndexEntry> SparseIndex<E> {
         (self.written + self.pending.len() as u64) * E::BYTES as u64
     }
 
-    /// Adds an entry, unless its key is not above the last one.
+    /// Adds an entry. Does nothing if its key is at or below the last entry's key.
     pub(crate) fn append(&mut self, file_system: &dyn FileSystem, entry: E) -> Result<(), LogError> {
         if self.last.is_some_and(|last| last.key() >= entry.key()) {
             return Ok(());
@@ -143,7 +143,8 @@ impl<E: IndexEntry> SparseIndex<E> {
 }
 
 /// Finds the last entry with a key of at most `key` in an index file. If `entries` is set, only that many leading
-/// entries are searched. A missing file has no entries. The caller checks that the entry's batch is there.
+/// entries are searched. A missing file has no entries. The caller must verify the entry against the batch in the
+/// `.log` file.
 pub(crate) fn lookup_file<E: IndexEntry>(
     file_system: &dyn FileSystem,
     path: &Path,

@@ -76,8 +76,8 @@ impl<S: Side> Handshake<S> {
         received: Vec<u8>,
         begin: impl FnOnce() -> Result<S, Error> + Send + 'static,
     ) -> Result<Box<Self>, HandshakeError> {
-        // Set TCP_NODELAY. Otherwise the first request waits until the peer acknowledges the last message of the
-        // handshake.
+        // Set TCP_NODELAY. Otherwise Nagle's algorithm would delay the first request until the peer has acknowledged
+        // the last message of the handshake.
         tcp.set_nodelay(true).map_err(HandshakeError::interrupted)?;
         let first_step = move || {
             let side = begin().map_err(HandshakeError::from_rustls)?;

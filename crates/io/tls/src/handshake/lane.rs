@@ -8,7 +8,8 @@ use tokio::sync::{OnceCell, mpsc, oneshot};
 
 use crate::HandshakeError;
 
-/// The length of a handshake thread's queue. Further handshakes wait in their own tasks, in the order of their arrival.
+/// The capacity of a handshake thread's job queue. When the queue is full, further handshakes wait in their own tasks,
+/// in the order of their arrival.
 const QUEUED_JOBS: usize = 256;
 
 type Job = Box<dyn FnOnce() + Send>;
@@ -28,7 +29,8 @@ pub(crate) enum Lane {
 }
 
 impl Lane {
-    /// Runs `work` on the handshake thread. The work is skipped if the future is dropped while it is still queued.
+    /// Runs `work` on the selected handshake thread, or directly for `Lane::Caller`. If the returned future is dropped
+    /// while `work` is still queued, `work` is skipped.
     pub(crate) async fn run<T: Send + 'static>(
         self,
         work: impl FnOnce() -> T + Send + 'static,

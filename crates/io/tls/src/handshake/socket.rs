@@ -10,7 +10,7 @@ use crate::HandshakeError;
 /// The most bytes that a peer may send in a handshake: twice the largest message that rustls accepts.
 const MAX_HANDSHAKE_BYTES: usize = 128 << 10;
 const READ_BYTES: usize = 4 << 10;
-/// How long a refused peer has to read the alert and close.
+/// How long this side waits for a refused peer to read the TLS alert and close the connection.
 const LINGER: Duration = Duration::from_secs(1);
 
 /// Reads more bytes from the peer, and appends them to `received`.

@@ -1,6 +1,7 @@
 //! The verifiers that rustls calls to check the peer's certificate.
 //!
-//! Each handshake has its own verifier. It keeps the reason for a refusal, while rustls sends the matching alert.
+//! Each handshake has its own verifier. If the verifier rejects the certificate, rustls only sends a TLS alert to the
+//! peer. So the verifier stores the detailed reason, for this side's error message.
 
 use std::sync::{Arc, OnceLock};
 
@@ -41,8 +42,8 @@ impl ClientVerifier {
         self.setup.config.client_auth
     }
 
-    /// The result of the certificate's check, or `None` if the client sent no certificate. Rely on it only after the
-    /// handshake has succeeded, which proves that the client owns the key.
+    /// The result of checking the client's certificate, or `None` if the client sent no certificate. Rely on the result
+    /// only after the handshake has succeeded. Only that proves that the client owns the certificate's private key.
     pub(crate) fn verdict(&self) -> Option<Verdict> {
         self.verdict.get().cloned()
     }

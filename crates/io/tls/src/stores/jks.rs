@@ -68,8 +68,9 @@ fn entries<'a>(bytes: &'a [u8], password: Option<&str>) -> Result<Vec<Entry<'a>>
     Ok(entries)
 }
 
-/// Decrypts a private key of a JKS file. The data is a salt, the key XORed with a chain of digests, and a digest of the
-/// key.
+/// Decrypts a private key of a JKS file. The encrypted data has three parts: a salt, the encrypted key, and a digest to
+/// verify the key. The key is encrypted by XOR with a chain of SHA-1 digests, which is derived from the password and
+/// the salt.
 fn decrypt(encrypted_key_info: &[u8], password: &[u8]) -> Option<Vec<u8>> {
     let (_, fields) = Any::from_der(encrypted_key_info).ok()?;
     let (rest, _algorithm) = Any::from_der(fields.data).ok()?;

@@ -14,7 +14,7 @@ use super::source::{KeyEntry, Source};
 use crate::TlsError;
 use crate::certificate::{Certificate, date};
 
-/// A certificate that expires within two weeks gets a warning.
+/// A warning is reported for a certificate that expires within this time, which is two weeks.
 const WARNING_SECONDS: u64 = 14 * 24 * 60 * 60;
 
 /// The private keys and certificate chains that this server or client presents. The default value has no keys.
@@ -117,8 +117,8 @@ impl ResolvesServerCert for Keystore {
 }
 
 impl ResolvesClientCert for Keystore {
-    /// Selects the client's key, and prefers one whose issuer the server trusts. If there is no such key, it selects an
-    /// untrusted one, so that the server's refusal can name the certificate.
+    /// Selects the client's key, and prefers a key whose issuer the server trusts. If there is none, an untrusted key
+    /// is sent anyway, so that the server's error message can identify the certificate.
     fn resolve(&self, issuers: &[&[u8]], schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
         let is_trusted =
             |key: &CertifiedKey| parsed(&key.cert).any(|link| issuers.contains(&link.x509.issuer().as_raw()));

@@ -35,7 +35,8 @@ pub(super) fn trusted_certificates(
     password: Option<&str>,
 ) -> Result<Vec<CertificateDer<'static>>, String> {
     let archive = open(bytes, password, "ssl.truststore.password")?;
-    // openssl doesn't mark certificates as trusted. So all certificates of a file without keys count as trusted.
+    // Unlike keytool, openssl doesn't mark certificates as trusted. So if the file contains no private keys, all its
+    // certificates are treated as trusted.
     let trusted = archive
         .certs
         .iter()

@@ -52,7 +52,8 @@ impl Key {
         }
     }
 
-    /// Appends the encrypted `plaintext` and `suffix`, then the tag. After a failure, `out` must not be sent.
+    /// Encrypts `plaintext` followed by `suffix`, and appends the result and its authentication tag to `out`. After a
+    /// failure, `out` must not be sent.
     pub(super) fn seal(
         &self,
         nonce: [u8; NONCE],

@@ -4,7 +4,8 @@ use std::cell::RefCell;
 
 use super::record::MAX_RECORD;
 
-/// The most that one system call reads or writes: 16 TLS records, which fit into a core's cache.
+/// The maximum number of bytes that one system call reads or writes. It is the size of 16 TLS records, which fit into a
+/// CPU core's cache.
 pub(super) const CAPACITY: usize = 16 * MAX_RECORD;
 const SPARES_PER_THREAD: usize = 4;
 

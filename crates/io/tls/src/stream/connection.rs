@@ -17,9 +17,10 @@ use super::writer::Writer;
 
 /// A TCP connection with or without TLS.
 ///
-/// With TLS, **flush after the last write**: if the socket is full, a write leaves encrypted data in a buffer. A close
-/// without close_notify counts as a normal end of the stream. That is safe, because Kafka's frames and HTTP/2 carry
-/// their own lengths.
+/// With TLS, **flush after the last write**: if the socket is full, a write leaves encrypted data in a buffer.
+///
+/// If the peer closes the connection without a TLS `close_notify`, that is treated as a normal end of the stream. This
+/// is safe, because Kafka's frames and HTTP/2 carry their own lengths, so a truncated message is still detected.
 pub struct Stream {
     tcp: TcpStream,
     pub(super) tls: Option<Box<Tls>>,

@@ -16,8 +16,8 @@ use super::buffer::{Buffer, CAPACITY};
 use super::record::{Cipher, MAX_RECORD, whole_record};
 use crate::HandshakeError;
 
-/// The limit for TLS records without application data. Without the limit, a peer could keep a thread busy with such
-/// records, because no quota counts them.
+/// The maximum number of consecutive TLS records without application data. No quota counts such records, so without
+/// this limit a peer could keep a thread busy by sending them.
 const MAX_RECORDS_WITHOUT_DATA: usize = 64;
 /// The largest handshake message, as in rustls. After the handshake, only session tickets are large.
 const MAX_MESSAGE_BYTES: usize = 64 << 10;
@@ -101,7 +101,8 @@ impl Reader {
         result.map_ok(|()| self.buffer.bytes()[..self.plaintext].first().copied())
     }
 
-    /// Fails if an error has ended the connection for both directions.
+    /// Fails if the peer has sent a fatal TLS alert or violated the protocol. Either one ends the connection for both
+    /// reads and writes.
     pub(super) fn check(&self) -> io::Result<()> {
         match self.end {
             None | Some(End::Closed) => Ok(()),
@@ -121,7 +122,8 @@ impl Reader {
     pub(super) fn explain(&mut self, error: io::Error, tcp: &TcpStream, keys: &mut KeySchedule) -> io::Error {
         let is_reset = matches!(error.kind(), io::ErrorKind::BrokenPipe | io::ErrorKind::ConnectionReset);
         if is_reset && !self.decrypt_buffered(keys) {
-            // This read bypasses tokio, which may not have noticed the alert yet.
+            // Read from the socket directly, because tokio may not yet have noticed that the socket is readable. The
+            // peer's TLS alert may be waiting there.
             let mut bytes = [0; 512];
             let count = io::Read::read(&mut &*SockRef::from(tcp), &mut bytes).unwrap_or(0);
             self.buffer.grow().extend_from_slice(&bytes[..count]);
@@ -173,8 +175,8 @@ impl Reader {
         read.map_ok(|_| decrypted)
     }
 
-    /// Moves the data of all complete TLS records to the start of `received`, and returns its length. The reader's
-    /// buffer keeps the incomplete record at the end.
+    /// Decrypts all complete TLS records in `received`, and moves their application data to the start of `received`.
+    /// Returns the length of that data. An incomplete record at the end is kept in the reader's buffer.
     fn decrypt_in_place(&mut self, received: &mut [u8], keys: &mut KeySchedule) -> usize {
         let (mut opened, mut decrypted) = (0, 0);
         while let Some((length, data)) = self.open_first(&mut received[opened..], keys) {
@@ -247,8 +249,9 @@ impl Reader {
         Ok(0..0)
     }
 
-    /// Resets the count of received TLS records without data, after this side has written. A peer that only receives
-    /// data may send any number of key updates during a long transfer.
+    /// Resets the count of received TLS records without application data. Call it whenever this side has written data.
+    /// During a long transfer, a peer that only reads may send any number of key updates. Without the reset, that peer
+    /// would eventually exceed `MAX_RECORDS_WITHOUT_DATA` and be disconnected.
     pub(super) fn note_write(&mut self) {
         self.records_without_data = 0;
     }

@@ -54,8 +54,9 @@ fn seal_all<'a>(
     (tcp, bytes)
 }
 
-/// Encrypts these records, lets `damage` change the bytes, sends them and closes. Returns what the stream reads, which
-/// must be the same for a small read and for a large one. An error's text ends with the data that was read before it.
+/// Encrypts `records` as the peer, lets `damage` change the encrypted bytes, sends them, and closes the peer's socket.
+/// Returns the text that the stream under test reads, which must be the same with a small and a large read buffer. If
+/// reading fails, the error's message ends with the text that was read before the failure.
 async fn receive(
     suite: &str,
     records: &[(ContentType, &[u8])],
@@ -196,7 +197,8 @@ async fn a_changed_repeated_or_missing_record_yields_no_data() {
             "x"
         );
         for at in 0..length {
-            // With a larger length in its header the record is incomplete, and the reader sees the end of the stream.
+            // Flipping a bit normally causes an error. But if it increases the length in the header, the record looks
+            // incomplete, and the reader just reaches the end of the stream.
             match receive(suite, &[record], |bytes| bytes[at] ^= 1).await {
                 Ok(text) => assert_eq!(text, "", "{at}"),
                 failed => drop(fails(failed, "after []")),
@@ -228,7 +230,8 @@ async fn a_changed_repeated_or_missing_record_yields_no_data() {
 #[tokio::test]
 async fn records_without_data_follow_the_rules() {
     let receive13 = async |records: &[(ContentType, &[u8])]| receive(TLS13, records, |_| {}).await;
-    // The record's type is 0, which TLS 1.3 reads as padding. So the byte 0x17 before it counts as the real type.
+    // TLS 1.3 appends the record's type to its content. This record's type is 0, which the reader strips as padding. So
+    // the reader takes the last non-zero byte, 0x17 (application data), for the type.
     let padded = (ContentType::Unknown(0), &b"a\x17\0"[..]);
     let javas_close = [padded, (Alert, &[1, 90]), (Alert, &[1, 0]), (ApplicationData, b"b")];
     assert_eq!(receive13(&javas_close).await.unwrap(), "a");

@@ -85,8 +85,8 @@ impl Writer {
         self.poll_flush(cx, tcp)
     }
 
-    /// Sends close_notify if the socket takes it at once. Without this alert, OpenSSL clients report the close as an
-    /// error.
+    /// Sends the TLS alert close_notify if that is possible without blocking. Without this alert, OpenSSL clients
+    /// report the close as an error.
     pub(super) fn try_close(&mut self, tcp: &TcpStream) {
         if !self.is_closed && self.buffer.bytes().is_empty() && self.queue_close().is_ok() {
             let _ = tcp.try_write(self.buffer.bytes());

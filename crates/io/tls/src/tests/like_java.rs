@@ -1,4 +1,5 @@
-//! Names, chains, hosts and mapping rules give the results of Java.
+//! Tests that distinguished names, chain validation, host name checks and principal mapping rules give the same results
+//! as in Java.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -1,4 +1,4 @@
-//! New stores while a listener runs.
+//! Tests of reloading the keystore and truststore while a listener runs.
 
 use config::security::TlsConfig;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

@@ -1,4 +1,4 @@
-//! The formats of stores, and mistakes in them.
+//! Tests of the keystore and truststore formats, and of the errors for invalid stores.
 
 use config::security::{Secret, Setting, Store, TlsConfig};
 
@@ -72,7 +72,7 @@ fn a_truststore_needs_a_password_only_if_it_is_encrypted() {
     fails(check("trust.p12", None), "set ssl.truststore.password");
     fails(check("trust.jks", KEY), "password is wrong");
     fails(check("shared.key", None), "has no certificate");
-    // The authorities in the chain of a key don't count as trusted.
+    // When a keystore is used as the truststore, the CA certificates in its key's chain aren't trusted.
     fails(check("keytool.jks", STORE), "would refuse each other");
     fails(check("openssl.p12", STORE), "would refuse each other");
 }

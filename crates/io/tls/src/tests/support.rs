@@ -43,7 +43,7 @@ pub(crate) fn table<const N: usize>(name: &str) -> Vec<[String; N]> {
     rows
 }
 
-/// The certificates with these names, which are separated by spaces.
+/// The PEM text of the test certificates in `certificates.tsv` that `names` lists, separated by spaces.
 pub(crate) fn pem(names: &str) -> String {
     let all = table::<2>("certificates.tsv");
     names
@@ -150,7 +150,8 @@ async fn echo_once(server: &Arc<Server>, tcp: TcpStream) -> Result<Accepted, Han
     Ok(accepted)
 }
 
-/// A client with the verifier, the records and the session cache of rustls.
+/// The configuration of a plain rustls client. It uses rustls's own certificate verifier, record layer and session
+/// cache instead of Klamm's.
 pub(crate) fn rustls_client() -> ClientConfig {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(der("root"));

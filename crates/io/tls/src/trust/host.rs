@@ -6,8 +6,8 @@ use x509_parser::prelude::GeneralName;
 
 use crate::certificate::{Certificate, ip_address};
 
-/// Checks that the certificate names `host`. An IP address must be among its alternative names. A host name may also
-/// match the CN if the certificate has no DNS name.
+/// Checks that the certificate is valid for `host`. An IP address must be among the certificate's subject alternative
+/// names. A host name may also match the CN, but only if the certificate has no DNS name.
 pub(crate) fn check_host(leaf: &Certificate<'_>, host: &str) -> Result<(), String> {
     let address = host.parse::<IpAddr>().ok();
     let common_name = leaf.common_name().filter(|_| !leaf.has_dns_name());

@@ -56,8 +56,8 @@ impl<'a> Search<'a> {
             let result = self.check_link(&path, issuer, signatures).and_then(|()| {
                 self.extend(&path, issuer, signatures)?;
                 usage::check_issuer(issuer)?;
-                // Name constraints are checked only after the issuer has proved to be trusted, because an untrusted
-                // authority could list thousands of them to slow this node down.
+                // Name constraints are checked only after the issuer has proved to be trusted. Otherwise an untrusted
+                // authority could list thousands of constraints to slow this node down.
                 name_constraints::check(issuer, &path)?;
                 Ok(check_path_length(issuer, &path[1..])?)
             });

@@ -15,11 +15,11 @@ use crate::stores::Source;
 
 /// The most certificates in a peer's chain, as in Java's `jdk.tls.maxCertificateChainLength`.
 const MAX_CHAIN: usize = 10;
-/// The size limit for the trusted subjects that a server sends to clients. Java refuses handshake messages above 32
-/// KiB.
+/// The size limit for the list of trusted subjects that a server sends to clients. A longer list is left out entirely,
+/// because Java refuses handshake messages above 32 KiB.
 const MAX_HINT_BYTES: usize = 24 << 10;
 
-/// The trusted certificates. As in Java, their own dates aren't checked.
+/// The trusted certificates. As in Java, the validity period of a trusted certificate isn't checked.
 #[derive(Debug)]
 pub(crate) struct Truststore {
     name: String,

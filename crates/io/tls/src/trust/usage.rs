@@ -77,7 +77,8 @@ pub(super) fn check_anchor(anchor: &Certificate<'_>) -> Result<(), String> {
     check_issuer(anchor)
 }
 
-/// Refuses a certificate with an extension that may restrict its use, and that Klamm doesn't check.
+/// Refuses a certificate that has a malformed or repeated extension, or a critical extension that Klamm doesn't
+/// support. An unsupported critical extension may restrict the certificate's use in a way that Klamm can't check.
 pub(super) fn check_extensions(certificate: &Certificate<'_>) -> Result<(), String> {
     let x509 = &certificate.x509;
     let is_well_formed = x509.extensions_map().is_ok()

@@ -89,11 +89,11 @@ impl CleanedGroup {
 }
 
 impl Log {
-    /// Replaces old segments by the compacted one. Only renames files. The returned task removes the old segments'
-    /// files.
+    /// Replaces the old segments of `group` with its compacted segment. This method only renames the segments' files.
+    /// The returned `DeletionTask` removes the old ones.
     ///
-    /// Returns false if the old segments have changed since compaction read them. The caller must then call `abandon`
-    /// on `group`.
+    /// The returned flag is false if the old segments have changed since compaction read them. The caller must then
+    /// call `abandon` on `group`.
     ///
     /// # Errors
     /// `Storage` if a file can't be renamed or removed. `Poisoned` if an earlier write or sync failed.
@@ -111,7 +111,7 @@ impl Log {
         }
         let cleaned = self.files.cleaned_path(base_offset, LOG);
         let swap = self.files.path(base_offset, LOG_SWAP);
-        // A failure here changes nothing, so the caller may try again.
+        // If this rename fails, the log is unchanged. So the error doesn't poison the log, and the caller may retry.
         self.files.fs().rename(&cleaned, &swap).during("rename", &cleaned)?;
         let installed = self.swap(group, first, end);
         self.poisoning(installed).map(|deletion| (true, deletion))
@@ -133,8 +133,9 @@ impl Log {
     }
 
     fn swap(&mut self, group: &CleanedGroup, first: usize, end: Offset) -> Result<Option<DeletionTask>, LogError> {
-        // Drop the cached read positions, which are invalid in the compacted file. The whole cache is replaced, because
-        // a read that is already running may open the compacted file too (READ-3).
+        // Drop the cached read positions, which are invalid in the compacted file. Clearing the cache isn't enough,
+        // because a read that is already running may open the compacted file too. Replacing the cache stops such a read
+        // from using or adding positions (READ-3).
         self.reads.replace();
         let (files, base_offset) = (self.files.clone(), group.closed.base_offset);
         let rename = |from: PathBuf, to: PathBuf| files.fs().rename(&from, &to).during("rename", &from);
@@ -225,7 +226,8 @@ fn rebuild_indexes(files: &LogFiles, base_offset: Offset) -> Result<Offset, LogE
             Err(error) => return Err(error),
         }
     }
-    // Ignore a full disk, so that startup succeeds. Reads still work without index entries: they scan the segment.
+    // Ignore temporary errors such as a full disk, so that startup succeeds. Reads still work without index entries,
+    // because they can scan the segment.
     ignore_passing(segment.write_indexes(fs))?;
     Ok(end)
 }

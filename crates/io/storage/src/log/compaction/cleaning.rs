@@ -1,18 +1,19 @@
 //! Compaction: rewrites closed segments, and leaves out each record that a later record with the same key has replaced.
 //!
-//! A pass ([`Cleaning`]) is planned under the log's lock and runs outside it, in steps. It rewrites each group of
-//! neighbouring segments into one ([`CleanedGroup`]), which the caller installs under the lock.
+//! One run of compaction over a log is called a pass ([`Cleaning`]). It is planned under the log's lock, and runs
+//! outside the lock in steps. It rewrites each group of neighbouring segments into one segment ([`CleanedGroup`]),
+//! which the caller installs under the lock.
 //!
-//! - CLEAN-1: a pass only rewrites closed segments below the last stable offset and the checkpointed recovery point. So
-//!   the batches that recovery scans at startup, mainly for their leader epochs, stay as they were appended.
+//! - CLEAN-1: a pass only rewrites closed segments below both the last stable offset and the checkpointed recovery
+//!   point. So compaction never changes the batches that recovery scans at startup, mainly for their leader epochs.
 //! - CLEAN-2: a rewritten segment keeps the base offset and the end offset of its group. So each segment still starts
 //!   where the previous one ends (REC-2).
-//! - CLEAN-3: a pass replaces either all segments of a group or none. That also holds if it fails, or if retention or a
-//!   truncation removes its segments.
-//! - CLEAN-4: a damaged batch ends the pass and is kept.
+//! - CLEAN-3: a pass replaces either all segments of a group or none. This also holds if the pass fails, or if
+//!   retention or a truncation removes segments during the pass.
+//! - CLEAN-4: a pass stops at a damaged batch, and leaves that batch in the log.
 //! - CLEAN-5: a pass leaves free disk space for new records.
-//! - CLEAN-6: the progress is checkpointed only when no power cut can bring the old segments back. Otherwise a later
-//!   pass would treat their records as compacted, and remove the tombstones that hide them.
+//! - CLEAN-6: the first dirty offset is checkpointed only when no power cut can bring the old segments back. Otherwise
+//!   a later pass would treat their records as compacted, and remove the tombstones that hide those records.
 
 use std::collections::HashMap;
 use std::hash::RandomState;
@@ -75,7 +76,7 @@ pub(crate) struct Source {
 pub(crate) enum Stage {
     /// The first stage, which reads the dirty segments to find the last offset of each key.
     Note(Option<SegmentScan>),
-    /// Rewrites groups of segments.
+    /// The second stage, which rewrites each group of neighbouring segments into one compacted segment.
     Write(Option<Box<Writing>>),
 }
 
@@ -104,9 +105,10 @@ pub enum CleaningStep {
     More(u64),
     /// A group of segments has been compacted into one. Install that segment in the log before the next step.
     Group(Box<CleanedGroup>),
-    /// The pass has ended early, because retention or a truncation removed some of its segments.
+    /// The compaction pass has stopped early, because retention or a truncation removed some of the segments that it
+    /// covers.
     Overtaken,
-    /// The pass is over. Everything below this offset is compacted.
+    /// The compaction pass has finished. The log is compacted below this offset.
     Done(Offset),
 }
 
@@ -248,7 +250,7 @@ impl Cleaning {
         Ok(())
     }
 
-    /// Rewrites groups of segments.
+    /// Runs one step of the second stage of compaction, which rewrites each group of neighbouring segments into one.
     fn write(&mut self, bytes: u64) -> Result<CleaningStep, LogError> {
         let Some(first) = self.segments.get(self.done).copied() else {
             return Ok(CleaningStep::Done(self.pass.end));
@@ -259,7 +261,8 @@ impl Cleaning {
         };
         let written = self.write_group(&mut writing, bytes);
         if !matches!(written, Ok(None)) {
-            // Store the state even after a failure, so that `abandon` can remove the unfinished files.
+            // Put `writing` back into `self.stage` even after a failure, so that `abandon` can remove the unfinished
+            // files.
             self.stage = Stage::Write(Some(writing));
             return written.map(|read| CleaningStep::More(read.unwrap_or(0)));
         }
@@ -267,8 +270,8 @@ impl Cleaning {
         Ok(group.map_or(CleaningStep::More(0), |group| CleaningStep::Group(Box::new(group))))
     }
 
-    /// Continues to compact a group of segments. Stops after about `bytes` bytes of I/O, and returns their number.
-    /// Returns `None` when the group is finished.
+    /// Continues to compact a group of segments. Stops after about `bytes` bytes of I/O, and returns the number of
+    /// bytes read and written. Returns `None` when the group is finished.
     fn write_group(&mut self, writing: &mut Writing, bytes: u64) -> Result<Option<u64>, LogError> {
         let mut read = 0;
         loop {
@@ -339,7 +342,8 @@ impl Cleaning {
         Ok(())
     }
 
-    /// Closes the compacted segment. Returns `None` if compaction has changed nothing.
+    /// Closes the compacted segment. If the group is a single segment that compaction didn't change, removes the new
+    /// files and returns `None`.
     fn finish_group(&mut self, mut writing: Writing) -> Result<Option<CleanedGroup>, LogError> {
         let base_offset = writing.output.base_offset;
         let sources = self

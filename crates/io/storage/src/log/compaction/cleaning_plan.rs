@@ -46,7 +46,8 @@ impl Log {
         (cleaned > self.log_start_offset && is_durable).then_some(cleaned)
     }
 
-    /// Restores the offset from `cleaner-offset-checkpoint`. If it is outside the log, nothing counts as compacted.
+    /// Restores the first dirty offset from `cleaner-offset-checkpoint`. If that offset is outside the log, the whole
+    /// log is treated as dirty.
     pub fn set_first_dirty_offset(&mut self, offset: Offset) {
         let within = offset >= self.log_start_offset && offset <= self.log_end_offset;
         let first_dirty = if within { offset } else { self.log_start_offset };
@@ -62,8 +63,8 @@ impl Log {
         limit.is_some_and(|limit| active.size_bytes >= limit) && high_watermark > active.base_offset
     }
 
-    /// Plans a compaction pass if one is due, without reading any file. A segment of unknown age counts as too young to
-    /// compact, so run [`Log::ages_for_cleaning`] first.
+    /// Plans a compaction pass if one is due, without reading any file. A segment whose age hasn't been read from disk
+    /// yet is treated as too young to compact. So run [`Log::ages_for_cleaning`] first.
     #[must_use]
     pub fn plan_cleaning(&self, input: CleaningInput) -> Option<Cleaning> {
         let rules = self.config.compaction.as_ref().filter(|_| !self.is_poisoned())?;

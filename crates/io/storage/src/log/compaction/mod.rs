@@ -1,4 +1,4 @@
-//! Compaction of a log: the plan, the pass, and the replacement of segments.
+//! Log compaction: planning which segments to compact, rewriting them, and replacing the old segments with the result.
 
 pub(crate) mod cleaned_group;
 pub(crate) mod cleaner_progress;

@@ -34,7 +34,7 @@ fn segments_that_a_power_cut_brings_back_do_not_count_as_compacted() {
 
         let mut log = open(&disk, &config(), unclean(recovery_point));
         brought_back += i32::from(count(&read_all(&log, Offset(0), 500)) == 3);
-        // Two more passes. By the second one `delete.retention.ms` of the tombstone is over.
+        // Compact twice more. Before the second compaction, the tombstone's `delete.retention.ms` has elapsed.
         let mut now = NOW;
         for _ in 0..2 {
             append(&mut log, 1, &[(3, Some(3))]).unwrap();
@@ -131,7 +131,8 @@ fn ends_by(batch: &Bytes, end: Offset) -> bool {
 }
 
 impl Known {
-    /// Writes the cleaner checkpoint. It is in the log directory, so it is durable independently of this log's files.
+    /// Simulates writing `cleaner-offset-checkpoint`. That file is in the parent log directory, so it can survive a
+    /// power cut that undoes changes to this log's files.
     fn note_cleaned(&mut self, log: &Log) {
         self.cleaned = log.cleaned_up_to().unwrap_or(Offset(0));
     }
@@ -239,7 +240,8 @@ proptest! {
             let end = log.log_end_offset();
             prop_assert!(end >= known.synced, "ends at {end}, {} was synced", known.synced);
             let found = read_all(&log, Offset(0), 700);
-            // An interrupted truncation may have happened or not.
+            // A truncation that the crash interrupted may or may not have taken effect, so the log end is checked only
+            // if there was no truncation.
             if !truncated {
                 prop_assert!(known.all.iter().any(|batch| ends_by(batch, end)) || end == Offset(0));
             }

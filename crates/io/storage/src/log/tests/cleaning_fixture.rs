@@ -61,7 +61,7 @@ pub(super) fn append(log: &mut Log, epoch: i32, records: &[(u8, Option<u8>)]) ->
     Ok(bytes)
 }
 
-/// Runs the pass to its end. Returns the number of installed groups.
+/// Runs a compaction pass to completion. Returns the number of compacted segments that it installed.
 pub(super) fn run(log: &mut Log, mut cleaning: Cleaning, bytes: u64) -> Result<usize, LogError> {
     let mut installed = 0;
     loop {

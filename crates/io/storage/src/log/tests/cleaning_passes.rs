@@ -20,7 +20,7 @@ fn segments_shrink_into_one_and_the_log_reads_as_before() {
     assert!(segments > 5, "{segments}");
     let end = log.log_end_offset();
     assert!(compact(&mut log) > 5);
-    // The next pass joins the small segments.
+    // The next compaction merges the small segments that the first compaction left.
     append(&mut log, 1, &[(9, Some(1))]).unwrap();
     log.roll(NOW).unwrap();
     log.flush_now().unwrap();
@@ -62,8 +62,9 @@ fn an_epoch_starts_with_the_gap_before_it() {
     let end = log.log_end_offset();
     drop(log);
 
-    // Check EPOCH-2 for a follower that gets the compacted log, and for a start without an epoch file. Both must
-    // truncate too much rather than too little.
+    // Check EPOCH-2 for a follower that replicates the compacted log, and for a log that is opened without
+    // `leader-epoch-checkpoint`. Both derive their epochs from batches with offset gaps. Their epoch end offsets may be
+    // too low, which truncates more than necessary, but must never be too high.
     let copy = MemoryFileSystem::new();
     let mut follower = open(&copy, &config(), unclean(Offset(0)));
     follower.append(&left, NOW).unwrap();
@@ -93,7 +94,8 @@ fn the_largest_timestamp_is_that_of_an_existing_record() {
             .finish()
             .unwrap()
     };
-    // The record with the largest timestamp ends its segment. Compaction removes it for a later record with a smaller timestamp.
+    // The record with the largest timestamp is the last one in its segment. Compaction removes it, because a later
+    // record has the same key. That later record has a smaller timestamp.
     for (timestamp, key) in [(500, 1), (700, 2), (9_000, 3)] {
         let batch = at(&log, timestamp, key);
         log.append(&[batch], NOW).unwrap();
@@ -151,7 +153,7 @@ fn a_pass_needs_committed_synced_old_and_dirty_segments() {
     });
     assert!(log.plan_cleaning(input(&log)).is_none());
 
-    // After this start nothing counts as synced.
+    // Reopen the log with recovery point 0. No segment is then known to be synced, so none may be compacted.
     drop(log);
     let log = open(&disk, &config(), unclean(Offset(0)));
     assert!(log.plan_cleaning(input(&log)).is_none());

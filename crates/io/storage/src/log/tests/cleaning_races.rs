@@ -68,7 +68,7 @@ fn a_read_after_retention_finds_the_old_file_or_fails() {
 #[test]
 fn a_group_whose_segments_have_changed_is_not_installed() {
     let disk = MemoryFileSystem::new();
-    // Retention removes a segment of a group that is rewritten.
+    // Retention deletes one of the segments that compaction has just rewritten, before the result is installed.
     let (mut log, _) = filled(&disk);
     let mut cleaning = log.plan_cleaning(input(&log)).unwrap();
     let group = loop {
@@ -96,7 +96,8 @@ fn a_group_whose_segments_have_changed_is_not_installed() {
     let left = disk.read_dir(Path::new(DIRECTORY)).unwrap();
     assert!(!left.iter().any(|name| name.contains("cleaned")), "{left:?}");
 
-    // After a truncation, segments with the same offsets may be appended again.
+    // A truncation invalidates the compacted segment, because later appends could create other segments with the same
+    // offsets.
     let disk = MemoryFileSystem::new();
     let (mut log, all) = filled(&disk);
     let mut cleaning = log.plan_cleaning(input(&log)).unwrap();

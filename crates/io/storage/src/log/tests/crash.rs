@@ -1,4 +1,5 @@
-//! After a crash at any moment the log opens. It has a prefix of the appended batches, with all synced ones.
+//! Tests that the log opens after a crash at any moment. It must hold a prefix of the appended batches, including all
+//! synced batches.
 
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -116,7 +117,7 @@ impl Known {
                 let mut after = self.batches.clone();
                 after.retain(|(base, _)| base + 2 <= at);
                 self.or = Some(after);
-                // From here on the removed batches may be lost.
+                // Once the truncation has begun, the batches that it removes are no longer required to survive a crash.
                 self.synced = self.synced.min(at / 2 * 2);
                 let outcome = log.truncate_to(Offset(at), NOW)?;
                 if outcome.recovery_point_lowered {
@@ -149,7 +150,8 @@ impl Known {
             self.start_at_most
         );
         let mut found = read_all(log, start, 500);
-        // A power cut may bring back segments that an earlier round has deleted. They are below all known batches.
+        // A power cut may bring back segments that were deleted before an earlier crash. Their offsets are below those
+        // of all batches in the model.
         let first = self
             .batches
             .iter()
@@ -201,16 +203,16 @@ proptest! {
         let mut known = Known { epoch: 1, ..Known::default() };
         for (steps, stop_after, crash) in rounds {
             let mut log = open(&disk, &config, unclean(Offset(known.checkpoint)));
-            // The owner has to checkpoint a lowered recovery point before the first append.
+            // Recovery may have lowered the recovery point. As the broker must, checkpoint it before the first append.
             known.checkpoint = log.recovery_point().0;
-            // This round starts with the batches that the log has.
+            // After each restart, reset the model to the batches that the recovered log contains.
             let start = log.log_start_offset();
             known.batches = read_all(&log, start, 1 << 20).into_iter().map(|bytes| {
                 (records::BatchHeader::parse(&bytes).unwrap().base_offset.0, bytes)
             }).collect();
             known.or = None;
             if known.batches.is_empty() && log.log_end_offset().0 > 0 {
-                // Retention has removed all batches, and the model needs one: end the test.
+                // Retention has removed all batches. The model needs at least one batch, so end this test case.
                 break;
             }
             if let Some(calls) = stop_after {

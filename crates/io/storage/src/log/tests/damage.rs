@@ -9,9 +9,10 @@ use super::fixture::{DIRECTORY, NOW, fill, open, read_all, small_segments, uncle
 use crate::testing::MemoryFileSystem;
 use crate::{FileSystem, Log, LogConfig, LogError, OpenMode};
 
-/// The position of a batch's magic byte. A header with a wrong one can't be parsed.
+/// The position of the magic byte in a batch. If this byte is damaged, the header can't be parsed.
 const MAGIC: u64 = 16;
-/// The position of a byte in a batch's base offset. A header with a wrong one looks like a batch after a gap.
+/// The position of one byte of a batch's base offset. If this byte is damaged, the header still parses, and the batch
+/// seems to follow an offset gap.
 const BASE_OFFSET: u64 = 5;
 
 /// A log of 20 batches with three records each. One byte of the batch at offset 3 is damaged.

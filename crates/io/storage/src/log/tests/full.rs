@@ -62,7 +62,8 @@ fn appends_are_refused_while_the_process_has_too_many_open_files() {
         let disk = MemoryFileSystem::new();
         let mut log = open(&disk, &small_segments(), unclean(Offset(0)));
         let mut taken = fill(&mut log, 3, 1);
-        // `OutOfMemory` stands for any limit of the process, because `ErrorKind` has none for too many open files.
+        // `ErrorKind` has no variant for too many open files, so `OutOfMemory` stands in for any resource limit of the
+        // process.
         disk.fail(Operation::Open, file, ErrorKind::OutOfMemory);
         taken.extend(fill_up(&mut log));
         disk.heal();
@@ -75,7 +76,8 @@ fn appends_are_refused_while_the_process_has_too_many_open_files() {
     }
 }
 
-/// A segment gets its index file when it has many entries, or is closed.
+/// A segment's index file is created only when the index has many entries, or when the segment is closed. So this small
+/// log has no index file yet.
 #[test]
 fn a_log_without_an_index_file_opens_where_no_file_can_be_made() {
     let disk = MemoryFileSystem::new();
@@ -95,7 +97,8 @@ fn a_log_opens_on_a_full_disk_after_a_kill() {
         disk.kill();
         let mut log = open(&disk, &small_segments(), unclean(Offset(0)));
         assert_eq!(read_all(&log, Offset(0), 5000), taken);
-        // The start has removed the producer snapshots above the recovery point, so make the disk full again.
+        // Opening the log has freed some space by removing the producer snapshots above the recovery point. So make the
+        // disk full again.
         disk.set_capacity(Some(disk.size_bytes()));
         assert_eq!(fill_up(&mut log), Vec::<Bytes>::new(), "it is still full");
     }

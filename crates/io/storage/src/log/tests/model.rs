@@ -170,7 +170,7 @@ impl Model {
             expected.extend_from_slice(batch);
         }
         let found = outcome.into_bytes();
-        // A read ends with its segment, so it may be shorter than expected, but not empty.
+        // A read stops at the end of its segment. So the result may be shorter than expected, but it must not be empty.
         assert!(expected.starts_with(&found), "another content at {from}");
         assert_eq!(found.is_empty(), expected.is_empty(), "nothing found at {from}");
     }

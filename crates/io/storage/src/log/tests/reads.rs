@@ -144,7 +144,8 @@ fn offsets_are_found_by_time() {
     );
 }
 
-/// FLUSH-4, for a read whose file isn't open yet: its consumer would get records of the other topic.
+/// A prepared read must not open its file after the topic was deleted (FLUSH-4). The consumer would get the records of
+/// a new topic with the same name.
 #[test]
 fn a_read_opens_no_file_after_the_directory_was_given_up() {
     let disk = MemoryFileSystem::new();

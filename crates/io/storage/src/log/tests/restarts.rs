@@ -180,7 +180,8 @@ fn a_restart_after_a_kill_reads_only_bytes_past_the_recovery_point() {
     let (recovery_point, synced_bytes) = (log.recovery_point(), log.size_bytes());
     drop(log);
     disk.kill();
-    // A damaged batch below the recovery point ends the log only if recovery reads it.
+    // Damage a batch below the recovery point. If recovery read that part of the log, it would truncate the log at this
+    // batch.
     let path = Path::new(DIRECTORY).join("00000000000000000000.log");
     let file = disk.open(&path, crate::OpenMode::READ_WRITE).unwrap();
     file.write_all_at(b"x", synced_bytes / 2 + 70).unwrap();

@@ -68,7 +68,8 @@ fn retention_counts_from_the_last_append_where_headers_have_no_timestamp() {
         };
         let mut log = open(&disk, &config, unclean(Offset(0)));
         for at in 0..12 {
-            // Each segment also has an old record with a timestamp.
+            // With `mixed`, each segment also has a record with an old timestamp, beside the record that has no
+            // timestamp.
             let old = mixed && at % 2 == 0;
             let bytes = if old {
                 batch(at, 1, 1, 300, 5)

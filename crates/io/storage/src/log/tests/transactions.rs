@@ -14,7 +14,7 @@ use crate::{CleaningInput, Log, LogError, OpenInput, ReadRequest};
 
 use Entry::{Abort, Commit, Put};
 
-/// A batch with one record, and its producer id. In a list, its index is its offset.
+/// A batch with one record. The `i64` is the batch's producer id. In a list of entries, an entry's index is its offset.
 #[derive(Debug, Clone, Copy)]
 enum Entry {
     /// A record with this key.
@@ -140,7 +140,7 @@ fn assert_holds_compacted(log: &Log, entries: &[Entry]) {
     assert_eq!(BTreeMap::from_iter(found), BTreeMap::from_iter(committed));
 }
 
-/// A pass over the whole log. Passes with different numbers are `delete.retention.ms` apart.
+/// Compacts the whole log. `number` sets the current time, which advances by `delete.retention.ms` with each number.
 fn compact(log: &mut Log, number: i64, all_in_sync: bool) -> Result<usize, LogError> {
     log.set_first_dirty_offset(Offset(0));
     let input = CleaningInput {

@@ -1,4 +1,5 @@
-//! Appends in two steps: their bytes are written outside the owner's lock.
+//! Tests of appends in two steps, `begin_append` and `finish_append`. Between the steps, the bytes are written outside
+//! the log's lock.
 
 use std::sync::mpsc;
 use std::time::Duration;

@@ -56,7 +56,7 @@ pub struct Step {
     pub operation: Operation,
     /// The text that the call's path must contain.
     pub path_part: &'static str,
-    /// The number of matching calls that succeed first.
+    /// The number of matching calls that succeed before the call at which the process ends.
     pub skip: u32,
     /// Whether the call completes before the process ends. If false, the call has no effect, except that a write stores
     /// half of its bytes.
@@ -79,7 +79,7 @@ pub(super) struct State {
     pub(super) calls_left: Option<u64>,
     calls_made: u64,
     files_made: u64,
-    /// The call at which the process ends.
+    /// The file system call at which the simulated process ends, if a test has set one with `stop_at`.
     step: Option<Step>,
     faults: Vec<Fault>,
     capacity_bytes: Option<u64>,
@@ -135,15 +135,16 @@ impl MemoryFileSystem {
         copy
     }
 
-    /// Ends the simulated process at the `calls`-th disk change from now. That call and all later ones fail. If that
-    /// call is a write, half of its bytes are written. Calls work again after [`MemoryFileSystem::kill`] or
-    /// [`MemoryFileSystem::power_cut`].
+    /// Ends the simulated process after a number of calls that change the disk. The `calls`-th such call from now
+    /// fails, and so do all later calls. If that call is a write, half of its bytes are written. Calls work again after
+    /// [`MemoryFileSystem::kill`] or [`MemoryFileSystem::power_cut`].
     pub fn stop_after(&self, calls: u64) {
         self.state.lock().calls_left = Some(calls);
     }
 
-    /// Makes all calls fail from the one that `step` describes, as if the process had ended there. Calls work again
-    /// after a kill or power cut, as with [`MemoryFileSystem::stop_after`]. Replaces an earlier step.
+    /// Ends the simulated process at the file system call that `step` describes, so that all later calls fail. Calls
+    /// work again after a kill or power cut, as with [`MemoryFileSystem::stop_after`]. This replaces any `Step` that
+    /// was set earlier.
     pub fn stop_at(&self, step: Option<Step>) {
         self.state.lock().step = step;
     }
@@ -171,7 +172,7 @@ impl MemoryFileSystem {
         });
     }
 
-    /// Ends the faults of [`MemoryFileSystem::fail`].
+    /// Clears all faults that were injected with [`MemoryFileSystem::fail`].
     pub fn heal(&self) {
         self.state.lock().faults.clear();
     }
@@ -277,7 +278,7 @@ impl State {
         })
     }
 
-    /// How many of `more` additional bytes would exceed the disk's capacity.
+    /// If the files grew by `more` bytes, returns how many of those bytes wouldn't fit on the disk.
     pub(super) fn lacking_room(&self, more: u64) -> u64 {
         match self.capacity_bytes {
             Some(capacity) if more > 0 => (self.root.size_bytes() + more).saturating_sub(capacity).min(more),
