@@ -1,9 +1,9 @@
 //! Configures glibc's memory allocator for a node.
 //!
 //! A node uses buffers of 100 KiB to 1 MiB for a very short time. By default, glibc returns such memory to the kernel
-//! and requests it again. Each time, the kernel has to clear every page. glibc also creates eight heaps per core, each
-//! with unused memory. This module limits the number of heaps and lets them keep their free memory. At full load, this
-//! saves a sixth of the CPU time and a third of the memory.
+//! and requests it again. Each time, the kernel has to clear every page. glibc also creates eight heaps (arenas) per
+//! core, each with unused memory. This module limits the number of heaps and lets them keep their free memory. At full
+//! load, this saves a sixth of the CPU time and a third of the memory.
 
 #[cfg(target_env = "gnu")]
 use std::env::var_os;
@@ -12,7 +12,8 @@ use std::thread::available_parallelism;
 
 /// The free memory that each heap keeps instead of returning it to the kernel. It is enough for a few requests.
 const KEPT_BYTES: i32 = 16 << 20;
-/// glibc calls `mmap` separately only for blocks above this size. A node's normal buffers are smaller.
+/// glibc gives a block its own `mmap` mapping only above this size. A node's normal buffers are smaller, so they come
+/// from a heap and are reused.
 const OWN_MAPPING_BYTES: i32 = 32 << 20;
 /// The node uses one heap for this many cores. That is enough, because threads have their own caches for small blocks.
 const CORES_PER_HEAP: usize = 2;
@@ -34,7 +35,7 @@ pub(crate) fn set_up() {
         ("MALLOC_MMAP_THRESHOLD_", libc::M_MMAP_THRESHOLD, OWN_MAPPING_BYTES),
     ];
     for (variable, parameter, value) in settings {
-        // Settings in the operator's environment have priority.
+        // Don't override an allocator setting that the operator has made through an environment variable.
         if var_os(variable).is_some() || var_os("GLIBC_TUNABLES").is_some() {
             continue;
         }

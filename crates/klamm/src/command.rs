@@ -50,11 +50,11 @@ pub(crate) enum Command {
     /// Measure a cluster: throughput, latency, time to create topics.
     #[command(subcommand)]
     Bench(Box<BenchCommand>),
-    /// Check whether a node is ready; exit code 0 if it is. For containers.
+    /// Check whether a node is ready, and exit with code 0 if it is. Meant for container health checks.
     Healthcheck(HealthcheckArgs),
     /// Create links to this program with the names of Kafka's tools, with and without .sh.
     Links(LinksArgs),
-    /// The steps of the container image's start scripts.
+    /// Run a step of the container image's start scripts.
     #[command(subcommand, hide = true)]
     Container(ContainerCommand),
     /// Print the script for command completion in a shell.

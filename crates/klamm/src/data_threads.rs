@@ -1,11 +1,13 @@
 //! Limits how many worker threads of the data plane's tokio runtime are active.
 //!
 //! tokio wakes another worker as soon as two tasks are ready. With few cores, that costs more time than it saves. With
-//! one active worker instead of four, the brokers needed a fifth less CPU time per GB, and a single record took a fifth
-//! less time. But one worker is too few for a large machine, or while a call to a stalled disk blocks it (promise DISK
-//! in docs/glossary.md). So the runtime starts the full number of workers, and this module suspends those that aren't
-//! needed. A separate thread, the load monitor, measures the load every few milliseconds, and suspends or resumes
-//! workers. `klamm.suspend.idle.threads.enable=false` keeps all workers active.
+//! one active worker instead of four, the brokers needed a fifth less CPU time per GB. The latency of a single record
+//! was also a fifth lower.
+//!
+//! But one worker is too few for a large machine. A call to a stalled disk could also block the only worker (promise
+//! DISK in docs/glossary.md). So the runtime starts the full number of workers, and this module suspends those that
+//! aren't needed. A separate thread, the load monitor, measures the load every few milliseconds, and suspends or
+//! resumes workers. `klamm.suspend.idle.threads.enable=false` keeps all workers active.
 //!
 //! * CREW-1: at least one worker is active.
 //! * CREW-2: if the active workers are busy or blocked, suspended ones are resumed. That takes at most 0.1 s if the
@@ -108,7 +110,7 @@ impl Sample {
     }
 }
 
-/// The runtime's workers, and the number of suspended ones.
+/// The state through which the load monitor suspends and resumes the runtime's worker threads.
 #[derive(Debug)]
 struct Workers {
     count: usize,
@@ -138,8 +140,8 @@ impl Workers {
         loop {
             self.suspend.notified().await;
             for _ in 0..ATTEMPTS {
-                // CREW-3: tokio may hold a task that only this worker can run. This call lets other workers take that
-                // task.
+                // tokio may have queued a task that only this worker can run, and suspending the worker would stall
+                // that task. `block_in_place` makes the task available to the other workers (CREW-3).
                 tokio::task::block_in_place(|| {});
                 if self.is_worker() {
                     self.suspend_current();
@@ -159,8 +161,8 @@ impl Workers {
         (0..self.count).any(|worker| self.metrics.worker_thread_id(worker) == current)
     }
 
-    /// Assumes that the current thread is a worker, because only tokio's unstable API can tell. As a result, an extra
-    /// worker sometimes stays active.
+    /// Assumes that the current thread is a worker, because checking that needs tokio's unstable API. If the assumption
+    /// is wrong, another thread is blocked instead of a worker, and one extra worker stays active.
     #[cfg(not(tokio_unstable))]
     fn is_worker(&self) -> bool {
         true
@@ -180,7 +182,8 @@ impl Workers {
 
     fn suspend_current(&self) {
         let mut suspended = self.suspended.lock();
-        // Never suspend the last active worker (CREW-1), or after the request to suspend was withdrawn.
+        // Don't suspend the last active worker (CREW-1). Also don't suspend if the load monitor has withdrawn its
+        // request.
         if suspended.count + 1 >= self.count || !std::mem::take(&mut suspended.is_requested) {
             return;
         }
@@ -246,7 +249,8 @@ fn observe(runtime: &Handle, workers: &Workers) {
     loop {
         thread::park_timeout(pause);
         if std::mem::take(&mut workers.suspended.lock().is_new) {
-            // CREW-3: an empty task wakes a worker, which then also takes the tasks in the suspended worker's queue.
+            // A worker was just suspended, and tasks may be left in its queue. Spawning an empty task wakes another
+            // worker, which steals those tasks (CREW-3).
             runtime.spawn(async {});
             continue;
         }
@@ -257,8 +261,7 @@ fn observe(runtime: &Handle, workers: &Workers) {
             elapsed: now - measured_at,
             cpu: used.saturating_sub(cpu),
             active,
-            // Subtract the suspended workers. They never wait for tasks, so the count above mistakes them for busy
-            // ones.
+            // Subtract the suspended workers. They never park, so the count above mistakes them for busy workers.
             occupied: occupied.saturating_sub(workers.count - active),
         };
         (measured_at, cpu, before) = (now, used, counts);

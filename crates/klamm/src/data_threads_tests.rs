@@ -7,7 +7,8 @@ use super::*;
 
 const LONG: Duration = Duration::from_secs(60);
 
-/// The first decision to suspend or resume workers within 200 measurements, and the measurement that caused it.
+/// Feeds up to 200 measurements to `policy`. Returns its first decision to suspend or resume workers, with the number
+/// of the measurement that caused it.
 fn first_change(
     policy: &mut Policy,
     active: usize,
@@ -79,11 +80,13 @@ fn all_tasks_continue_while_workers_are_suspended() {
     for task in 0..rounds.len() {
         let rounds = Arc::clone(&rounds);
         runtime.spawn(async move {
-            // The load must stay low on a slow machine, too. Otherwise no worker is suspended.
+            // The tasks mostly sleep, so that the load is low even on a slow machine. Workers are suspended only under
+            // low load.
             let mut timer = tokio::time::interval(Duration::from_millis(50));
             loop {
                 timer.tick().await;
-                // tokio may keep a yielding task for its worker alone.
+                // tokio may queue a yielding task where only its current worker can run it. Such a task must continue
+                // after that worker is suspended.
                 tokio::task::yield_now().await;
                 tokio::task::yield_now().await;
                 rounds[task].fetch_add(1, Ordering::Relaxed);

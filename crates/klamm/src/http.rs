@@ -28,10 +28,10 @@ use crate::metrics::{MetricsFormat, NodeMetrics, ScrapeOptions};
 /// How long `/readyz` waits for the broker to apply new metadata. The wait keeps a brief lag from failing the readiness
 /// check.
 const CATCH_UP: Duration = Duration::from_millis(500);
-/// How long an HTTP request waits for the active controller. It is short, so that a missing controller is reported
-/// soon.
+/// How long an HTTP request waits for the active controller. The wait is short, so that the response reports quickly
+/// that no controller is active.
 const STATUS_WAIT: Duration = Duration::from_secs(2);
-/// Maximum number of partitions that a response names.
+/// The maximum number of partitions that an HTTP response lists by name.
 const NAMED: usize = 20;
 
 /// The state behind the endpoints. The broker and the controller are set when they start.
@@ -40,7 +40,8 @@ pub(crate) struct NodeHealth {
     config: Arc<ServerConfig>,
     broker: OnceLock<Arc<BrokerContext>>,
     controller: OnceLock<Arc<Controller>>,
-    /// The state of the metrics. A scrape holds the lock, so that concurrent scrapes occupy only one core.
+    /// The state that the metrics keep between scrapes. A scrape holds this lock throughout, so concurrent scrapes run
+    /// one at a time and occupy only one core.
     metrics: Arc<Mutex<NodeMetrics>>,
 }
 
@@ -85,8 +86,8 @@ impl NodeHealth {
         reasons
     }
 
-    /// A broker is ready if it is unfenced and the controller answers its heartbeats. It must also have applied the
-    /// metadata up to the offset in the last answer.
+    /// Adds to `reasons` why the broker isn't ready. A broker is ready if it is unfenced and the controller answers its
+    /// heartbeats. It must also have applied the metadata up to the offset in the last heartbeat response.
     async fn broker_not_ready(&self, broker: &BrokerContext, reasons: &mut Vec<String>) {
         let session = broker.session.borrow().clone();
         if let Some(code) = session.rejected {
@@ -166,8 +167,9 @@ impl NodeHealth {
     }
 }
 
-/// Counts this broker's replicas that aren't in their ISR, and names the first `NAMED` of them. Replicas that a
-/// reassignment is still adding are skipped, so that one reassignment can't make all brokers unready.
+/// Returns a message with the number of this broker's replicas that aren't in their ISR, and the names of the first
+/// `NAMED`. Replicas that a reassignment is still adding are skipped, so that one reassignment can't make all brokers
+/// unready.
 fn out_of_sync(image: &MetadataImage, local: BrokerId) -> Option<String> {
     let mut lagging = image.partitions_of(local).filter_map(|id| {
         let topic = image.topic_by_id(id.topic_id)?;

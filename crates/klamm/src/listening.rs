@@ -10,7 +10,7 @@ use config::{Endpoint, Listeners};
 use socket2::{Domain, Socket, Type};
 use tokio::net::{TcpListener, lookup_host};
 
-/// Binds one of the node's listeners. Up to `backlog` connections wait to be accepted.
+/// Binds one of the node's listeners. `backlog` is the maximum number of connections that may wait to be accepted.
 pub(crate) async fn bind(endpoint: &Endpoint, listeners: &Listeners, backlog: u32) -> Result<TcpListener, PortError> {
     let bound = if is_wildcard(&endpoint.host) {
         bind_wildcard(endpoint, is_alone(endpoint, listeners), backlog)

@@ -59,7 +59,7 @@ Standby controllers report 0 for the metrics of the *active controller*. So sums
 This page is generated. `cargo xtask docs` writes it.
 ";
 
-/// Escapes a table cell, because a pipe would end it.
+/// Escapes `|` in the text of a Markdown table cell, where it would end the cell.
 fn cell(text: &str) -> String {
     text.replace('|', "\\|")
 }

@@ -15,8 +15,8 @@ use crate::http::{self, NodeHealth};
 use crate::listening::bind;
 use crate::sockets::Sockets;
 
-/// Starts the node's roles. The HTTP endpoints start first: the roles may have to wait for other nodes, and `/readyz`
-/// then names the reason.
+/// Starts the node's roles (broker, controller or both). The HTTP endpoints start first, so that `/readyz` can report
+/// the reason if a role has to wait for other nodes.
 pub(crate) async fn start(config: ServerConfig) -> anyhow::Result<Node<Sockets>> {
     let config = Arc::new(config);
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
@@ -48,8 +48,8 @@ pub(crate) async fn start(config: ServerConfig) -> anyhow::Result<Node<Sockets>>
     Node::start(config, environment, sockets).await.map_err(advised)
 }
 
-/// Attaches the responsible configuration key to directory and port errors, so that the message can show where the key
-/// is set.
+/// Attaches the responsible configuration key to directory and port errors, so that the error message can show which
+/// file or variable sets that key.
 pub(crate) fn advised(error: NodeError) -> anyhow::Error {
     match error {
         NodeError::Directory { key, refusal } => directory_error(key, &refusal.into()),

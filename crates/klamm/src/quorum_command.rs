@@ -11,7 +11,8 @@ use crate::recover::RecoverArgs;
 pub(crate) enum QuorumCommand {
     #[command(flatten)]
     Asking(commands::QuorumCommand),
-    /// Make a stopped node the only voter, after the majority of voters was lost forever. Loses metadata.
+    /// Make a stopped node the only voter, after the majority of voters was lost forever. Metadata that only the lost
+    /// voters had is lost.
     Recover(RecoverArgs),
 }
 

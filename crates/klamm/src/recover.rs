@@ -10,10 +10,10 @@ use controller::raft::Survivor;
 use serde::Serialize;
 use storage::RealFileSystem;
 
-/// The directory of the metadata log, as in Kafka.
+/// The name of the directory that holds the metadata log, as in Kafka.
 const METADATA_LOG: &str = "__cluster_metadata-0";
 
-/// `klamm quorum recover`.
+/// The arguments of `klamm quorum recover`.
 #[derive(Debug, Args)]
 pub(crate) struct RecoverArgs {
     /// The stopped node's metadata.log.dir, or the first of its log.dirs

@@ -28,8 +28,9 @@ use crate::systemd::report_start;
 /// and for the reason why the process exits.
 const DEFAULT_LOG: &str = "info,openraft=off,h2=error,hyper_util=error,tonic=error,tower=error,sled=error";
 
-/// The maximum number of blocking threads. Each request that waits for a stalled disk may hold one until that log
-/// directory goes offline. With too few threads, the runtime's workers would have to wait, too.
+/// The maximum number of threads in tokio's blocking pool. Each request that waits for a stalled disk may occupy one
+/// thread until that log directory goes offline. If the pool ran out of threads, the runtime's worker threads would
+/// have to wait, too.
 const THREADS_MAX: usize = 4_096;
 
 /// Several shutdown signals within this time count as a single signal. The `timeout` command signals its child twice:
@@ -44,7 +45,7 @@ pub(crate) struct ServerArguments {
     /// Set one property: --override key=value.
     #[arg(long = "override", value_name = "KEY=VALUE")]
     overrides: Vec<String>,
-    /// Refuse to start with an unknown key.
+    /// Refuse to start if the configuration contains an unknown key.
     #[arg(long)]
     strict: bool,
     /// Format of the log lines.
@@ -78,7 +79,8 @@ impl ServerArguments {
 
 pub(crate) fn run(arguments: &ServerArguments) -> ExitCode {
     logging::start(arguments.log_format, &arguments.log);
-    // A panic in any task ends the process. The node must not run on without that task, for example without Raft.
+    // A panic in any task aborts the process. Otherwise the node would keep running without that task, for example
+    // without its Raft task.
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         tracing::error!(%panic, effect = "the process aborts", "a task panicked");

@@ -79,8 +79,8 @@ impl Settings {
         for assignment in source.overrides {
             self.gathered.add_override(assignment)?;
         }
-        // An error from reading the secret files is returned only after the overrides are applied. `kafka-server-stop`
-        // needs the overrides even if the secrets are unreadable.
+        // Return an error from reading the secret files only now, after the overrides are applied. `kafka-server-stop`
+        // needs the overrides to identify a node, even if that node's secret files are unreadable.
         secrets?;
         if self.gathered.properties().is_empty() {
             let place = source.file.map(|path| format!("{} is empty", path.display()));
@@ -135,7 +135,8 @@ impl Settings {
     }
 }
 
-/// The content of a file that a variable names, without the line break at its end.
+/// Reads the secret file at `path`, without its trailing line break. `variable` is the environment variable that holds
+/// the path, for error messages.
 pub(crate) fn read_secret(variable: &str, path: &Path) -> Result<String> {
     let text = read_properties_text(path).with_context(|| variable.to_owned())?;
     Ok(text.trim_end_matches(['\n', '\r']).to_owned())

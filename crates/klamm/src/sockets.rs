@@ -15,7 +15,8 @@ use crate::controller_listener::ControllerListener;
 use crate::http::NodeHealth;
 use crate::listening::bind;
 
-/// Binds and serves a node's listeners. Tells the health endpoint which roles are running.
+/// Binds and serves a node's listeners. Also passes the broker and the controller to `NodeHealth` once they are
+/// running.
 #[derive(Debug)]
 pub(crate) struct Sockets {
     pub(crate) config: Arc<ServerConfig>,
@@ -107,8 +108,8 @@ impl Ports for Sockets {
     }
 }
 
-/// Logs one line when the broker is unfenced and has applied the metadata that says so. The line includes three phrases
-/// from Kafka's startup log, because Testcontainers and start scripts wait for them.
+/// Logs one line once the broker is unfenced and has applied the metadata that records the unfencing. The line includes
+/// three phrases from Kafka's startup log, because Testcontainers and start scripts wait for those phrases.
 fn log_when_serving(broker: &BrokerContext) -> impl Future<Output = ()> + use<> {
     let (mut session, mut applied) = (broker.session.clone(), broker.publisher.subscribe());
     let id = broker.shared.local;

@@ -8,15 +8,16 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 
-/// After this time, systemd gets READY even if the node is still starting. The first node of a cluster waits for the
-/// others to start. Meanwhile, `systemctl start` must return, and systemd must not kill the node.
+/// After this time, the node sends READY to systemd even if it is still starting. The first node of a cluster has to
+/// wait for the other nodes. Without READY, `systemctl start` would block during that wait, and systemd would kill the
+/// node at its start timeout.
 const START_WAIT: Duration = Duration::from_secs(5);
 
 const SERVING: &str = "READY=1\nSTATUS=Started";
 const WAITING: &str = "READY=1\nSTATUS=Waiting for the quorum or recovering logs; the log has details";
 
-/// Runs the start of a node and reports its progress to systemd. If the start fails early, systemd never gets READY, so
-/// `systemctl start` fails.
+/// Awaits `start`, the startup of a node, and reports its progress to systemd. If startup fails within `START_WAIT`,
+/// READY is never sent, so `systemctl start` fails.
 pub(crate) async fn report_start<T>(start: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
     let socket = std::env::var_os("NOTIFY_SOCKET");
     let notify = |state| {

@@ -1,5 +1,6 @@
-//! The errors and warnings of `klamm server` for wrong configurations. `wrong_configurations.txt` has all of them, so
-//! that they can be reviewed together. Each must be enough to correct the file within a minute.
+//! Tests the errors and warnings of `klamm server` for wrong configurations. `wrong_configurations.txt` lists all these
+//! messages, so that they can be reviewed together. Each message must enable an operator to correct the configuration
+//! within a minute.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -28,7 +29,8 @@ listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0
 log.dirs=DIR/data
 ";
 
-/// Changes that fail before the node starts. Each line replaces the line with the same key; a key alone removes its line.
+/// Changes to `RIGHT` that are detected when the configuration is read, each with a title. Each line of a change
+/// replaces the line with the same key. A key without a value removes that line.
 const READ: &[(&str, &str)] = &[
     ("a word for a number", "node.id=one"),
     ("quotes", "node.id=\"1\""),
@@ -119,7 +121,8 @@ const READ: &[(&str, &str)] = &[
     ),
 ];
 
-/// Changes that fail while the node starts. `BUSY` is a port on which another socket listens.
+/// Changes to `RIGHT` that are detected only while the node starts. `BUSY` stands for a port on which another socket
+/// listens.
 const START: &[(&str, &str)] = &[
     (
         "the controller's port is taken",
@@ -168,7 +171,8 @@ struct Case<'a> {
 }
 
 impl Case<'_> {
-    /// Writes and reads the file, starts a node with it, and records all messages.
+    /// Writes the configuration file, reads it back, and records all errors and warnings. If `starts` is true, also
+    /// starts a node with that file.
     fn run(&mut self, title: &str, changes: &str, content: Option<&[u8]>, starts: bool) {
         let path = self.folder.join(FILE);
         let text = with(changes)
@@ -264,7 +268,7 @@ fn every_wrong_configuration_gets_a_message_that_mends_it() {
     for (title, changes) in START {
         case.run(title, changes, None, true);
     }
-    // The test constructs this error, because it may run as root, which can open every directory.
+    // Construct the "permission denied" error by hand. The test may run as root, and root can open every directory.
     let config = Settings::read(
         &SettingsSource {
             overrides: &[],

@@ -100,7 +100,7 @@ impl Client {
         Ok(client)
     }
 
-    /// The APIs that the broker supports, in its order.
+    /// The APIs that the broker supports, in the order of its `ApiVersions` response.
     #[must_use]
     pub fn ranges(&self) -> &[ApiRange] {
         &self.ranges
@@ -164,8 +164,9 @@ impl Client {
         if !is_unsupported_version(&body) {
             return self.ranges_of(newest, &mut body);
         }
-        // An older broker responds in version 0, and names the newest `ApiVersions` version that it supports (KIP-511).
-        // Brokers before Kafka 2.4 name none.
+        // A broker that doesn't support the requested version responds in version 0. The response contains the newest
+        // `ApiVersions` version that the broker supports (KIP-511). Brokers before Kafka 2.4 omit it, so the client
+        // retries with version 0.
         let fallback = self.decode_response::<ApiVersionsRequest>(0, &mut body)?;
         let range = fallback
             .api_keys

@@ -73,7 +73,7 @@ pub enum ClientError {
         /// The socket's error.
         source: std::io::Error,
     },
-    /// The broker doesn't support the API, or no version that this client has.
+    /// The broker doesn't support the API, or has no version of it in common with this client.
     #[error(
         "{address} does not support {api} in versions {min} to {max}. The node may be older or newer than this \
          command, or have other process.roles than the request needs"
@@ -122,7 +122,8 @@ pub enum ClientError {
         /// The error code in the `ApiVersions` response.
         error: ErrorCode,
     },
-    /// An earlier call failed or was cancelled, so responses may not match requests.
+    /// An earlier call failed or was cancelled. The connection is unusable, because the next response may belong to
+    /// that call.
     #[error("the connection to {address} is unusable after an earlier failure; connect again")]
     Broken {
         /// The broker address that the client used.

@@ -10,14 +10,15 @@ use crate::{ResponseFrame, api_versions_fallback, decode_header, encode_response
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The reaction of a scripted broker to a request.
+/// How the fake broker of these tests reacts to a request.
 enum Answer {
     Send(ResponseFrame),
     Raw(&'static [u8]),
     Close,
 }
 
-/// A broker that reacts by `script`, and records the key and version of each request.
+/// Starts a fake broker that answers each request as `script` decides. It records the API key and version of each
+/// request.
 async fn broker(
     script: impl Fn(i16, i16, i32) -> Answer + Send + 'static,
 ) -> (String, Arc<Mutex<Vec<(i16, i16)>>>, tokio::task::JoinHandle<()>) {
@@ -120,7 +121,7 @@ async fn api_versions_is_repeated_in_the_version_that_an_older_broker_names() {
     assert_eq!(*seen.lock().unwrap(), [(18, 4), (18, 2)]);
 }
 
-/// The response of a broker whose newest `ApiVersions` is `max`.
+/// The `UNSUPPORTED_VERSION` response of a broker that supports `ApiVersions` only up to version `max`.
 fn fallback_up_to(max: u8, correlation_id: i32) -> ResponseFrame {
     let mut bytes = api_versions_fallback(correlation_id).to_bytes().to_vec();
     *bytes.last_mut().unwrap() = max;

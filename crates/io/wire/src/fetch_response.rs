@@ -8,7 +8,8 @@
 //!   slice of one buffer                                log's bytes   slice of one buffer                 log's bytes
 //! ```
 //!
-//! - FETCH-1: in each version, the joined bytes equal those of the codec (a test compares them).
+//! - FETCH-1: in each version, the concatenated slices equal the bytes that the codec would write (a test compares
+//!   them).
 //! - FETCH-2: an empty record set has length 0 and is never null, because consumers treat null as a corrupt response.
 
 use bytes::{BufMut, Bytes, BytesMut};
@@ -165,8 +166,8 @@ impl FetchResponse {
     }
 }
 
-/// A Fetch response frame that is being built. One buffer holds all fields except the records, which are kept with
-/// their positions in it.
+/// A Fetch response frame that is being built. One buffer holds all fields except the records. The record slices are
+/// kept separately, each with the buffer position at which it must be inserted.
 struct Chain {
     version: i16,
     flexible: bool,

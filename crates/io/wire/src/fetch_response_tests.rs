@@ -8,7 +8,8 @@ use types::Uuid;
 use super::*;
 use crate::response::encode_response;
 
-/// The same response for the codec. Records are joined, and fields that this version lacks are left out.
+/// Converts `response` to the codec's type. Record slices are concatenated, and fields that `version` lacks are left
+/// out.
 fn codec_response(response: &FetchResponse, version: i16) -> codec::FetchResponse {
     let topics = response
         .topics

@@ -20,7 +20,7 @@ const SIZE_BYTES: usize = 4;
 /// The buffer space for one read while the size of the next frame is unknown. Most requests fit into it.
 const READ_BYTES: usize = 8 * 1024;
 /// The buffer grows by at most this many bytes for each received byte of the frame. So a client must send 4 KiB before
-/// the reader reserves 1 MiB, a producer's usual batch size.
+/// the reader reserves 1 MiB, which is the usual size of a producer's batch.
 const GROWTH: usize = 256;
 /// The largest step by which the buffer grows for a large frame.
 const GROWTH_BYTES_MAX: usize = 1024 * 1024;
@@ -48,7 +48,7 @@ pub enum FrameError {
     /// The stream ended inside a frame.
     #[error("connection closed after {received_bytes} bytes of a frame")]
     Cut {
-        /// The received bytes of the frame, including the size prefix.
+        /// How many bytes of the frame were received, including the size prefix.
         received_bytes: usize,
     },
     /// The socket's error.

@@ -29,14 +29,14 @@ pub struct RequestHeader {
 /// Why a request can't be decoded.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum DecodeError {
-    /// The API key is unknown or not supported. Kafka closes the connection.
+    /// The API key is unknown or not supported. Kafka closes the connection after such a request.
     #[error("api key {api_key} is not supported")]
     UnknownApi {
         /// The API key.
         api_key: i16,
     },
-    /// The version isn't supported. The response is `UNSUPPORTED_VERSION` (35) if the API's response can contain it.
-    /// For `ApiVersions` it is [`crate::api_versions_fallback`].
+    /// The API version isn't supported. The broker answers with `UNSUPPORTED_VERSION` (35) if the API's response can
+    /// carry that error code. For `ApiVersions`, the broker sends [`crate::api_versions_fallback`].
     #[error("version {version} of api key {api_key} is not supported")]
     UnsupportedVersion {
         /// The API key.
@@ -44,7 +44,7 @@ pub enum DecodeError {
         /// The API version of the request.
         version: i16,
     },
-    /// The bytes aren't a valid request of this API and version. Kafka closes the connection.
+    /// The bytes aren't a valid request of this API and version. Kafka closes the connection after such a request.
     #[error("malformed request (api key {api_key}, version {version}): {reason}")]
     Malformed {
         /// The API key; -1 if it couldn't be read.

@@ -23,7 +23,7 @@ use types::ErrorCode;
 use crate::{ConnectError, FrameReader, write_bare_frame};
 
 const VERSION: i16 = 1;
-/// The largest response. SASL's messages have a few hundred bytes.
+/// The largest response that the client accepts during a login. SASL messages are only a few hundred bytes long.
 const RESPONSE_BYTES_MAX: usize = 64 * 1024;
 /// The client authenticates again after this fraction of its session's lifetime.
 const SESSION_USED: f64 = 0.75;
@@ -54,9 +54,9 @@ pub fn scram_nonce() -> String {
     Alphanumeric.sample_string(&mut rand::rng(), 24)
 }
 
-/// Runs [`ScramClient::prove`] on a blocking thread, and locks the password only there. An async task must not hold
-/// that lock. Klamm's command-line tools block their runtime while they call librdkafka, so the task might never run
-/// again to release it.
+/// Runs [`ScramClient::prove`] on a blocking thread, and locks `password` only on that thread. An async task must not
+/// hold this lock. Klamm's command-line tools block their async runtime while they call librdkafka, so such a task
+/// might never run again to release the lock.
 ///
 /// # Errors
 /// The server's challenge is malformed.
@@ -198,7 +198,7 @@ fn take_string(fields: &mut Bytes) -> Option<String> {
     Some(String::from_utf8_lossy(&take(fields, size.into())?).into_owned())
 }
 
-/// Takes `size` bytes. A negative size means null, which counts as empty.
+/// Splits the first `size` bytes off `fields`. A negative size means null, and yields no bytes.
 fn take(fields: &mut Bytes, size: i32) -> Option<Bytes> {
     let size = usize::try_from(size).unwrap_or(0);
     (size <= fields.len()).then(|| fields.split_to(size))

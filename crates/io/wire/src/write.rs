@@ -70,7 +70,7 @@ mod tests {
 
     use super::*;
 
-    /// Accepts at most `width` bytes in each write.
+    /// A test sink that accepts at most `width` bytes in each write.
     struct Narrow {
         width: usize,
         taken: Vec<u8>,

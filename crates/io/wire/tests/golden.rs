@@ -105,7 +105,8 @@ fn api_versions_requests_of_every_served_version_are_read() {
     }
 }
 
-/// Clients newer than Kafka 4.4 start with a version above 5. The bytes after the correlation id can have any format.
+/// Clients newer than Kafka 4.4 send their first `ApiVersions` request in a version above 5. In such a request, the
+/// bytes after the correlation id can have any format.
 #[test]
 fn api_versions_of_an_unknown_version_get_a_correlation_id_and_the_fallback() {
     for version in [6, 99, i16::MAX, -1] {

@@ -1,4 +1,5 @@
-//! Translates Bitnami's variables for certificates and users into configuration keys. Existing keys keep their values.
+//! Translates the variables for certificates and users of Bitnami's Kafka container image into configuration keys. Keys
+//! that are already set keep their values.
 //!
 //! Bitnami's image has a default password for each user. Those passwords are public, so Klamm has no default passwords.
 
@@ -47,8 +48,8 @@ struct NodeLogin {
 }
 
 impl NodeVariables {
-    /// Removes a variable and returns its value. If the variable `<name>_FILE` names a file, its content is returned
-    /// instead.
+    /// Removes the variable `name` and returns its value. If the variable `<name>_FILE` holds a path, the content of
+    /// that file is returned instead.
     fn take(&mut self, name: &str) -> Result<Option<String>> {
         let (mut value, file_variable) = (self.variables.remove(name), format!("{name}_FILE"));
         if let Some(path) = self.variables.remove(&file_variable).filter(|path| !path.is_empty()) {
@@ -57,7 +58,8 @@ impl NodeVariables {
         Ok(value.filter(|value| !value.is_empty()))
     }
 
-    /// The path of a mounted file. An inaccessible file counts as mounted, so that reading it reports the reason.
+    /// The path of the mounted file `name`, if it exists. An inaccessible file is treated as existing, so that the
+    /// attempt to read it reports the error.
     fn mounted(&self, name: &str) -> Option<PathBuf> {
         let mut paths = FOLDERS.iter().map(|folder| self.mounts.root.join(folder).join(name));
         paths.find(|path| path.try_exists().unwrap_or(true))
@@ -86,7 +88,10 @@ impl NodeVariables {
             .take("KAFKA_TLS_TYPE")?
             .unwrap_or_else(|| "JKS".to_owned())
             .to_ascii_lowercase();
-        ensure!(kind == "jks" || kind == "pem", "KAFKA_TLS_TYPE must be JKS or PEM");
+        ensure!(
+            kind == "jks" || kind == "pem",
+            "KAFKA_TLS_TYPE must be JKS or PEM, not {kind:?}"
+        );
         if let Some(password) = self.take("KAFKA_CERTIFICATE_PASSWORD")? {
             self.set_default("ssl.key.password", &password);
             if kind == "jks" {
@@ -191,7 +196,9 @@ impl NodeVariables {
         );
         ensure!(
             names.len() == passwords.len(),
-            "KAFKA_CLIENT_PASSWORDS needs one password for each user in KAFKA_CLIENT_USERS"
+            "KAFKA_CLIENT_PASSWORDS needs one password for each user in KAFKA_CLIENT_USERS, but has {} for {} user(s)",
+            passwords.len(),
+            names.len()
         );
         Ok(names
             .into_iter()

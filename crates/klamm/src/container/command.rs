@@ -19,7 +19,7 @@ const FILES: [&str; 3] = [
     "/opt/bitnami/kafka/config/server.properties",
 ];
 
-/// The steps of the image's start scripts.
+/// The steps of the container image's start scripts.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ContainerCommand {
     /// Run the node. This writes no configuration file, so the root file system can be read-only.

@@ -1,5 +1,5 @@
-//! `klamm container`: configures a node as the images of Apache Kafka, Confluent and Bitnami do. The scripts in
-//! `deploy/docker/root` call it.
+//! `klamm container`: configures a node as the container images of Apache Kafka, Confluent and Bitnami do. The scripts
+//! in `deploy/docker/root` call this command.
 
 mod bitnami_security;
 mod command;

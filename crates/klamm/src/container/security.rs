@@ -13,8 +13,8 @@ use crate::settings::read_secret;
 
 const SECRETS: &str = "etc/kafka/secrets";
 
-/// Variables that name a file in [`SECRETS`], each with the key that it sets. A location key gets the file's path, and
-/// a password key gets the file's content.
+/// Variables whose value is the name of a file in [`SECRETS`], each with the configuration key that it sets. A location
+/// key is set to the file's path, and a password key to the file's content.
 const SECRET_FILES: [(&str, &str); 5] = [
     ("KAFKA_SSL_KEYSTORE_FILENAME", "ssl.keystore.location"),
     ("KAFKA_SSL_KEYSTORE_CREDENTIALS", "ssl.keystore.password"),
@@ -36,7 +36,7 @@ impl NodeVariables {
         let allows_plaintext = self.variables.get("ALLOW_PLAINTEXT_LISTENER");
         let is_bitnamis = |name: &String| name.starts_with("KAFKA_CFG_") || is_bitnamis_variable(name);
         SecurityWishes {
-            // Bitnami's image applies no defaults if its configuration file is mounted.
+            // Bitnami's image applies no security defaults if the user has mounted a `server.properties`.
             has_bitnamis_defaults: self.variables.keys().any(is_bitnamis) && !self.mounts.is_bitnamis_file,
             forbids_plaintext: allows_plaintext.is_some_and(|value| ["no", "false"].contains(&value.as_str())),
         }
@@ -47,7 +47,7 @@ impl NodeVariables {
         let has_tls = !self.listeners_with(SecurityProtocol::has_tls).is_empty();
         ensure!(
             !wishes.forbids_plaintext || has_tls || !self.listeners_with(SecurityProtocol::has_sasl).is_empty(),
-            "ALLOW_PLAINTEXT_LISTENER asks for TLS or SASL, but all listeners are PLAINTEXT: change \
+            "ALLOW_PLAINTEXT_LISTENER is off, so TLS or SASL is required, but all listeners are PLAINTEXT. Change \
              KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP, or remove the variable"
         );
         if has_tls {
@@ -85,7 +85,8 @@ impl NodeVariables {
         Ok(())
     }
 
-    /// Sets a location key to the file's path, and any other key to the file's content. An error starts with `subject`.
+    /// Sets `key` to the file's path if it ends with `.location`, and to the file's content otherwise. An error message
+    /// starts with `subject`.
     pub(super) fn set_from_file(&mut self, key: &str, path: &Path, subject: &str) -> Result<()> {
         let value = if key.ends_with(".location") {
             path.display().to_string()

@@ -10,7 +10,8 @@ const SASL: &str = "KAFKA_CFG_LISTENERS=SASL_PLAINTEXT://:1 KAFKA_CFG_INTER_BROK
     KAFKA_CFG_ADVERTISED_LISTENERS=SASL_PLAINTEXT://a:1 KAFKA_CFG_SASL_MECHANISM_INTER_BROKER_PROTOCOL=SCRAM-SHA-256";
 const TLS: &str = "KAFKA_ADVERTISED_LISTENERS=SSL://a:1 KAFKA_INTER_BROKER_LISTENER_NAME=SSL";
 
-/// `ROOT` in the variables stands for the folder with the files.
+/// Translates the variables in `line`, with `files` mounted in a temporary folder. `ROOT` in a value is replaced by
+/// that folder's path.
 fn translate(line: &str, files: &[(&str, &str)]) -> Result<NodeVariables> {
     let root = tempfile::tempdir()?;
     for (name, text) in files {

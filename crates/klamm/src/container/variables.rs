@@ -49,8 +49,8 @@ pub(super) struct NodeVariables {
     pub(super) variables: BTreeMap<String, String>,
     /// Whether the configuration was written for ZooKeeper.
     pub(super) replaces_zookeeper: bool,
-    /// Whether the node also listens on port 9092 (`--keep-default-port`). The container's published port may map to
-    /// 9092 instead of the advertised port.
+    /// Whether the node listens on port 9092 in addition to its advertised port (`--keep-default-port`). Docker may
+    /// forward the advertised port to port 9092 inside the container.
     pub(super) keeps_default_port: bool,
     /// The names of the TLS and SASL variables that are set but have no effect.
     pub(super) unused: Vec<String>,
@@ -221,7 +221,8 @@ impl NodeVariables {
         }
         let map_key = "listener.security.protocol.map";
         // If any listener has TLS or SASL, the protocol map needs an entry for the controller listener. PLAINTEXT is
-        // acceptable for the listener that was added above, because it binds only to localhost.
+        // acceptable if this function added the controller listener itself, because that listener binds only to
+        // localhost.
         let is_secured = !self
             .listeners_with(|protocol| protocol != SecurityProtocol::Plaintext)
             .is_empty();

@@ -1,4 +1,4 @@
-//! The options of `klamm dev`, the start of its cluster, and the first lines that it prints.
+//! Defines the options of `klamm dev`, starts its cluster, and prints the startup message.
 
 use std::fs;
 use std::io::{self, Write};
@@ -34,16 +34,17 @@ pub(crate) struct DevArguments {
     /// Directory for the data; it is created if missing.
     #[arg(long, value_name = "DIR", default_value = "klamm-data")]
     data: PathBuf,
-    /// Use a temporary directory and delete it at the end.
+    /// Keep the data in a temporary directory, and delete it when the cluster stops.
     #[arg(long)]
     ephemeral: bool,
-    /// Use TLS, SCRAM and ACLs on all listeners; certificates and passwords are made in DIR/security.
+    /// Use TLS, SCRAM and ACLs on all listeners. Certificates and passwords are generated in DIR/security.
     #[arg(long)]
     secure: bool,
     /// Number of nodes.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]
     nodes: u16,
-    /// First client port; the nodes use it and the following ones [default: 9092, or any free ports if it is in use].
+    /// The first node's client port. The other nodes use the next ports [default: 9092, or any free ports if 9092 is in
+    /// use].
     #[arg(long)]
     port: Option<u16>,
     /// Use any free ports.
@@ -52,7 +53,7 @@ pub(crate) struct DevArguments {
     /// Set a property on every node: --override key=value.
     #[arg(long = "override", value_name = "KEY=VALUE")]
     overrides: Vec<String>,
-    /// Print only the addresses, as `key=value` lines for programs.
+    /// Print only the cluster's addresses, as `key=value` lines that a program can parse.
     #[arg(long)]
     quiet: bool,
     /// Stop when standard input closes, so that a killed test suite leaves no nodes running.

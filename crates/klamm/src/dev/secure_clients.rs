@@ -5,7 +5,7 @@ use std::path::Path;
 
 use admin::local_security::{ADMIN, APP, LocalSecurity, MECHANISM};
 
-/// The settings for Java, librdkafka, Python and Go.
+/// Client settings for Java, librdkafka, Python and Go that connect to `server` as the admin user.
 pub(super) fn settings(security: &LocalSecurity, server: &str) -> String {
     let (authority, password) = (security.authority(), security.password_file(ADMIN));
     let java = security

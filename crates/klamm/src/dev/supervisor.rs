@@ -88,7 +88,7 @@ impl Supervisor {
         Ok(())
     }
 
-    /// The result of the failover as a sentence, or `None` while it is in progress.
+    /// A message for the user about how the failover from node `id` ended, or `None` while it is in progress.
     fn failover_outcome(&self, cluster: &LocalCluster, id: i32, since: Instant) -> Option<String> {
         let servers = running_servers(cluster);
         let is_starting = |outage: &Outage| matches!(outage, Outage::Starting);
@@ -122,7 +122,7 @@ impl Supervisor {
     }
 }
 
-/// The client addresses of the nodes that have a process.
+/// The client addresses of the nodes whose process is running.
 fn running_servers(cluster: &LocalCluster) -> Vec<String> {
     let servers = cluster.nodes().iter().zip(cluster.layout().servers());
     servers

@@ -1,5 +1,5 @@
-//! The list of all metrics. It is used to generate `docs/metrics.md`, and to test that dashboards, alerts and docs name
-//! only existing metrics.
+//! The list of all metrics. It is used to generate `docs/metrics.md`, and to test that dashboards, alerts and docs
+//! refer only to existing metrics.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -113,7 +113,8 @@ fn in_repository(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path)
 }
 
-/// Compares the metrics with `names.txt`. That file is edited by hand, so a released name can't vanish unnoticed.
+/// Compares the metrics with `names.txt`. That file is edited by hand, so this test fails if a released metric is
+/// removed or renamed by accident.
 #[test]
 fn names_labels_and_types_are_the_golden_ones() {
     let golden = fs::read_to_string(in_repository("crates/klamm/src/metrics/names.txt")).unwrap();
@@ -131,7 +132,7 @@ fn names_labels_and_types_are_the_golden_ones() {
 
 #[test]
 fn the_dashboard_the_alerts_and_the_manual_name_only_existing_metrics() {
-    // Allow the word `kafka_exporter`. It names a program, but this test would take it for a metric's name.
+    // Allow the word `kafka_exporter`. It is the name of a program, but this test would mistake it for a metric.
     let mut known = BTreeSet::from(["kafka_exporter".to_owned()]);
     for entry in catalog() {
         let name = entry.series.split('{').next().unwrap();

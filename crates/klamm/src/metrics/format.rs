@@ -48,8 +48,8 @@ impl MetricsFormat {
     }
 }
 
-/// In OpenMetrics, a counter's samples end in `_total`, but its `TYPE` and `HELP` lines don't. The 0.0.4 format uses
-/// the same name in both.
+/// Converts OpenMetrics text to the Prometheus 0.0.4 format. In OpenMetrics, a counter's samples end in `_total`, but
+/// its `TYPE` and `HELP` lines don't. The 0.0.4 format needs the suffix in those lines, too.
 fn prometheus(text: &str) -> String {
     let mut converted = String::with_capacity(text.len());
     let mut help = None;

@@ -1,5 +1,5 @@
 //! `/metrics`: Klamm's own metrics, and metrics under the names that the JMX exporter and kafka_exporter use. The
-//! module `table` lists the metrics with those names.
+//! module `table` lists the metrics that use those exporters' names.
 
 #[cfg(test)]
 mod catalog;

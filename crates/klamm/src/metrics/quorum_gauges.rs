@@ -1,4 +1,4 @@
-//! Klamm's own metrics of a controller.
+//! The gauges that a controller reports under Klamm's own metric names (`klamm_*`).
 
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;

@@ -30,7 +30,7 @@ impl Totals {
     }
 }
 
-/// The totals of two earlier scrapes, from which recent rates and averages are computed.
+/// The counters of two earlier scrapes. Recent rates and averages are computed from the difference to the older scrape.
 #[derive(Debug)]
 pub(super) struct Baselines {
     older: Totals,
@@ -46,7 +46,7 @@ impl Baselines {
     }
 
     /// Returns the counters of an earlier scrape, which the caller subtracts from `now` to compute rates. That scrape
-    /// is at least [`WINDOW`] old. If there is none, all returned counters are zero.
+    /// is at least [`WINDOW`] old. If no scrape is that old, all returned counters are zero.
     pub(super) fn advance(&mut self, now: &Totals) -> Totals {
         if now.at.duration_since(self.newer.at) >= WINDOW {
             self.older = std::mem::replace(&mut self.newer, now.clone());

@@ -1,7 +1,7 @@
 //! One row of the metrics table (`table`), and the code that turns the row into series.
 //!
-//! SERIES-1: only one node reports each value about the cluster, a partition or a group. So a sum over all nodes counts
-//! nothing twice.
+//! SERIES-1: only one node reports each value about the cluster, a partition or a group. So summing a metric over all
+//! nodes counts nothing twice.
 
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -51,7 +51,7 @@ pub(super) enum Kind {
     Untyped,
 }
 
-/// The series of a metric: their labels, the node that reports them, and their values.
+/// Where a metric's values come from. The variant determines the labels of its series and the node that reports them.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Source {
     Process(fn(&Scrape) -> Option<f64>),
@@ -68,7 +68,8 @@ pub(super) enum Source {
     /// Reported by the partition's leader. The unfenced broker with the lowest id reports partitions without a leader.
     Partition(fn(&PartitionRegistration) -> f64),
     GroupPartition(fn(&PartitionLag) -> Option<i64>),
-    /// One series for each group and topic: the sum over the topic's partitions, if all their values are known.
+    /// One series for each group and topic, with the sum over the partitions that have a committed offset. The series
+    /// is omitted if the value of one of those partitions is unknown.
     GroupTopic(fn(&PartitionLag) -> Option<i64>),
     GroupMembers,
     BrokerCount,
@@ -186,8 +187,9 @@ impl Source {
             Self::Replica(value) => replicas().try_for_each(|replica| out.put(&place(replica), value(&replica.gauges))),
             Self::Leader(value) => leaders().try_for_each(|replica| out.put(&place(replica), value(replica))),
             Self::Partition(value) => {
-                // Use only the metadata image to decide which broker leads. With a second source, a partition could be
-                // reported twice: as led by this broker, and as leaderless.
+                // Decide by the metadata image whether this broker leads the partition, because the leaderless
+                // partitions below also come from the image. If two sources disagreed, a partition could be reported
+                // both as led by this broker and as leaderless.
                 let local = broker.map(|broker| broker.local);
                 for replica in replicas().filter(|replica| replica.registration.leader == local) {
                     out.put(&place(replica), value(&replica.registration))?;

@@ -46,8 +46,8 @@ impl ControllerSnapshot {
     }
 }
 
-/// The node's state from which one scrape computes the metrics. A role is `None` if the node doesn't have it, or hasn't
-/// started it yet.
+/// The node's state from which one scrape computes the metrics. `broker` or `controller` is `None` if the node doesn't
+/// have that role, or hasn't started it yet.
 #[derive(Debug)]
 pub(super) struct Scrape {
     pub(super) options: ScrapeOptions,

@@ -1,6 +1,7 @@
-//! The table of the metrics that a scrape computes: those of the process, of the JMX exporter and of kafka_exporter.
+//! The table of the metrics that a scrape computes: process metrics, and metrics under the names of the JMX exporter
+//! and of kafka_exporter.
 //!
-//! A name is here only if Klamm measures its value. So there are no metrics of garbage collection.
+//! The table has only metrics that Klamm really measures. For example, it has no garbage collection metrics.
 
 use metadata::MetadataImage;
 

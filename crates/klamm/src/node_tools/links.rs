@@ -11,7 +11,7 @@ use clap::Args;
 /// The arguments of `klamm links`.
 #[derive(Debug, Args)]
 pub(crate) struct LinksArgs {
-    /// The directory for the links. It is created if it is missing. Links of the same names are replaced
+    /// The directory for the links. It is created if it is missing. Existing links with the same names are replaced
     #[arg(value_name = "DIR")]
     directory: PathBuf,
     /// The path that the links point to, absolute or relative to DIR. The default is this program

@@ -51,7 +51,7 @@ pub(super) fn run(words: &[OsString]) -> Result<ExitCode> {
     let log = fs::create_dir_all(&directory)
         .and_then(|()| File::options().create(true).append(true).open(&path))
         .with_context(|| format!("can't write {} (LOG_DIR sets the directory)", path.display()))?;
-    // In its own process group, the node gets neither Ctrl-C nor the hangup of the terminal.
+    // Start the node in its own process group, so that the terminal's Ctrl-C and hangup signals don't reach it.
     server
         .process_group(0)
         .stdin(Stdio::null())
@@ -62,8 +62,8 @@ pub(super) fn run(words: &[OsString]) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Builds the command that runs `klamm server`. `kafka-server-stop` recognizes nodes by these two words in their
-/// command line.
+/// Builds the command that runs `klamm server`. `kafka-server-stop` recognizes a node's process by the words `klamm
+/// server` in its command line.
 pub(crate) fn server_command() -> Result<Command> {
     let mut command = Command::new(std::env::current_exe().context("can't find this program")?);
     command.arg0("klamm").arg("server");

@@ -1,5 +1,5 @@
-//! `kafka-server-stop`: signals the nodes on this machine. Like Kafka's script, it doesn't wait for the processes to
-//! exit.
+//! `kafka-server-stop`: sends a stop signal to the nodes on this machine. Like Kafka's script, it doesn't wait for the
+//! processes to exit.
 
 use std::ffi::OsString;
 use std::fs;

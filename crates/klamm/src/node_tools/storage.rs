@@ -19,7 +19,7 @@ use types::{DirectoryId, random_uuid};
 use crate::first_users_file;
 use crate::settings::Settings;
 
-/// Prepares and shows the directories of a node.
+/// Formats a node's log directories, or shows their ids.
 #[derive(Parser)]
 enum Arguments {
     /// Print a random UUID.
@@ -45,7 +45,7 @@ struct Format {
     /// Skip formatted directories instead of failing
     #[arg(long, short = 'g')]
     ignore_formatted: bool,
-    /// A user of the new cluster, as in `SCRAM-SHA-512=[name=alice,password=secret]`
+    /// A SCRAM user to create with the new cluster, as in `SCRAM-SHA-512=[name=alice,password=secret]`
     #[arg(long, short = 'S')]
     add_scram: Vec<String>,
     /// No effect: a new cluster has the newest feature levels
@@ -54,13 +54,13 @@ struct Format {
     /// No effect: a new cluster has the newest feature levels
     #[arg(long, short)]
     feature: Vec<String>,
-    /// No effect: the configuration lists the first voters
+    /// No effect: the initial voters come from the configuration
     #[arg(long, short, group = "voters")]
     standalone: bool,
-    /// No effect: the configuration lists the first voters
+    /// No effect: the initial voters come from the configuration
     #[arg(long, short = 'N', group = "voters")]
     no_initial_controllers: bool,
-    /// No effect: the configuration lists the first voters
+    /// No effect: the initial voters come from the configuration
     #[arg(long, short = 'I', group = "voters")]
     initial_controllers: Option<String>,
 }
@@ -94,8 +94,8 @@ impl Format {
         }
         let (cluster, node) = (&self.cluster_id, config.node_id);
         for directory in blank {
-            // The comment line in `meta.properties` shows that a tool wrote the file, not a node
-            // (`MetaProperties::is_foreign`). A new cluster adopts a cluster id only from such a file.
+            // The `#` comment line in the text below shows that a tool wrote this `meta.properties`, not a node
+            // (`MetaProperties::is_foreign`). A new cluster adopts a cluster id only from a file that no node wrote.
             let text = format!(
                 "# kafka-storage format\ncluster.id={cluster}\ndirectory.id={}\nnode.id={node}\nversion=1\n",
                 new_id()
@@ -235,7 +235,8 @@ mod tests {
     use super::*;
     use crate::settings::SettingsSource;
 
-    /// Runs the tool for a broker with the directories `a` and `b`.
+    /// Runs `kafka-storage` with the arguments in `line`, for a broker with the log directories `a` and `b` in
+    /// `folder`.
     fn tool(folder: &Path, line: &str) -> Result<ExitCode> {
         let file = folder.join("server.properties");
         let text = format!(

@@ -35,7 +35,7 @@ pub(crate) struct Called {
     arguments: Vec<OsString>,
 }
 
-/// Finds the tool by the program's name or its first argument.
+/// Finds the tool whose name is the program's name or the program's first argument.
 pub(crate) fn called(arguments: impl IntoIterator<Item = OsString>) -> Option<Called> {
     let mut arguments: Vec<OsString> = arguments.into_iter().collect();
     let (position, run) = arguments.iter().take(2).enumerate().find_map(|(position, word)| {

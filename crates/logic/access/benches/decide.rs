@@ -1,4 +1,5 @@
-//! The time of one decision among many ACLs. Each topic has a reader and a writer, and every tenth ACL has a prefix.
+//! Measures the time of one authorization decision among many ACLs. Each topic has one Read ACL and one Write ACL, and
+//! every tenth ACL is prefixed.
 
 use std::net::Ipv4Addr;
 
@@ -29,7 +30,7 @@ fn acl(number: usize) -> Acl {
     }
 }
 
-/// Measures decisions for a hundred clients in turn.
+/// Measures authorization decisions, cycling through a hundred clients.
 #[divan::bench(args = [1_000, 10_000], sample_size = 1_000)]
 fn decide(bencher: Bencher<'_, '_>, count: usize) {
     let acls: Acls = (0..count).map(acl).collect();

@@ -1,4 +1,4 @@
-//! One ACL.
+//! A single ACL, and the validation of its fields.
 
 use std::fmt;
 
@@ -17,9 +17,9 @@ pub const NAME_BYTES_MAX: usize = 2_048;
 coded_enum! {
     /// How an ACL's resource name is matched against resources.
     PatternType {
-        /// The whole name, or [`WILDCARD`].
+        /// Matches the resource with exactly this name, or every resource if the name is [`WILDCARD`].
         Literal = 3 "LITERAL",
-        /// The beginning of the name.
+        /// Matches every resource whose name starts with this name.
         Prefixed = 4 "PREFIXED",
     }
 }
@@ -34,7 +34,7 @@ coded_enum! {
     }
 }
 
-/// Allows or denies an operation. ACLs are ordered by resource name first.
+/// Allows or denies an operation on a resource to a principal. ACLs sort by resource name first.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Acl {
     /// The name of the resource, or a prefix.
@@ -53,16 +53,16 @@ pub struct Acl {
     pub permission: Permission,
 }
 
-/// Why an ACL or a filter is refused. Kafka's code is INVALID_REQUEST.
+/// Why an ACL or an ACL filter is refused. The client gets Kafka's error code INVALID_REQUEST.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum InvalidAcl {
     /// An enum field has a numeric code that isn't allowed. Holds the field's name and the code.
     #[error("Invalid {0} {1}")]
     Code(&'static str, i32),
-    /// The field with this name is empty.
+    /// A field is empty. Holds the field's name.
     #[error("Invalid empty {0}")]
     Empty(&'static str),
-    /// The field with this name is too long.
+    /// A field is longer than `NAME_BYTES_MAX`. Holds the field's name.
     #[error("The {0} is longer than {NAME_BYTES_MAX} bytes")]
     TooLong(&'static str),
     /// The ACL is for the cluster, but its resource name isn't `kafka-cluster`.

@@ -8,7 +8,7 @@ use imbl::OrdSet;
 use crate::tree::Node;
 use crate::{Acl, AclFilter, Operation, PatternType, Permission, ResourceType};
 
-/// A set of ACLs. A clone shares all data, and doesn't see later changes.
+/// A set of ACLs. A clone is a cheap snapshot: it shares the data, and later changes to the original don't affect it.
 #[derive(Clone, Default)]
 pub struct Acls {
     all: OrdSet<Arc<Acl>>,

@@ -12,7 +12,8 @@ macro_rules! coded_enum {
             /// All values, ascending by code.
             pub const VALUES: &[Self] = &[$(Self::$value),+];
 
-            /// The value with this code. `None` also for UNKNOWN, ANY and MATCH, which no ACL can have.
+            /// The value with this code. Returns `None` for an invalid code, and for the codes of UNKNOWN, ANY and
+            /// MATCH, which no ACL can have.
             #[must_use]
             pub fn from_code(code: i8) -> Option<Self> {
                 Self::VALUES.iter().copied().find(|value| *value as i8 == code)

@@ -48,7 +48,8 @@ impl Entries {
         }
     }
 
-    /// Updates `verdict` with those of these ACLs that match the client and the operation. A DENY is never overwritten.
+    /// Updates `verdict` with each ACL of this resource pattern that matches the client and the operation. A DENY in
+    /// `verdict` is never overwritten.
     #[inline]
     pub(crate) fn apply<'a>(&'a self, requester: Requester<'_>, operation: Operation, verdict: &mut Verdict<'a>) {
         if self.is_empty() {

@@ -5,7 +5,7 @@ use crate::codes::coded_enum;
 coded_enum! {
     /// Kafka's `AclOperation`.
     Operation {
-        /// Every operation. An ACL can name it, but no request asks for it.
+        /// Every operation. It appears only in ACLs, and no request is authorized against it directly.
         All = 2 "ALL",
         /// Read records or offsets, and take part in a group.
         Read = 3 "READ",
@@ -37,7 +37,7 @@ coded_enum! {
 }
 
 impl Operation {
-    /// The operation's bit in the authorized operations of a response (KIP-430).
+    /// The bit that represents this operation in a response's `authorized_operations` field (KIP-430).
     #[must_use]
     pub const fn bit(self) -> i32 {
         1 << self as i32

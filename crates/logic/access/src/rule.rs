@@ -1,9 +1,9 @@
-//! The permission that a request needs on each resource that it names.
+//! The permission that a request needs on each resource that it refers to.
 
 use crate::{Operation, ResourceType};
 
-/// The permission that a request needs: an operation on each resource that it names. For some requests, a permission on
-/// the cluster is enough instead.
+/// The permission that a request needs: `operation` must be allowed on each resource that the request refers to. For
+/// some requests, a permission on the cluster is enough instead.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rule {
     /// The operation that the client must be allowed to perform on each named resource.

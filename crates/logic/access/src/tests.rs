@@ -1,4 +1,4 @@
-//! Compares the authorizer with a naive reading of Kafka's rules, on seeded random ACLs.
+//! Compares the authorizer with a naive implementation of Kafka's rules, on seeded random ACLs.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::Operation::{All, Alter, AlterConfigs, Delete, Describe, DescribeConfi
 use crate::*;
 
 const ADDRESSES: [&str; 5] = ["10.0.0.1", "::ffff:10.0.0.1", "10.0.0.128", "::1", "2001:db8::7"];
-/// Hosts of ACLs, with the positions of the addresses that they match.
+/// Host patterns for ACLs, each with the indexes of the `ADDRESSES` that it matches.
 const HOSTS: [(&str, &[usize]); 10] = [
     ("*", &[0, 1, 2, 3, 4]),
     ("10.0.0.1", &[0, 1]),
@@ -66,7 +66,7 @@ fn covers(acl: &Acl, resource: Resource<'_>) -> bool {
         }
 }
 
-/// `None` if the resource has no ACL.
+/// Decides whether the action is allowed by scanning all ACLs. Returns `None` if the resource has no ACL.
 fn naive(acls: &BTreeSet<Acl>, user: &str, address: usize, action: Action<'_>) -> Option<bool> {
     let mut found: Vec<_> = acls.iter().filter(|acl| covers(acl, action.resource)).collect();
     found.first()?;
@@ -113,7 +113,8 @@ fn compare(random: &mut StdRng, acls: &Acls, listed: &BTreeSet<Acl>, seed: u64) 
         );
     }
 
-    // If any topic is writable, then a topic with one of these names is writable.
+    // Compute the expected result of `authorize_any` by trying a few topic names. If any topic is writable, then a
+    // topic with one of these names is writable.
     let names = listed
         .iter()
         .flat_map(|acl| [acl.resource_name.clone(), format!("{}z", acl.resource_name)]);
@@ -172,7 +173,7 @@ fn decisions_and_filters_follow_the_rules_while_acls_come_and_go() {
                 let acl = random_acl(random);
                 assert_eq!(acls.insert(acl.clone()), listed.insert(acl));
             }
-            // The clone must not see the change.
+            // The clone from before the insertion or removal must still decide by the old ACLs.
             outcomes.insert(compare(random, &before.0, &before.1, seed));
         }
         listed.iter().for_each(|acl| acls.remove(acl));

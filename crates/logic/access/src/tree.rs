@@ -72,7 +72,8 @@ impl Node {
         }
     }
 
-    /// Shortens the label to `length`, and moves the node's content into a new child.
+    /// Splits this node in two. The node keeps the first `length` bytes of its label. A new child gets the rest of the
+    /// label, the ACLs and the children.
     fn split(&mut self, length: usize) {
         if let Some(&first) = self.label.get(length) {
             let mut lower = std::mem::take(self);

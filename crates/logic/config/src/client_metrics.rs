@@ -14,7 +14,7 @@ const PATTERN_BYTES_MAX: usize = 1_000;
 const COMPILED_BYTES_MAX: usize = 64 << 10;
 const INTERVALS_MS: std::ops::RangeInclusive<i32> = 100..=3_600_000;
 
-/// The properties of a client that `match` can name.
+/// The client properties by which a subscription's `match` patterns can select clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ClientTrait {
     /// `client_instance_id`, which the broker assigns.
@@ -70,7 +70,7 @@ pub struct ClientMetricsSubscription {
 }
 
 impl ClientMetricsSubscription {
-    /// Parses the configuration of the resource.
+    /// Parses the configuration of a `client-metrics` resource.
     ///
     /// # Errors
     /// The first error, with the code that Kafka returns.

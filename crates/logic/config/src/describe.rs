@@ -16,7 +16,7 @@ use crate::topic::validate_topic_config;
 use crate::topic_keys::{BrokerSynonym, TOPIC_KEYS, broker_synonyms};
 use crate::value;
 
-/// The source of a value. The sources of broker keys are listed in order of precedence.
+/// Where a configuration value comes from. The variants that apply to broker keys are declared in order of precedence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum ConfigSource {
     /// The topic's own configuration.
@@ -80,7 +80,8 @@ pub struct ConfigEntry {
     pub documentation: &'static str,
 }
 
-/// All configurations of a topic on this broker, ordered by name. `overrides` are the topic's own.
+/// All configurations of a topic on this broker, ordered by name. `overrides` are the values that are set on the topic
+/// itself.
 #[must_use]
 pub fn describe_topic<K, V>(overrides: impl IntoIterator<Item = (K, V)>, broker: &BrokerDefaults) -> Vec<ConfigEntry>
 where
@@ -90,9 +91,9 @@ where
     topic_entries(overrides, |name, chain| places_of(name, chain, broker), broker)
 }
 
-/// Like [`describe_topic`], for the response to CreateTopics. The two differ if a broker key in another unit, such as
-/// `log.retention.hours`, sets a value. As in Kafka, CreateTopics reports where that key is set, while DescribeConfigs
-/// may report the source as "default".
+/// Like [`describe_topic`], for the response to CreateTopics. The two results differ if a topic's value comes from a
+/// broker key in another unit, such as `log.retention.hours`. As in Kafka, CreateTopics reports the real source of that
+/// value, while DescribeConfigs may report the source as "default".
 #[must_use]
 pub fn effective_topic<K, V>(overrides: impl IntoIterator<Item = (K, V)>, broker: &BrokerDefaults) -> Vec<ConfigEntry>
 where
@@ -174,8 +175,8 @@ fn listeners_security(broker: &BrokerDefaults) -> Vec<ConfigEntry> {
     broker.merged().iter().filter_map(describe).collect()
 }
 
-/// All configurations of a group, ordered by name. Broker keys set the defaults. The source of the group's own values
-/// is [`ConfigSource::Group`].
+/// All configurations of a group, ordered by name. A key that the group doesn't set gets its value from the
+/// corresponding broker key. Values set on the group itself have the source [`ConfigSource::Group`].
 #[must_use]
 pub fn describe_group<'a>(own: impl Fn(&str) -> Option<&'a str>, broker: &BrokerDefaults) -> Vec<ConfigEntry> {
     GROUP_KEYS
@@ -195,7 +196,8 @@ pub fn describe_group<'a>(own: impl Fn(&str) -> Option<&'a str>, broker: &Broker
                     source: ConfigSource::Default,
                 })),
             }
-            // If the broker lists several assignors, the first is the default.
+            // A group has a single assignor, but the broker key behind its default holds a list. The first entry of
+            // that list is the group's default.
             let value = synonyms.first().and_then(|place| place.value.clone());
             let value = value.map(|value| match row.kind {
                 ConfigType::String => value.split(',').next().unwrap_or_default().to_owned(),

@@ -27,7 +27,7 @@ const THREAD_POOLS: &[&str] = &[
     "remote.log.reader.threads",
 ];
 
-/// Keys and key prefixes that need a listener's prefix to change at run time: `listener.name.NAME.KEY`.
+/// Keys and key prefixes that can be changed at run time only for a single listener, as `listener.name.NAME.KEY`.
 const OF_ONE_LISTENER: &[&str] = &[
     "ssl.engine.factory.class",
     "ssl.key.password",
@@ -107,8 +107,8 @@ impl BrokerDefaults {
         THREAD_POOLS.iter().try_for_each(|key| self.check_threads(&next, key))
     }
 
-    /// Checks the keys of tiered storage. Local retention can't exceed the whole retention, and segments must be copied
-    /// before local retention deletes them.
+    /// Checks the keys of tiered storage. Local retention can't exceed the total retention. The remote copy lag can't
+    /// exceed local retention, because a segment must be copied to remote storage before it is deleted locally.
     fn check_tiers(&self) -> Result<(), ConfigError> {
         for unit in ["ms", "bytes"] {
             let (key, copied) = (

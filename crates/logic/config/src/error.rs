@@ -1,7 +1,7 @@
-//! Configuration errors and warnings. Each names the key, its value and what is allowed.
+//! Configuration errors and warnings. Each message states the key, its value and what is allowed.
 //!
 //! At startup, a node reports all errors at once (`ConfigErrors`), so that correcting them takes a single restart.
-//! Operators see these messages, and Kafka clients see those about topics.
+//! Operators see these messages. Errors in a topic's configuration are also returned to Kafka clients.
 
 use std::fmt;
 
@@ -11,7 +11,8 @@ use crate::value::HIDDEN;
 
 /// A key with a value that can't be used.
 ///
-/// A client's request is answered with `INVALID_CONFIG` (40). A node doesn't start with such a value in its file.
+/// If the value is in a client's request, the response is `INVALID_CONFIG` (40). If it is in a node's properties file,
+/// the node doesn't start.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ConfigError {
     /// The value has the wrong type or isn't allowed.
@@ -29,7 +30,7 @@ pub enum ConfigError {
     Missing {
         /// The name of the configuration key.
         key: String,
-        /// A description of the missing value.
+        /// Describes the value that the key needs.
         expected: String,
     },
     /// Neither Kafka nor Klamm has this key.
@@ -41,7 +42,7 @@ pub enum ConfigError {
         nearest: Option<String>,
     },
     /// The key exists, but can't be changed while the node runs or in the requested scope (one broker, all brokers).
-    #[error("configuration {key} can't be changed here: {reason}")]
+    #[error("configuration {key} can't be changed by this request: {reason}")]
     NotDynamic {
         /// The name of the configuration key.
         key: String,
@@ -73,8 +74,8 @@ impl ConfigError {
 }
 
 /// Returns the key for use in a message, or `[hidden]` if it looks like Base64 or a quoted value. Such a key may be
-/// part of a secret. For example, if a multi-line private key lacks its trailing backslashes, its lines are parsed as
-/// configuration keys.
+/// part of a secret. For example, if a multi-line PEM private key lacks its trailing backslashes, each of its lines is
+/// parsed as a configuration key.
 #[must_use]
 pub fn shown_key(key: &str) -> &str {
     let is_base64 = key

@@ -85,7 +85,8 @@ pub fn broker_key_of(group_key: &str) -> Option<&'static str> {
     broker_key(&name).map(|row| row.name)
 }
 
-/// Checks all configurations of a group: each value, the broker's limits, and contradictions between them.
+/// Checks all configurations of a group. Each value must be valid, within the broker's limits, and consistent with the
+/// other values.
 ///
 /// # Errors
 /// The first error, with `INVALID_CONFIG`.

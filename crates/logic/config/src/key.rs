@@ -24,7 +24,7 @@ pub enum ConfigType {
     Double,
     /// A comma-separated list of strings.
     List,
-    /// The name of a Java class. Klamm stores and describes it, but can't load it.
+    /// The name of a Java class. Klamm stores the name and returns it in DescribeConfigs, but can't load the class.
     Class,
     /// A secret. Its value is hidden in messages and DescribeConfigs responses.
     Password,
@@ -64,7 +64,7 @@ pub enum UpdateMode {
 pub enum Support {
     /// The value has the same effect as in Kafka.
     Acts,
-    /// The value is checked, stored and described, but has no effect.
+    /// The value is validated, stored and returned by DescribeConfigs, but has no effect.
     Accepts,
 }
 

@@ -89,7 +89,8 @@ impl Endpoint {
         })
     }
 
-    /// Whether the host means all interfaces. Clients can't connect to such an address.
+    /// Whether the host is a wildcard address (`0.0.0.0` or `::`), which stands for all interfaces. Clients can't
+    /// connect to such an address.
     #[must_use]
     pub fn is_unroutable(&self) -> bool {
         matches!(self.host.as_str(), "0.0.0.0" | "::")
@@ -152,7 +153,8 @@ pub struct Listeners {
     pub advertised: Vec<Listener>,
     /// The advertised addresses of controller listeners, if any.
     pub advertised_controller: Vec<Listener>,
-    /// `controller.listener.names`, in upper case. Brokers use the first one.
+    /// `controller.listener.names`, in upper case. Brokers connect to the controllers through the first listener in
+    /// this list.
     pub controller_names: Vec<String>,
     /// The security protocol of the first listener in `controller_names`.
     pub controller_protocol: SecurityProtocol,
@@ -321,8 +323,9 @@ impl Protocols {
                 }
             }
         }
-        // KIP-631: if the protocol map isn't set, controller listeners use PLAINTEXT, so that small clusters don't need
-        // a map. A node with a TLS or SASL listener must list its controller listeners in the map, as in Kafka.
+        // If `listener.security.protocol.map` isn't set, controller listeners default to PLAINTEXT, so that small
+        // clusters don't need the map (KIP-631). A node with a TLS or SASL listener must list its controller listeners
+        // in the map, as in Kafka.
         let named = reader.list("listeners").into_iter();
         let mut named = named.filter_map(|text| SecurityProtocol::parse(text.split_once("://")?.0));
         if reader.given(Self::KEY).is_none() && named.all(|protocol| protocol == SecurityProtocol::Plaintext) {
@@ -335,8 +338,8 @@ impl Protocols {
         Self { entries }
     }
 
-    /// The security protocol of the controller listener `name`. The protocol map needs an entry for it only if one of
-    /// the broker's `own` listeners has TLS or SASL.
+    /// The security protocol of the controller listener `name`, PLAINTEXT by default. If one of the broker's `own`
+    /// listeners has TLS or SASL, `name` must have an entry in `listener.security.protocol.map`.
     fn of_controllers(&self, reader: &mut Reader<'_>, name: &str, own: &[Listener]) -> SecurityProtocol {
         let is_secured = own
             .iter()
@@ -403,7 +406,8 @@ fn parse_listeners(reader: &mut Reader<'_>, key: &str, protocols: &Protocols) ->
     listeners
 }
 
-/// Listeners may share a port only if one has an IPv4 and the other an IPv6 address (KIP-797). Port 0 never collides.
+/// Whether two listeners conflict over a port. They may share a port only if one has an IPv4 address and the other an
+/// IPv6 address (KIP-797). Port 0 never collides.
 fn collides(one: &Endpoint, other: &Endpoint) -> bool {
     let is_v6 = |endpoint: &Endpoint| endpoint.host.contains(':');
     one.port == other.port && one.port != 0 && is_v6(one) == is_v6(other)

@@ -1,4 +1,4 @@
-//! Finds the known key that a misspelt one was probably meant to be.
+//! Suggests the known key that is most similar to a misspelt key.
 
 /// The candidate with the smallest edit distance, if that is at most a third of the name's length.
 ///

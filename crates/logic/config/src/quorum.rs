@@ -1,8 +1,8 @@
 //! The configuration with which a node finds the metadata quorum.
 //!
-//! `controller.quorum.voters` lists the first controllers of a new cluster. `controller.quorum.bootstrap.servers` only
-//! has addresses where a node can ask for the voters (KIP-853). One of the two is required. Later changes of the voters
-//! are in the metadata log, not here.
+//! `controller.quorum.voters` lists the initial voters of a new cluster. `controller.quorum.bootstrap.servers` only has
+//! addresses at which a node can ask for the current voters (KIP-853). One of the two keys is required. Later changes
+//! to the voter set are stored in the metadata log, not in the configuration.
 
 use types::BrokerId;
 

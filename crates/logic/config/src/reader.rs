@@ -1,7 +1,7 @@
 //! Parses a node's properties and collects all errors and warnings.
 //!
-//! The constructor checks each value against its key's definition. After that the typed getters can't fail. They return
-//! the default for an invalid value, so that one error doesn't hide the next.
+//! `Reader::new` checks each value against its key's definition. After that, the typed getters can't fail. They return
+//! the default for an invalid value, so that reading continues and all errors are reported at once.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

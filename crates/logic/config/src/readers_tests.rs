@@ -1,8 +1,10 @@
-//! Checks the marks `Acts` and `Accepts` in the tables. The product must read each key with `Acts`, and none with
-//! `Accepts`. Then the warning at start names exactly the keys that have no effect.
+//! Checks that each key in the configuration tables is correctly marked as `Acts` or `Accepts`. Production code must
+//! read every `Acts` key, and no `Accepts` key. This ensures that the warning at startup lists exactly the keys that
+//! have no effect.
 //!
-//! The test looks for a reader in two steps. Another value of the key must change fields of `ServerConfig` or
-//! `TopicSettings`. One of these fields, or the key itself, must occur in the sources outside this crate.
+//! The test finds out in two steps whether a key is read. First, it sets the key to a non-default value, and notes
+//! which fields of `ServerConfig` or `TopicSettings` change. Then it searches the sources outside this crate for one of
+//! these fields, or for the key itself.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::fs;
@@ -12,8 +14,8 @@ use crate::broker_keys::all_broker_keys;
 use crate::topic_keys::TOPIC_KEYS;
 use crate::{BrokerDefaults, ConfigKey, ConfigType, Properties, ServerConfig, Support, TopicSettings, Validator};
 
-/// The source folders that are searched for code that reads a key. Commands and tools don't count, because they name
-/// keys only to print them or to start nodes.
+/// The source folders that are searched for code that reads a key. Commands and tools are excluded, because they
+/// mention keys only to print them or to start nodes.
 const PRODUCT: &[&str] = &[
     "crates/io",
     "crates/logic/coordinator",
@@ -31,14 +33,16 @@ const FILE: &str = "process.roles=broker,controller\nnode.id=2\nlog.dirs=/a,/b\n
     listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OTHER:PLAINTEXT,CONTROLLER:PLAINTEXT\n\
     controller.quorum.voters=2@127.0.0.1:2\n";
 
-/// Keys that this test can't change alone, because other keys must match. Each has the field that it sets.
+/// Keys that this test can't change on their own, because other keys would have to change with them. Each is listed
+/// with the configuration field that it sets.
 const WITH_OTHERS: &[(&str, &str)] = &[
     ("log.dir", "log_dirs"),
     ("process.roles", "roles"),
     ("security.inter.broker.protocol", "inter_broker"),
 ];
 
-/// Keys that only this crate reads: the providers, the protocols of listeners, and the limits of groups.
+/// Keys and key prefixes that only this crate reads: config providers, the listeners' security protocols, and the
+/// limits for group configurations.
 const CHECKED_HERE: &[&str] = &[
     "config.providers",
     "group.consumer.max.",
@@ -47,7 +51,7 @@ const CHECKED_HERE: &[&str] = &[
 ];
 
 /// Keys that have no effect, although this test finds their name or field in the sources. For example, a secured node
-/// reads the two policy keys only to refuse them.
+/// reads the two `*.policy.class.name` keys only to refuse them.
 const SAME_NAME: &[&str] = &[
     "alter.config.policy.class.name",
     "create.topic.policy.class.name",
@@ -108,7 +112,7 @@ fn every_key_has_a_reader_or_is_marked_as_without_effect() {
 
 type Fields = BTreeMap<String, String>;
 
-/// The fields that differ from those in `usual`.
+/// The names of the fields whose value in any of `others` differs from the value in `usual`.
 fn changed(usual: &Fields, others: impl Iterator<Item = Fields>) -> BTreeSet<String> {
     let mut changed = BTreeSet::new();
     for other in others {
@@ -118,13 +122,13 @@ fn changed(usual: &Fields, others: impl Iterator<Item = Fields>) -> BTreeSet<Str
     changed
 }
 
-/// The fields of a node's configuration with this value; `None` if the value is invalid.
+/// The fields of a node's configuration in which `key` is set to `value`. `None` if the value is invalid.
 fn node_fields(key: &str, value: &str) -> Option<Fields> {
     let mut properties = Properties::parse(FILE);
     properties.set(key, value);
     let (mut config, _) = ServerConfig::from_properties(&properties).ok()?;
     let topic = TopicSettings::resolve(std::iter::empty::<(&str, &str)>(), &config.defaults);
-    // `defaults` contains the whole properties file, and so every key.
+    // Clear `defaults`. It contains the whole properties file, so it would differ for every changed key.
     config.defaults = BrokerDefaults::default();
     Some(fields(&format!("{config:#?}\n{topic:#?}")))
 }
@@ -134,7 +138,8 @@ fn topic_fields(key: &str, value: &str) -> Fields {
     fields(&format!("{topic:#?}"))
 }
 
-/// Parses `{:#?}` output: the lines of each field, by its innermost name.
+/// Parses `{:#?}` output into a map from field name to text. Each line is assigned to the innermost field that contains
+/// it.
 fn fields(text: &str) -> Fields {
     let mut fields = Fields::new();
     let mut names: Vec<(usize, &str)> = Vec::new();
@@ -176,7 +181,7 @@ fn other_values(row: &ConfigKey) -> Vec<String> {
     values
 }
 
-/// The names in the product's code, without comments and tests.
+/// The string literals and field names in production code, excluding comments and tests.
 #[derive(Default)]
 struct Sources {
     /// String literals.
@@ -189,8 +194,8 @@ impl Sources {
     fn read() -> Self {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
         let mut sources = Self::default();
-        // Security keys change fields only on a secured listener, so this test only looks for their names in the
-        // sources. `security/tests.rs` checks the fields.
+        // Security keys affect the configuration's fields only on a secured listener. So for these keys, this test only
+        // searches the sources for their names. `security/tests.rs` checks the fields.
         sources.gather(&root.join("crates/logic/config/src/security"));
         sources.fields.clear();
         for place in PRODUCT {

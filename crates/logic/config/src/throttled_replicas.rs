@@ -11,7 +11,7 @@ use crate::value;
 pub enum ThrottledReplicas {
     /// `*`: every replica of the topic.
     All,
-    /// Pairs of a partition and the broker that holds it.
+    /// The throttled replicas, each as a partition and the broker that hosts the replica.
     Listed(BTreeSet<(PartitionIndex, BrokerId)>),
 }
 

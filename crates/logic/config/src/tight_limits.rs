@@ -10,7 +10,7 @@ const CONNECTIONS: i64 = 10;
 
 pub(crate) fn warnings(properties: &Properties) -> Vec<Warning> {
     let given = |key| properties.get(key).unwrap_or_default();
-    // A limit of 0 causes no warning, because it locks out clients on purpose.
+    // A limit of 0 causes no warning, because an operator who sets it means to lock out clients.
     let tight = |limit: i64| (1..CONNECTIONS).contains(&limit);
     let mut warnings = Vec::new();
     let mut warn = |key: &str, message| {

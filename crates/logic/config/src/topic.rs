@@ -1,8 +1,8 @@
-//! A topic's configuration: checks of new values, and typed settings with the broker's defaults.
+//! Validates new values of a topic's configuration, and resolves the configuration to typed settings.
 //!
-//! The controller checks values with `validate_topic_config` and `validate_topic_configs`. Brokers combine them with
-//! their defaults. If a stored value is invalid despite these checks, the broker's default replaces it. So a single bad
-//! value never takes a partition offline.
+//! The controller checks values with `validate_topic_config` and `validate_topic_configs`. Each broker combines the
+//! topic's values with its own defaults. If a stored value is invalid despite these checks, the broker's default
+//! replaces it. So a single bad value never takes a partition offline.
 
 use crate::defaults::BrokerDefaults;
 use crate::error::ConfigError;
@@ -29,10 +29,10 @@ pub fn validate_topic_config(key: &str, value: &str) -> Result<(), ConfigError> 
     }
 }
 
-/// Checks all configurations of a topic: each value, and contradictions between them.
+/// Checks all configurations of a topic. Each value must be valid, and consistent with the other values.
 ///
 /// # Errors
-/// The first error, in Kafka's order.
+/// The first error. The checks run in the same order as in Kafka.
 pub fn validate_topic_configs<K, V>(
     overrides: impl IntoIterator<Item = (K, V)>,
     broker: &BrokerDefaults,
@@ -103,7 +103,7 @@ pub struct TopicSettings {
     pub retention_bytes: Option<u64>,
     /// Whether old segments are deleted, compacted, both or neither.
     pub cleanup_policy: CleanupPolicy,
-    /// The largest batch that is accepted.
+    /// The size of the largest record batch that the broker accepts for this topic.
     pub max_message_bytes: u32,
     /// The minimum number of in-sync replicas for a write with acks=all. At least 1.
     pub min_insync_replicas: u32,
@@ -113,8 +113,8 @@ pub struct TopicSettings {
     pub timestamp_before_max_ms: i64,
     /// A record's timestamp can be this much ahead of the broker's time.
     pub timestamp_after_max_ms: i64,
-    /// The number of records after which the log is synced, at least 1. With 1, an acknowledgement waits for the sync.
-    /// With `None`, the number of records triggers no sync.
+    /// The log is synced to disk after this many records. At least 1. With 1, a produce request is acknowledged only
+    /// after the sync. With `None`, the number of records never triggers a sync.
     pub flush_messages: Option<i64>,
     /// A write is synced within this time. With `None`, this topic sets no time limit, and only the broker's background
     /// sync applies.

@@ -1,8 +1,8 @@
 //! All topic configurations of Kafka 4.x, and the broker keys that set their defaults.
 //!
-//! The topic's own value wins over the broker's. If several broker keys set a default, the first one wins: retention in
-//! milliseconds, then minutes, then hours. The module `topic` resolves the values, and the module `describe` lists them
-//! with their sources.
+//! The topic's own value wins over the broker's. If several broker keys can set a default, the first one that is set
+//! wins. For example, retention in milliseconds wins over minutes, and minutes win over hours. The module `topic`
+//! resolves the values, and the module `describe` lists them with their sources.
 
 use crate::key::ConfigKey;
 use crate::table::{find, keys};
@@ -93,7 +93,8 @@ pub const TOPIC_KEYS: &[ConfigKey] = keys! {
         "Whether a replica that may lack acknowledged records can become leader if no other is left. This can lose data.";
 };
 
-/// Internal keys of Kafka's tests. Clients can set them, but DescribeConfigs doesn't return them.
+/// Internal topic keys that Kafka defines for its own tests. Clients can set them, but DescribeConfigs doesn't return
+/// them.
 pub const INTERNAL_TOPIC_KEYS: &[ConfigKey] = keys! {
     "internal.segment.bytes": Int = null, Any; ClusterWide Acts;
         "A segment size below the minimum of segment.bytes, for tests.";

@@ -1,4 +1,4 @@
-//! Keys that have no effect in Klamm, each with advice on what to use instead. A warning at startup names those that
+//! Keys that have no effect in Klamm, each with advice on what to use instead. A warning at startup lists those that
 //! are set.
 
 use std::collections::BTreeMap;
@@ -27,7 +27,7 @@ const POLICY: &str = "Java classes can't be loaded: check changes before they ar
 const COMPRESSION: &str = "batches are stored as producers send them: set compression.type in the producers";
 
 /// Keys without effect, in groups, each with advice on what to use instead. A name that ends with a dot is a prefix.
-/// The first match counts.
+/// The first group that matches a key supplies its advice.
 const INSTEAD: &[(&[&str], &str)] = &[
     (&["metric.reporters", "kafka.metrics.", "metrics."], METRICS),
     (

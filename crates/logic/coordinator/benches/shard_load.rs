@@ -1,4 +1,5 @@
-//! Loading a shard of groups after a failover, by the number of commits in the partition. `cargo bench -p coordinator`.
+//! Measures how long a new group coordinator takes to load a `__consumer_offsets` partition after a failover. The
+//! benchmark varies the number of offset commits in the partition. Run it with `cargo bench -p coordinator`.
 #![allow(missing_docs, clippy::unwrap_used)]
 
 use bytes::Bytes;
@@ -8,11 +9,12 @@ use divan::Bencher;
 use divan::counter::ItemsCount;
 use types::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicName};
 
-/// The number of groups and of partitions with committed offsets. The log isn't compacted: it has many commits for each.
+/// The number of groups, and the number of partitions for which each group commits offsets. The log isn't compacted, so
+/// it can hold many commits for the same group and partition.
 const GROUPS: usize = 100;
 const PARTITIONS: i32 = 100;
 
-/// A cluster without topics. Groups without members need none.
+/// A cluster without topics. The benchmark's groups have no members, so they need no topic metadata.
 struct NoTopics;
 
 impl ClusterView for NoTopics {

@@ -1,4 +1,5 @@
-//! The interface between the broker's runtime and each kind of coordinator. The crate's documentation has the contract.
+//! The interface between the broker's coordinator runtime (`broker/coordinator`) and the group and transaction
+//! coordinators. This crate's `lib.rs` describes the order in which the runtime must call the methods.
 
 use std::fmt::Debug;
 
@@ -9,11 +10,11 @@ use crate::{CoordinatorRecord, CoordinatorResponse, Effects, RecordError, Reply,
 /// The effects that a shard's methods return: records to append and replies to send.
 pub type ShardEffects<Shard> = Effects<<Shard as CoordinatorShard>::Response, <Shard as CoordinatorShard>::Undo>;
 
-/// A coordinator's state machine for one partition of its internal topic. It holds the partition's state and handles
-/// the requests for it.
+/// A shard: a coordinator's state machine for one partition of `__consumer_offsets` or `__transaction_state`. It holds
+/// the partition's state and handles the requests for it.
 ///
-/// Durable state changes only when records are replayed. Everything else is rebuilt when another broker becomes
-/// the coordinator.
+/// Durable state changes only when records are replayed. All other state is held only in memory, and is rebuilt when
+/// another broker becomes the coordinator.
 pub trait CoordinatorShard: Debug + Send + 'static {
     /// A request that the shard handles.
     type Request: Debug + Send;
@@ -33,8 +34,8 @@ pub trait CoordinatorShard: Debug + Send + 'static {
     /// The bytes aren't a valid record of this coordinator. The state is unchanged, and the runtime continues.
     fn replay(&mut self, key: &[u8], value: Option<&[u8]>, offset: Offset) -> Result<(), RecordError>;
 
-    /// Applies a record of the producer's open transaction. A coordinator whose log has no transactions needn't
-    /// implement it.
+    /// Applies a record that belongs to the open transaction of a producer. A coordinator needn't implement this method
+    /// if its log never contains transactional records.
     ///
     /// # Errors
     /// As [`CoordinatorShard::replay`].
@@ -54,8 +55,8 @@ pub trait CoordinatorShard: Debug + Send + 'static {
     /// Called when the whole log has been replayed. From now on the shard accepts requests.
     fn on_load_finished(&mut self, now: TimestampMs, cluster: &Self::Cluster) -> ShardEffects<Self>;
 
-    /// Handles a request, and returns the records to append and the replies to send. A later call may return the
-    /// response instead, for example at the end of a rebalance.
+    /// Handles a request, and returns the records to append and the replies to send. The reply to this request may be
+    /// deferred to a later call, for example until a rebalance completes.
     fn decide(
         &mut self,
         now: TimestampMs,
@@ -77,8 +78,8 @@ pub trait CoordinatorShard: Debug + Send + 'static {
     /// Called when the high watermark advances. All records below it are committed.
     fn on_committed(&mut self, now: TimestampMs, high_watermark: Offset) -> ShardEffects<Self>;
 
-    /// Called when the records in `failed` couldn't be appended. Returns the effects that the broker executes instead.
-    /// These effects contain no records.
+    /// Called when the records in `failed` couldn't be appended. Returns the effects that the broker executes instead
+    /// of `failed`. The returned effects contain no records.
     fn on_append_failed(
         &mut self,
         now: TimestampMs,

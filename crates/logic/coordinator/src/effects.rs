@@ -52,7 +52,8 @@ pub struct Reply<Response> {
     pub wait: Wait,
 }
 
-/// What the runtime must do after an operation. Dropping this value loses its records and responses.
+/// What the broker's coordinator runtime must do after a shard has handled an operation. Dropping this value loses its
+/// records and responses.
 #[must_use]
 #[derive(Debug, Clone)]
 pub struct Effects<Response, Undo> {
@@ -110,7 +111,8 @@ impl<Response, Undo> Effects<Response, Undo> {
     }
 }
 
-/// The replies to send after a failed append. Replies that waited for the commit become error responses.
+/// The replies to send after a failed append. Each reply that was to wait for the records' commit becomes an error
+/// response.
 #[must_use]
 pub fn refused_replies<Response: CoordinatorResponse>(
     replies: Vec<Reply<Response>>,
@@ -127,7 +129,8 @@ pub fn refused_replies<Response: CoordinatorResponse>(
     replies.into_iter().map(refused).collect()
 }
 
-/// The error that clients see after a refused append (Kafka: `GroupCoordinatorService.handleOperationException`).
+/// Maps the error of a failed append to the error that clients get (Kafka:
+/// `GroupCoordinatorService.handleOperationException`).
 pub(crate) fn append_error_for_clients(error: ErrorCode) -> ErrorCode {
     if matches!(
         error,

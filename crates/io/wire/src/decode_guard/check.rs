@@ -1,4 +1,4 @@
-//! Checks a request's header and body, and names what is wrong with them.
+//! Validates a request's header and body before they are decoded, and reports which field is invalid and why.
 
 use thiserror::Error;
 
@@ -6,12 +6,14 @@ use super::{schemas, walk};
 
 /// The maximum number of array elements (structures, strings and numbers) in one request.
 ///
-/// A decoded element takes at most a few hundred bytes. So a decoded request takes at most about 200 MB, and only a
-/// request of several megabytes gets there. The largest ordinary requests name each partition of a broker once.
+/// A decoded element uses at most a few hundred bytes of memory, so a decoded request uses at most about 200 MB. Only a
+/// request of several megabytes can reach that size. The largest ordinary requests list each partition of a broker
+/// once.
 pub const DECODED_ELEMENTS_MAX: usize = 1 << 20;
 
-/// The limit for the total size of a request's repeated names (DECODE-3). A handler may copy a topic's name for each
-/// partition, for example. So each string counts once for each array element nested under it.
+/// Limits the memory that a handler can use by copying the names in a request (DECODE-3). For example, a handler may
+/// copy a topic's name for each partition. So each string's length is counted once for each array element nested under
+/// it.
 ///
 /// The limit allows [`DECODED_ELEMENTS_MAX`] partitions of topics with the longest valid name. Without the limit, a 4
 /// MB request could make a handler copy a 32 KB name a million times.
@@ -27,7 +29,8 @@ pub(super) const UNKNOWN_TAGGED_FIELDS_MAX: usize = 1 << 14;
 pub struct GuardError {
     /// The invalid field, with Kafka's name in snake case.
     pub field: &'static str,
-    /// The position of the error in the body. For an error in the header, the position in the frame.
+    /// The byte offset of the error, from the start of the body. For an error in the header, the offset is from the
+    /// start of the frame.
     pub offset: usize,
     /// What is wrong with the field.
     pub violation: Violation,
@@ -61,7 +64,7 @@ pub enum Violation {
         /// The number of unread bytes in the request.
         left_bytes: usize,
     },
-    /// The remaining bytes are too few for this number of elements.
+    /// An array declares more elements than the remaining bytes can hold.
     #[error("{count} elements of at least {element_bytes} bytes are declared, but only {left_bytes} bytes are left")]
     CountExceedsBytes {
         /// The number of elements that the request declares.
@@ -71,7 +74,7 @@ pub enum Violation {
         /// The number of unread bytes in the request.
         left_bytes: usize,
     },
-    /// A negative length other than -1, which means null.
+    /// A length is below -1. The only valid negative length is -1, which means null.
     #[error("length {length} is negative")]
     NegativeLength {
         /// The declared length.

@@ -1,15 +1,17 @@
 //! The decode guard checks the bytes of a request against its schema, before the codec decodes them.
 //!
-//! kafka-protocol 0.18 allocates arrays by the counts in a request. Without the guard, five bytes from any client could
-//! abort the process. If [`check_body`] accepts a body, it has enough bytes for every count, and at most
+//! The codec (kafka-protocol 0.18) allocates each array with the element count that the request declares. Without the
+//! guard, five bytes from any client could declare a huge count, and the failed allocation would abort the process. If
+//! [`check_body`] accepts a body, the body has enough bytes for every declared count, and at most
 //! [`DECODED_ELEMENTS_MAX`] elements.
 //!
 //! - DECODE-1: every valid body within the limits is accepted. Guard and codec then read the same number of bytes.
 //! - DECODE-2: for an accepted body, the codec allocates at most a constant times the body's length.
-//! - DECODE-3: a handler may copy or hash a name once for each array element nested under it, such as a topic's name
-//!   for each partition. For an accepted body, these repeated names add up to at most [`REPEATED_BYTES_MAX`] bytes.
+//! - DECODE-3: a handler may copy or hash a name once for each array element nested under it. An example is a topic's
+//!   name for each partition. For an accepted body, these repeated names add up to at most [`REPEATED_BYTES_MAX`]
+//!   bytes.
 //!
-//! In the broker, only `request` calls the guard. `schemas/` has one file for each family of APIs.
+//! In the broker, only the module `request` calls the guard. `schemas/` has one file for each family of APIs.
 
 mod check;
 mod schema;

@@ -8,7 +8,7 @@
 use super::schema::{Field, Kind, Schema};
 use super::{DECODED_ELEMENTS_MAX, GuardError, REPEATED_BYTES_MAX, UNKNOWN_TAGGED_FIELDS_MAX, Violation};
 
-/// Kafka refuses longer strings, also in the compact form.
+/// The maximum length of a string. Kafka also applies it to compact strings, whose varint could declare more.
 const STRING_BYTES_MAX: usize = i16::MAX as usize;
 
 /// Checks a request's `body` against its schema. Returns the number of bytes that belong to the request.
@@ -206,7 +206,7 @@ impl<'a> Cursor<'a> {
     }
 }
 
-/// The smallest tagged field has a tag and a size.
+/// The smallest tagged field consists of one byte for the tag and one byte for the size 0.
 const TAGGED_FIELD_BYTES_MIN: usize = 2;
 
 struct Walk {

@@ -1,4 +1,5 @@
-//! Arbitrary bytes as a request: refused or decoded, without a panic, and without more memory than the bytes justify.
+//! A fuzz target that decodes arbitrary bytes as a request. The decoder must refuse or decode them without a panic, and
+//! its memory use must be proportional to their length.
 //!
 //! The seeded test beside this file and the libFuzzer target in the folder `tests/fuzz` of the repository both call
 //! [`decode`].
@@ -16,8 +17,8 @@ macro_rules! is_decoded {
     };
 }
 
-/// The API and version that an input stands for. Its first two bytes choose among the served ones, so that a fuzzer doesn't have
-/// to find them.
+/// The API and version as which `input` is decoded. The first two bytes of `input` select a supported API and version,
+/// so that the fuzzer doesn't waste inputs on unsupported ones.
 pub(crate) fn api_of(input: &[u8]) -> Option<(&'static ServedApi, i16)> {
     let [api, version, ..] = input else { return None };
     let apis = served_apis();

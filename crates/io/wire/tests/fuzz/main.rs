@@ -1,7 +1,8 @@
-//! The fuzz target of `tests/fuzz` under stable Rust: the same inputs from the same seeds in every run.
+//! Runs the fuzz target of `tests/fuzz` under stable Rust. The seeds are fixed, so every run tests the same inputs.
 //!
-//! Without libFuzzer nothing measures coverage. Instead, inputs that were decoded are kept and changed again, so that requests
-//! grow fields and elements. All seeds together take about a minute of one core in a release build.
+//! Without libFuzzer there is no coverage feedback. Instead, inputs that decoded successfully are kept and mutated
+//! again, so that the requests gain fields and elements. All seeds together take about a minute of one core in a
+//! release build.
 
 mod any_request;
 
@@ -18,7 +19,7 @@ use wire::served_apis;
 /// Each seed runs on its own thread.
 const SEEDS: [u64; 4] = [1, 2, 3, 4];
 const INPUTS_PER_SEED: usize = 2_000_000;
-/// The most successfully decoded inputs that are kept for further mutation.
+/// The maximum number of successfully decoded inputs that are kept for further mutation.
 const KEPT_MAX: usize = 4096;
 const INPUT_BYTES_MAX: usize = 512;
 /// Boundary values of counts, lengths and varints, which the fuzzer writes into its inputs.
@@ -40,11 +41,12 @@ fn any_bytes_are_refused_or_decoded_within_bounds() {
     assert_eq!(decoded, served, "the inputs must reach the codec of every API");
 }
 
-/// Runs the inputs of one seed. Returns the APIs of those that were decoded.
+/// Generates and decodes the inputs of one seed. Returns the API keys for which at least one input decoded
+/// successfully.
 fn decoded_apis(seed: u64) -> BTreeSet<i16> {
     let mut random = StdRng::seed_from_u64(seed);
-    // Both inputs are valid requests of many versions. Zeroes are empty fields in old versions, ones in flexible
-    // versions.
+    // Both starting inputs are valid requests in many versions. An empty string or array is encoded as zeros in old
+    // versions, and as the byte 1 in flexible versions.
     let mut kept: Vec<Vec<u8>> = vec![vec![0; 64], vec![1; 64]];
     let mut apis = BTreeSet::new();
     for _ in 0..INPUTS_PER_SEED {

@@ -1,10 +1,10 @@
-//! Groups and their coordinators: classic, consumer, streams and share.
+//! The broker keys for groups and their coordinators: classic, consumer, streams and share.
 
 use crate::key::ConfigKey;
 use crate::table::keys;
 use crate::validator::Validator::{Any, AtLeast, Between, List, NonEmptyList, NonEmptyListOf, OneOfIgnoringCase};
 
-/// Ordered by name.
+/// The broker keys of this area that DescribeConfigs returns. Keep them sorted by name.
 pub(super) const KEYS: &[ConfigKey] = keys! {
     "errors.deadletterqueue.auto.create.topics.enable": Boolean = "false", Any; ClusterWide Accepts;
         "Whether the dead-letter queue of share groups is created automatically.";
@@ -168,7 +168,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "How long a write of the share coordinator waits for its replication.";
 };
 
-/// Kafka's internal keys: accepted in properties files, but not described.
+/// Kafka's internal keys. A properties file may set them, but DescribeConfigs doesn't list them.
 pub(super) const INTERNAL_KEYS: &[ConfigKey] = keys! {
     "group.consumer.regex.refresh.interval.ms": Int = "600000", AtLeast(10000); ReadOnly Accepts;
         "How often regular expressions in subscriptions are evaluated again.";

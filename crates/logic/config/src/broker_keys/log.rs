@@ -1,11 +1,11 @@
-//! Logs: their directories, segments, retention, syncs and compaction.
+//! The broker keys for logs: directories, segments, retention, syncs and compaction.
 
 use crate::key::ConfigKey;
 use crate::table::keys;
 use crate::topic_keys::{CLEANUP_POLICIES, COMPRESSION_TYPES, TIMESTAMP_TYPES};
 use crate::validator::Validator::{Any, AtLeast, Between, BetweenReal, GzipLevel, Limit, ListOf, NonEmptyList, OneOf};
 
-/// Ordered by name.
+/// The broker keys of this area that DescribeConfigs returns. Keep them sorted by name.
 pub(super) const KEYS: &[ConfigKey] = keys! {
     "compression.gzip.level": Int = "-1", GzipLevel; ClusterWide Accepts;
         "Level used when compression.type is gzip; -1 is the codec's own default.";
@@ -109,7 +109,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "How long a partition keeps the state of an inactive idempotent producer.";
 };
 
-/// Kafka's internal keys: accepted in properties files, but not described.
+/// Kafka's internal keys. A properties file may set them, but DescribeConfigs doesn't list them.
 pub(super) const INTERNAL_KEYS: &[ConfigKey] = keys! {
     "log.initial.task.delay.ms": Long = "30000", AtLeast(0); ReadOnly Accepts;
         "The pause between the start and the first background work on logs.";

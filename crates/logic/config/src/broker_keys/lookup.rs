@@ -1,4 +1,4 @@
-//! Finds a broker's key in the tables.
+//! Looks up the definition of a broker configuration key by its name.
 
 use super::{groups, log, network, nodes, replication, security, tiered, transactions};
 use crate::key::ConfigKey;
@@ -140,7 +140,7 @@ mod tests {
         let count = names.len();
         names.dedup();
         assert_eq!(names.len(), count);
-        // The keys of Kafka 4.4 and of its authorizer, and Klamm's own.
+        // 370 is the number of broker keys in Kafka 4.4. The authorizer's keys and Klamm's own keys are added to it.
         assert_eq!(
             count,
             370 + security::AUTHORIZER_KEYS.len() + crate::differences::OWN_KEYS.len()

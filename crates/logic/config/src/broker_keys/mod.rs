@@ -1,8 +1,8 @@
-//! All broker configurations of Kafka 4.x, in tables by subject, and Klamm's few own keys.
+//! All broker configuration keys of Kafka 4.x, in tables by subject, and Klamm's few own keys.
 //!
 //! Names, types, defaults, limits and update modes are Kafka's, except for the defaults listed in
-//! `differences::DEFAULTS`. A key marked `Accepts` is checked, stored and described, but has no effect. The module
-//! `without_effect` says what to use instead.
+//! `differences::DEFAULTS`. A key marked `Accepts` is validated, stored and returned by DescribeConfigs, but has no
+//! effect. The module `without_effect` says what to use instead.
 
 mod groups;
 mod log;

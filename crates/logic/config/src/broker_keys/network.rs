@@ -1,10 +1,10 @@
-//! Listeners, connections, request limits, quotas and metrics.
+//! The broker keys for listeners, connections, request limits, quotas and metrics.
 
 use crate::key::ConfigKey;
 use crate::table::keys;
 use crate::validator::Validator::{Any, AtLeast, HostLimits, List, NonEmpty, NonEmptyList, OneOf};
 
-/// Ordered by name.
+/// The broker keys of this area that DescribeConfigs returns. Keep them sorted by name.
 pub(super) const KEYS: &[ConfigKey] = keys! {
     "advertised.listeners": List = null, NonEmptyList; ReadOnly Acts;
         "The addresses that clients and other nodes connect to; by default the same as listeners.";

@@ -1,11 +1,11 @@
-//! The node itself: its roles and ids, the metadata quorum, the session between broker and controller, start and
+//! The keys for a node's roles and ids, the metadata quorum, the session between broker and controller, startup and
 //! shutdown.
 
 use crate::key::ConfigKey;
 use crate::table::keys;
 use crate::validator::Validator::{Any, AtLeast, List, NonEmpty, NonEmptyList, NonEmptyListOf};
 
-/// Ordered by name.
+/// The broker keys of this area that DescribeConfigs returns. Keep them sorted by name.
 pub(super) const KEYS: &[ConfigKey] = keys! {
     "background.threads": Int = "10", AtLeast(1); ClusterWide Accepts;
         "The number of threads for background work.";
@@ -75,7 +75,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "The roles of this node: broker, controller, or both.";
 };
 
-/// Kafka's internal keys: accepted in properties files, but not described.
+/// Kafka's internal keys. A properties file may set them, but DescribeConfigs doesn't list them.
 pub(super) const INTERNAL_KEYS: &[ConfigKey] = keys! {
     "controller.performance.always.log.threshold.ms": Long = "2000", AtLeast(0); ReadOnly Accepts;
         "A controller event that takes longer than this is always logged.";

@@ -1,10 +1,10 @@
-//! Replication: in-sync replicas, fetching, leaders.
+//! The broker keys for replication: in-sync replicas, fetching and leader election.
 
 use crate::key::ConfigKey;
 use crate::table::keys;
 use crate::validator::Validator::{Any, AtLeast};
 
-/// Ordered by name.
+/// The broker keys of this area that DescribeConfigs returns. Keep them sorted by name.
 pub(super) const KEYS: &[ConfigKey] = keys! {
     "auto.leader.rebalance.enable": Boolean = "true", Any; ReadOnly Acts;
         "Whether preferred replicas become leaders again automatically.";
@@ -50,7 +50,7 @@ pub(super) const DYNAMIC_KEYS: &[ConfigKey] = keys! {
         "The most bytes per second for moving replicas between a broker's log directories.";
 };
 
-/// Kafka's internal keys: accepted in properties files, but not described.
+/// Kafka's internal keys. A properties file may set them, but DescribeConfigs doesn't list them.
 pub(super) const INTERNAL_KEYS: &[ConfigKey] = keys! {
     "unclean.leader.election.interval.ms": Long = "300000", AtLeast(1); ReadOnly Accepts;
         "How often the controller checks for partitions that need an unclean election.";

@@ -1,10 +1,10 @@
-//! TLS, SASL, delegation tokens and authorization.
+//! The broker keys for TLS, SASL, delegation tokens and authorization.
 
 use crate::key::ConfigKey;
 use crate::table::keys;
 use crate::validator::Validator::{Any, AtLeast, Between, List, OneOf, OneOfIgnoringCase};
 
-/// Ordered by name.
+/// The broker keys of this area that DescribeConfigs returns. Keep them sorted by name.
 pub(super) const KEYS: &[ConfigKey] = keys! {
     "authorizer.class.name": String = "", Any; ReadOnly Acts;
         "org.apache.kafka.metadata.authorizer.StandardAuthorizer enables ACLs, with the keys super.users and allow.everyone.if.no.acl.found. Empty means that everything is allowed.";

@@ -1,10 +1,11 @@
-//! Tiered storage. Klamm doesn't support it, but checks, stores and describes its keys.
+//! The broker keys for tiered storage. Klamm doesn't support tiered storage, but it validates and stores these keys,
+//! and DescribeConfigs returns them.
 
 use crate::key::ConfigKey;
 use crate::table::keys;
 use crate::validator::Validator::{Any, AtLeast, BetweenReal, NonEmpty};
 
-/// Ordered by name.
+/// The broker keys of this area that DescribeConfigs returns. Keep them sorted by name.
 pub(super) const KEYS: &[ConfigKey] = keys! {
     "remote.fetch.max.wait.ms": Int = "500", AtLeast(1); ClusterWide Accepts;
         "How long a fetch waits for tiered storage.";
@@ -58,7 +59,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
         "Whether the cluster has tiered storage. Klamm doesn't support it yet.";
 };
 
-/// Kafka's internal keys: accepted in properties files, but not described.
+/// Kafka's internal keys. A properties file may set them, but DescribeConfigs doesn't list them.
 pub(super) const INTERNAL_KEYS: &[ConfigKey] = keys! {
     "remote.log.index.file.cache.ttl.ms": Long = "900000", AtLeast(-1); ReadOnly Accepts;
         "How long an unused index of a remote segment is kept; -1 means for ever.";

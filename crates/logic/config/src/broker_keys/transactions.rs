@@ -1,10 +1,10 @@
-//! Transactions and the transaction coordinator.
+//! The broker keys for transactions and the transaction coordinator.
 
 use crate::key::ConfigKey;
 use crate::table::keys;
 use crate::validator::Validator::{Any, AtLeast};
 
-/// Ordered by name.
+/// The broker keys of this area that DescribeConfigs returns. Keep them sorted by name.
 pub(super) const KEYS: &[ConfigKey] = keys! {
     "add.partitions.to.txn.retry.backoff.max.ms": Int = "100", AtLeast(0); ReadOnly Accepts;
         "The longest pause before a partition is added to a transaction again.";

@@ -70,8 +70,8 @@ impl TlsConfig {
     }
 }
 
-/// Refuses a dynamic change of a security setting that would have no effect, so that the operator doesn't rely on it.
-/// Deleting a stored value is always allowed.
+/// Refuses a dynamic change of a security setting that would have no effect. Otherwise the operator would believe that
+/// the setting is in force. Deleting a stored value is always allowed.
 pub(crate) fn check_change(now: &BrokerDefaults, next: &BrokerDefaults) -> Result<(), ConfigError> {
     let running = secured_listeners(now.file());
     let is_new = |(key, value): &(&str, &str)| now.get(key) != Some(value) && now.file().get(key) != Some(value);
@@ -110,7 +110,7 @@ pub(crate) fn check_change(now: &BrokerDefaults, next: &BrokerDefaults) -> Resul
     Ok(())
 }
 
-/// Whether a key has the prefix of one of the node's TLS listeners.
+/// Whether `key` has the form `listener.name.NAME.KEY`, where NAME is one of the node's TLS listeners.
 pub(crate) fn is_of_tls_listener(key: &str, configs: &BrokerDefaults) -> bool {
     let name = broker_key(key).map_or(key, |row| row.name);
     let (listeners, _) = secured_listeners(configs.file());

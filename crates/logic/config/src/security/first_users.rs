@@ -1,8 +1,9 @@
-//! The SCRAM users of a new cluster, in the grammar of `kafka-storage format --add-scram` (KIP-900).
+//! Parses the SCRAM users that are created together with a new cluster, in the syntax of `kafka-storage format
+//! --add-scram` (KIP-900).
 //!
 //! An entry is `SCRAM-SHA-512=[name=alice,password=secret]`, optionally with `iterations` and `salt`. With a salt,
-//! `saltedpassword` can replace the password. Klamm also accepts `storedkey` and `serverkey` instead. These two keys
-//! can verify a login, but aren't enough to log in.
+//! `saltedpassword` can replace the password. Klamm also accepts `storedkey` and `serverkey` in place of the password.
+//! These two keys can verify a login, but aren't enough to log in.
 
 use std::collections::BTreeMap;
 
@@ -150,8 +151,9 @@ impl SecurityConfig {
         }
     }
 
-    /// Reads the initial SCRAM users of a new cluster, and adds the users with which this node logs in. If a user is in
-    /// both sets, the password of the node's login wins. Otherwise the nodes couldn't connect to each other.
+    /// Reads the initial SCRAM users of a new cluster from `klamm.bootstrap.scram`. Then adds the SCRAM users as which
+    /// this node logs in to other nodes. If a user is in both sets, the password of the node's login wins. Otherwise
+    /// the nodes would refuse each other's logins.
     pub(super) fn read_first_users(&mut self, view: &mut View<'_, '_>) {
         match FirstUser::parse_list(view.given(KEY).unwrap_or_default().value) {
             Ok(users) => self.first_users = users,

@@ -35,7 +35,8 @@ pub fn login_module(mechanism: Mechanism) -> String {
 }
 
 impl Jaas {
-    /// Finds the login modules for a mechanism. Returns `None` after it has reported an error.
+    /// Finds the login modules for a mechanism. If the JAAS configuration is invalid, records an error in `view` and
+    /// returns `None`.
     pub(super) fn read(view: &mut View<'_, '_>, mechanism: Mechanism) -> Option<Self> {
         let mut jaas = Self {
             origin: view.own_key(JAAS_KEY),
@@ -45,8 +46,8 @@ impl Jaas {
             let parsed = parse_module(given.value).map_err(|error| view.invalid_secret(&given.key, error));
             jaas.modules.push(parsed.ok()?);
         } else if let Some(file) = system_property(view.sources, FILE_PROPERTY) {
-            // Java also accepts a `file:` URL, and the form `-Dproperty==path`, which disables its default login files.
-            // Strip both prefixes.
+            // Strip a leading `=` and `file:` from the path. Java accepts a `file:` URL here, and also the form
+            // `-Dproperty==path`, which disables its default login files.
             let path = file.trim_start_matches('=').trim_start_matches("file:");
             let section = Self::from_file(view, path).map_err(|error| view.reader.invalid(FILE_PROPERTY, path, error));
             jaas = section.ok()?.unwrap_or(jaas);
@@ -119,7 +120,8 @@ fn general_section(view: &View<'_, '_>) -> &'static str {
     }
 }
 
-/// Replaces each `${name}` by a system property, as Java does in login files. `None` if one isn't set.
+/// Replaces each `${name}` by the value of that Java system property, as Java does in login files. Returns `None` if a
+/// property isn't set.
 fn expand(mut text: &str, sources: &dyn ProviderSources) -> Option<String> {
     let mut expanded = String::new();
     while let Some((before, rest)) = text.split_once("${")

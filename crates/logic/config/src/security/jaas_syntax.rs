@@ -1,4 +1,4 @@
-//! The syntax of JAAS, as Java's `StreamTokenizer` reads it.
+//! Parses JAAS configurations, with the same token rules as Java's `StreamTokenizer`.
 //!
 //! ```text
 //! KafkaServer {                            // sections exist only in a login file
@@ -6,7 +6,8 @@
 //! };
 //! ```
 //!
-//! Errors give a line and a column, but never quote the text. After a misplaced quote, any word may be a password.
+//! Errors give a line and a column, but never include the text. If a quotation mark is misplaced, any word could be
+//! part of a password.
 
 use std::collections::BTreeMap;
 

@@ -23,8 +23,8 @@ pub struct SecurityConfig {
     pub tokens: Option<TokenConfig>,
     /// `klamm.cluster.secret`, with which nodes prove to each other that they belong to the cluster.
     pub cluster_secret: Option<ClusterSecret>,
-    /// The SCRAM users of a new cluster, including those with which this node logs in. Each name and mechanism occurs
-    /// once.
+    /// The SCRAM users that are created together with a new cluster, including those as which this node logs in. Each
+    /// pair of name and mechanism occurs once.
     pub first_users: Vec<FirstUser>,
 }
 
@@ -46,7 +46,8 @@ pub struct ListenerSecurity {
 pub struct EnabledMechanism {
     /// What the client's credentials are checked against.
     pub verifier: Verifier,
-    /// `connections.max.reauth.ms`: the longest time until a client must authenticate again. `None` if the key is 0.
+    /// `connections.max.reauth.ms`: the longest time until a client must authenticate again. `None` if the setting is
+    /// 0, which disables re-authentication.
     pub max_session: Option<Duration>,
 }
 
@@ -104,7 +105,7 @@ pub struct ClusterSecret {
     pub is_required: bool,
 }
 
-/// A SCRAM user of a new cluster (KIP-900).
+/// A SCRAM user that is created together with a new cluster (KIP-900).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FirstUser {
     /// The user's name.
@@ -130,7 +131,7 @@ pub enum FirstPassword {
 }
 
 impl FirstUser {
-    /// The user's credential. `random_salt` is used unless a salt was given.
+    /// The user's SCRAM credential. `random_salt` is used unless the configuration gave a salt.
     #[must_use]
     pub fn credential(&self, random_salt: &[u8]) -> ScramCredential {
         match &self.password {

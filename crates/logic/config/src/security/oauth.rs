@@ -17,7 +17,7 @@ pub enum OAuthValidation {
     Unsecured(BTreeMap<String, String>),
 }
 
-/// The identity provider's keys, and the claims that a token needs.
+/// Where to load the identity provider's signing keys (JWKS), and which claims a token must have.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JwksConfig {
     /// The URL of the identity provider's signing keys (JWKS): http, https or file.
@@ -38,7 +38,7 @@ pub struct JwksConfig {
     pub clock_skew: Duration,
 }
 
-/// How a client or a node logs in with a token.
+/// How a client or a node logs in with an OAuth token.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OAuthLogin {
     /// Where the token comes from.
@@ -63,7 +63,7 @@ pub enum TokenSource {
         /// The requested scope.
         scope: Option<String>,
     },
-    /// The token is read from this file. Another program keeps the file's token valid.
+    /// The token is read from this file. Another program must replace the token before it expires.
     File(PathBuf),
     /// An unsigned token, for development. The map has the `unsecuredLogin…` options of JAAS.
     Unsecured(BTreeMap<String, String>),

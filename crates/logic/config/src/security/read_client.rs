@@ -38,7 +38,8 @@ const FIXED: [(&str, &str); 3] = [
 ];
 
 impl ClientSecurity {
-    /// Whether a client's key is about security. This module applies such a key, refuses it, or warns about it.
+    /// Whether a client's configuration key is about security, and is therefore handled by this module. The module
+    /// applies such a key, refuses it, or warns about it.
     #[must_use]
     pub fn reads(key: &str) -> bool {
         let starts = ["security.", "ssl.", "sasl.", "enable.ssl.", "enable.sasl.", "https.ca."];
@@ -67,8 +68,8 @@ impl ClientSecurity {
             protocol
         });
         let security = Self::read(view, protocol.unwrap_or_default(), "sasl.mechanism");
-        // Unused security keys aren't errors for a PLAINTEXT client, because properties files often have leftovers. The
-        // exception is an unknown `security.*` key, which may be a misspelt `security.protocol`.
+        // Unused security keys aren't errors for a PLAINTEXT client, because properties files often contain leftover
+        // settings. The exception is an unknown `security.*` key, which may be a misspelt `security.protocol`.
         let is_plaintext = protocol.is_none_or(|it| it == SecurityProtocol::Plaintext);
         for (key, supported) in FIXED.iter().filter(|_| !is_plaintext) {
             if let Some(given) = view

@@ -140,8 +140,9 @@ fn tokens(view: &mut View<'_, '_>) -> Option<TokenConfig> {
     })
 }
 
-/// Refuses Java policy classes, which Klamm can't enforce, and secrets with an unresolved `${...}` variable. On a node
-/// without security, this check is skipped and these settings only cause a warning.
+/// Refuses settings that would give less protection than the operator expects. These are Java policy classes, which
+/// Klamm can't enforce, and secrets with an unresolved `${...}` variable. On a node without security, this check is
+/// skipped and these settings only cause a warning.
 fn refuse_false_protection(view: &mut View<'_, '_>) {
     for key in ["create.topic.policy.class.name", "alter.config.policy.class.name"] {
         if let Some(given) = view.given(key) {

@@ -34,9 +34,9 @@ impl OAuthValidation {
         if let Some(url) = url(view, JWKS_URL) {
             return Some(Self::Jwks(Box::new(jwks(view, jaas, url))));
         }
-        // Refuse unsigned tokens if any setting suggests signed ones, even if JAAS has an `unsecuredLoginStringClaim_`
-        // option. Setups with signed tokens often have that option only because Kafka's broker needs a login of its own
-        // on each listener.
+        // Don't fall back to unsigned tokens if any setting suggests that the operator wants signed ones. An
+        // `unsecuredLoginStringClaim_` option in JAAS doesn't override that. Setups with signed tokens often have this
+        // option only because a Kafka broker must be able to log in on each of its listeners.
         let wants_signatures = handler.is_some_and(|class| !class.contains("Unsecured"))
             || validator.is_some()
             || view.given(AUDIENCE).or(view.given(ISSUER)).is_some();
@@ -177,8 +177,8 @@ fn form_encoded(text: &str) -> String {
     text.bytes().map(encode).collect()
 }
 
-/// Reads a URL, and checks it against the allowed URLs in `KAFKA_OPTS`. Without that list, a node refuses every URL, as
-/// in Kafka, and a client accepts every URL.
+/// Reads a URL, and checks it against the list of allowed URLs in the Java system property `ALLOWED_URLS`. If that
+/// property isn't set, a node refuses every URL, as in Kafka, and a client accepts every URL.
 fn url<'a>(view: &mut View<'_, 'a>, key: &str) -> Option<Setting<&'a str>> {
     let url = view.given(key)?;
     let allowed = system_property(view.sources, ALLOWED_URLS);
@@ -198,7 +198,8 @@ fn url<'a>(view: &mut View<'_, 'a>, key: &str) -> Option<Setting<&'a str>> {
     Some(url)
 }
 
-/// The TLS settings for the identity provider. As in Kafka, they are options of the login module.
+/// The TLS settings for connections to the OAuth identity provider. As in Kafka, they come from the `ssl.*` options of
+/// the JAAS login module.
 fn provider_tls(view: &mut View<'_, '_>, jaas: &Jaas, url: &str) -> TlsConfig {
     if !url.starts_with("https://") {
         return TlsConfig::default();

@@ -22,7 +22,8 @@ const SERVER_HANDLERS: &[&str] = &[
     "oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler",
 ];
 
-/// The keys that name Java classes for a login, each with Kafka's built-in classes that Klamm accepts.
+/// The configuration keys whose value is a Java class that takes part in a SASL login. Each key is listed with the
+/// built-in Kafka classes that Klamm accepts.
 const LOGIN_CLASSES: [(&str, &[&str]); 3] = [
     (
         "sasl.login.class",
@@ -149,8 +150,8 @@ fn credentials(view: &mut View<'_, '_>, jaas: &Jaas, mechanism: Mechanism) -> Op
         }
         return Some((user.value.to_owned(), password?));
     }
-    // Prefer this mechanism's login module, but accept the credentials of any other. In Java, the modules of PLAIN and
-    // SCRAM are interchangeable.
+    // Prefer this mechanism's login module, but accept the username and password of any other module. In Java, the
+    // login modules of PLAIN and SCRAM are interchangeable.
     let class = login_module(mechanism);
     let own = jaas.modules.iter().filter(|module| module.class == class);
     let found = own.chain(&jaas.modules).find_map(|module| {

@@ -65,7 +65,8 @@ impl TlsConfig {
     }
 }
 
-/// Reads `ssl.client.auth`. As in Kafka, a SASL_SSL listener honors it only with the listener's prefix (KIP-684).
+/// Reads `ssl.client.auth`. As in Kafka, a SASL_SSL listener honors the key only in the form
+/// `listener.name.NAME.ssl.client.auth` (KIP-684).
 fn client_auth(view: &mut View<'_, '_>, protocol: SecurityProtocol) -> ClientAuth {
     let key = "ssl.client.auth";
     let given = if protocol.has_sasl() {
@@ -88,7 +89,8 @@ fn skips_host_check(view: &mut View<'_, '_>) -> bool {
     let Some(written) = view.written("ssl.endpoint.identification.algorithm") else {
         return false;
     };
-    // An empty value turns the host name check off. Clients may also use librdkafka's value for that, `none`.
+    // An empty value turns host name verification off. A client may also use `none`, which is librdkafka's value for
+    // turning it off.
     let skips = written.value.is_empty() || view.listener.is_none() && written.value.eq_ignore_ascii_case("none");
     if !skips && !written.value.eq_ignore_ascii_case("https") {
         view.invalid(&written, "must be https, or empty to skip the check of host names");

@@ -16,8 +16,8 @@ const ANONYMOUS: &str = "ANONYMOUS";
 const PROTOCOL_MAP: &str = "listener.security.protocol.map";
 
 pub(super) fn warn(reader: &mut Reader<'_>, config: &SecurityConfig, node: &ServerConfig) {
-    // After a configuration error, no security warnings are given, because some keys weren't read and the settings are
-    // incomplete.
+    // Give no security warnings after a configuration error. Some keys weren't read because of the error, so the
+    // settings are incomplete.
     if !reader.errors.is_empty() {
         return;
     }
@@ -99,8 +99,9 @@ fn warn_of_listener(reader: &mut Reader<'_>, name: &str, listener: &ListenerSecu
     }
 }
 
-/// Warns if any program could pose as a node on the listener `name`. Also warns if a node with this same configuration
-/// would refuse this node's outgoing connections. `client` holds the settings of those connections.
+/// Warns if any program could pose as a node on the listener `name`. Also warns if other nodes would refuse this node's
+/// connections, assuming that they have the same configuration. `client` holds the settings of those outgoing
+/// connections.
 fn warn_of_connection(reader: &mut Reader<'_>, config: &SecurityConfig, name: &str, client: &ClientSecurity) {
     let needs_secret = config.cluster_secret.as_ref().is_some_and(|secret| secret.is_required);
     if client.sasl.is_none() && !needs_secret && client.tls.as_ref().is_none_or(|tls| tls.truststore.is_none()) {

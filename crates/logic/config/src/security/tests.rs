@@ -54,10 +54,10 @@ fn expanded(text: &str) -> String {
         .replace("<oauth>", &module(Mechanism::OAuthBearer))
 }
 
-/// Parses a node's configuration, and returns it with its errors and warnings. Listeners that `protocols` doesn't name
-/// are PLAINTEXT.
+/// Parses a node's configuration, and returns it with its errors and warnings. Listeners that aren't listed in
+/// `protocols` are PLAINTEXT.
 ///
-/// Every secret in these tests is `geheim`, which must be in no output.
+/// Every secret in these tests is the word `geheim`. This function asserts that the word appears in no output.
 fn node_on(options: &Options, protocols: &str, lines: &str) -> (Option<ServerConfig>, String) {
     let map = format!("listener.security.protocol.map={protocols},OUT:PLAINTEXT,IN:PLAINTEXT,C:PLAINTEXT");
     let properties = Properties::parse(&expanded(&format!("{NODE}{map}\n{lines}")));
@@ -192,7 +192,8 @@ fn signed_tokens_win_over_an_unsecured_claim() {
     assert!(matches!(config.to_brokers.sasl, Some(SaslLogin::OAuthBearer(login)) if login.source.value == file));
 }
 
-/// Each line has the protocols, the settings with ` & ` between them, and a part of the expected message.
+/// Checks each line of `table`, which has the form `protocols | settings | part of the expected message`. Settings are
+/// separated by ` & `. `starts` says whether the configuration must be accepted.
 fn check_messages(starts: bool, table: &str) {
     for line in table.trim().lines() {
         let parts: Vec<&str> = line.trim().split(" | ").collect();

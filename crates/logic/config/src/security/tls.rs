@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use sasl::Secret;
 
-/// A value with the key that set it. Later errors, such as an unreadable file, can then name the key.
+/// A value with the configuration key that set it. A later error, such as an unreadable file, can then mention the key.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Setting<T> {
     /// The key as the user wrote it, with a listener's prefix if it has one.
@@ -52,7 +52,7 @@ pub enum ClientAuth {
 /// The `ssl.*` settings. The default is a client that trusts the system's CA certificates.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TlsConfig {
-    /// This side's private key and certificate chain.
+    /// The private key and certificate chain that this listener or client presents to its peer.
     pub keystore: Option<Setting<Store>>,
     /// `ssl.key.password`. Without it, the keystore's password applies.
     pub key_password: Option<Secret>,
@@ -71,6 +71,7 @@ pub struct TlsConfig {
     pub principal_mapping_rules: Setting<String>,
     /// `ssl.allow.dn.changes`: whether a reloaded certificate may have another subject.
     pub allows_dn_changes: bool,
-    /// `ssl.allow.san.changes`: whether a reloaded certificate may drop alternative names.
+    /// `ssl.allow.san.changes`: whether a reloaded certificate may lack subject alternative names that the old
+    /// certificate had.
     pub allows_san_changes: bool,
 }

@@ -10,7 +10,8 @@ use crate::reader::Reader;
 use crate::sources::providers::ProviderSources;
 use crate::value;
 
-/// Looks up configuration keys under their listener and SASL mechanism prefixes, and marks the keys as used.
+/// Looks up configuration keys under their listener and SASL mechanism prefixes. It records each key that it reads, so
+/// that the unread keys can be reported as unused.
 pub(super) struct View<'r, 'a> {
     pub(super) reader: &'r mut Reader<'a>,
     pub(super) sources: &'r dyn ProviderSources,

@@ -47,7 +47,7 @@ pub struct GroupConfig {
     pub consumer_upgrade: bool,
     /// Whether a consumer group can become a classic group while it has members.
     pub consumer_downgrade: bool,
-    /// The assignor of a consumer group whose members name none: `uniform` or `range`.
+    /// The assignor for a consumer group whose members don't request one: `uniform` or `range`.
     pub consumer_default_assignor: &'static str,
 }
 

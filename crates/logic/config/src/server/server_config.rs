@@ -1,8 +1,8 @@
 //! A node's configuration, typed and checked as a whole.
 //!
-//! The binary reads it once at startup, and each component gets its own struct. Settings that can change at run time
-//! are stored as metadata records. They override the values read at startup, and `BrokerDefaults` holds both. All
-//! configuration errors are reported together.
+//! The binary reads the configuration once at startup, and passes each component the struct with its settings. Settings
+//! that can change at run time are stored as metadata records. They override the values read at startup, and
+//! `BrokerDefaults` holds both kinds. All configuration errors are reported together.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -25,7 +25,7 @@ pub(super) const RACK_AWARE_SELECTOR: &str = "org.apache.kafka.common.replica.Ra
 /// The default replica selector.
 pub(super) const LEADER_SELECTOR: &str = "org.apache.kafka.common.replica.LeaderSelector";
 
-/// `process.roles`. At least one is set.
+/// `process.roles`. A node has at least one of the two roles.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ProcessRoles {
     /// Serves clients and hosts replicas.
@@ -71,7 +71,7 @@ pub struct NetworkConfig {
 /// settings of single topics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogConfig {
-    /// How often old segments are deleted.
+    /// How often the broker checks for segments that retention allows it to delete.
     pub retention_check_interval: Duration,
     /// How often the recovery points are checkpointed.
     pub recovery_point_checkpoint_interval: Duration,
@@ -103,7 +103,7 @@ pub struct ReplicationConfig {
     pub replica_lag_time_max: Duration,
     /// Whether preferred replicas become leaders again automatically.
     pub auto_leader_rebalance_enable: bool,
-    /// How often the controller checks for partitions without their preferred leader.
+    /// How often the controller checks for partitions whose leader isn't the preferred replica.
     pub leader_imbalance_check_interval: Duration,
     /// Whether consumers may fetch from a follower in their rack (KIP-392).
     pub rack_aware_reads: bool,
@@ -162,7 +162,8 @@ pub struct ServerConfig {
     pub log_dirs: Vec<PathBuf>,
     /// The directory of the metadata log.
     pub metadata_log_dir: PathBuf,
-    /// Whether a log directory without `meta.properties` may be used.
+    /// `klamm.empty.log.dirs.enable`: whether a log directory without `meta.properties` may be used. If this is false,
+    /// the node refuses to start with such a directory, because its disk may not be mounted.
     pub empty_log_dirs_enable: bool,
     /// Whether worker threads are suspended while the load is low.
     pub suspend_idle_threads: bool,
@@ -199,8 +200,8 @@ impl ServerConfig {
         Ok((config?, warnings))
     }
 
-    /// Like [`Self::from_properties`], but also reads the Java options in `KAFKA_OPTS` and the JAAS file that they
-    /// name.
+    /// Like [`Self::from_properties`], but also reads the Java options in `KAFKA_OPTS` and the JAAS file that those
+    /// options point to.
     ///
     /// The warnings are returned even if there are errors. A warning about an unknown key may reveal that a missing
     /// required key is only misspelt.
@@ -354,9 +355,9 @@ fn read_node_id(reader: &mut Reader<'_>) -> BrokerId {
 
 /// The upper limit of the heartbeat interval.
 ///
-/// After a heartbeat response, a broker trusts for at most 1 s that it isn't fenced. This time is its lease. Kafka's
-/// default interval of 2 s would let the lease expire between heartbeats. A leader without a lease may have been
-/// replaced, so it must not answer OFFSET_OUT_OF_RANGE to a consumer.
+/// Each heartbeat response gives the broker a lease: for at most 1 s, the broker may assume that it isn't fenced. With
+/// Kafka's default interval of 2 s, the lease would expire between heartbeats. A leader whose lease has expired may
+/// have been replaced, so it must not answer a consumer with OFFSET_OUT_OF_RANGE.
 const LONGEST_HEARTBEAT: Duration = Duration::from_millis(250);
 
 fn read_sessions(reader: &mut Reader<'_>) -> SessionConfig {

@@ -2,7 +2,7 @@ use super::*;
 use crate::listeners::{Listener, SecurityProtocol};
 use crate::sources::environment::properties_from_environment;
 
-/// A configuration file for Apache Kafka, as `xtask bench` writes it.
+/// A `server.properties` for Apache Kafka, as `xtask bench` writes it.
 const PASTED: &str = "\
 process.roles=broker,controller
 node.id=2
@@ -25,7 +25,7 @@ fn read(text: &str) -> Result<(ServerConfig, Vec<Warning>), ConfigErrors> {
     ServerConfig::from_properties(&Properties::parse(text))
 }
 
-/// The same file with further lines, which win.
+/// Reads the configuration `PASTED` with `lines` appended. The appended lines override earlier ones.
 fn with(lines: &str) -> Result<(ServerConfig, Vec<Warning>), ConfigErrors> {
     read(&format!("{PASTED}{lines}"))
 }
@@ -268,7 +268,7 @@ fn the_port_for_metrics_is_none_of_the_listeners() {
     }
 }
 
-/// The warnings about settings that are added to the base configuration.
+/// The warnings for the configuration `PASTED` with the lines in `more` appended.
 fn said(more: &str) -> Vec<String> {
     let (_, warnings) = with(more).unwrap();
     warnings.iter().map(ToString::to_string).collect()

@@ -55,8 +55,8 @@ impl ServerConfig {
         }
     }
 
-    /// Refuses a port that both `klamm.http.listener` and a listener use. Without this check, binding the listener
-    /// would fail with an error that wrongly blames another process.
+    /// Refuses a port that is used both by `klamm.http.listener` and by an entry of `listeners`. Without this check,
+    /// the second bind would fail with an error that wrongly blames another process.
     fn check_http_port(&self, reader: &mut Reader<'_>) {
         let Some(http) = &self.http_listener else { return };
         let mut all = self.listeners.broker.iter().chain(&self.listeners.controller);
@@ -69,8 +69,9 @@ impl ServerConfig {
         }
     }
 
-    /// Checks the port of this node's entry in `controller.quorum.voters`. Other nodes connect to it with the security
-    /// protocol of the first controller listener. That fails if the port belongs to a listener with another protocol.
+    /// Checks the port of this node's entry in `controller.quorum.voters`. Other nodes connect to that port with the
+    /// security protocol of the first controller listener. Their connections would fail if the port belonged to a
+    /// listener with another protocol.
     fn check_voter_port(&self, reader: &mut Reader<'_>) {
         let own = &self.listeners.controller;
         let first = own

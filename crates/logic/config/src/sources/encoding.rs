@@ -64,7 +64,7 @@ pub fn decode_properties(bytes: &[u8]) -> Result<String, EncodingError> {
     }
 }
 
-/// The bytes after a UTF-8 byte-order mark, or all bytes without one.
+/// Strips a leading UTF-8 byte-order mark, if there is one.
 #[must_use]
 pub fn without_utf8_mark(bytes: &[u8]) -> &[u8] {
     bytes.strip_prefix(UTF8_MARK).unwrap_or(bytes)
@@ -73,9 +73,9 @@ pub fn without_utf8_mark(bytes: &[u8]) -> &[u8] {
 /// Whether `line` is the first line of UTF-16 text. `line` holds the bytes before the first 0x0a, and `next` is the
 /// byte after that 0x0a.
 ///
-/// A line feed has two bytes in UTF-16, so a zero byte must be next to the 0x0a. The byte-order mark alone proves
-/// nothing, because a binary record may begin with the same bytes. Without a mark, the line must be text with at least
-/// one Latin character.
+/// A line feed has two bytes in UTF-16, so a zero byte must be next to the 0x0a. A byte-order mark alone isn't enough,
+/// because a binary Kafka record may begin with the same bytes. Without a byte-order mark, the line must be text with
+/// at least one Latin-1 character.
 #[must_use]
 pub fn is_first_line_of_utf16(line: &[u8], next: Option<u8>) -> bool {
     if line.len().is_multiple_of(2) {
@@ -89,7 +89,8 @@ pub fn is_first_line_of_utf16(line: &[u8], next: Option<u8>) -> bool {
     text.starts_with(UTF16_BIG_MARK) || is_latin_utf16(text, u16::from_be_bytes)
 }
 
-/// Whether the bytes are UTF-16 without control characters, and some characters are Latin.
+/// Whether the bytes are valid UTF-16 with at least one Latin-1 character, and without control characters other than
+/// tab and carriage return.
 fn is_latin_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> bool {
     let (pairs, _) = bytes.as_chunks::<2>();
     let mut letters = char::decode_utf16(pairs.iter().copied().map(unit));

@@ -6,7 +6,8 @@
 use crate::differences::OWN_KEYS;
 use crate::sources::properties::Properties;
 
-/// Variables of the images' start scripts and of the JVM, which aren't configuration keys.
+/// Environment variables that are meant for the JVM or for the start scripts of Kafka's container images. They aren't
+/// configuration keys.
 const IGNORED: &[&str] = &[
     "KAFKA_VERSION",
     "KAFKA_HEAP_OPTS",

@@ -25,7 +25,7 @@ impl GatheredProperties {
         Self::default()
     }
 
-    /// Adds the entries of a file. If a key occurs twice, the last line counts, as in Java, and there is a warning.
+    /// Adds the entries of a file. If a key occurs twice, the last line wins, as in Java, and a warning is recorded.
     pub fn add_file(&mut self, name: &str, text: &str) {
         self.file = Some(name.to_owned());
         for (line, key, value) in Properties::parse_lines(text) {
@@ -64,7 +64,8 @@ impl GatheredProperties {
         Ok(())
     }
 
-    /// Sets a value from another source. `place` describes that source in messages.
+    /// Sets a value that comes from neither the file, the environment nor an override. `place` describes the value's
+    /// source in messages.
     pub fn set(&mut self, key: String, value: String, place: String) {
         self.places.insert(key.clone(), place);
         self.properties.set(key, value);
@@ -82,7 +83,7 @@ impl GatheredProperties {
         &self.warnings
     }
 
-    /// The place that sets a key, as in `server.properties:12`.
+    /// Where a key is set, for example `server.properties:12`.
     #[must_use]
     pub fn place_of(&self, key: &str) -> Option<&str> {
         self.places.get(key).map(String::as_str)
@@ -97,7 +98,8 @@ impl GatheredProperties {
         }
     }
 
-    /// The text of all errors, each with its place. An error about a missing key names the file.
+    /// Formats all errors, each prefixed with where its key is set. An error about a missing key is prefixed with the
+    /// file's name.
     #[must_use]
     pub fn explain(&self, errors: &ConfigErrors) -> String {
         let explain = |error: &ConfigError| match (error, &self.file) {

@@ -1,8 +1,8 @@
-//! Java's `.properties` format, and `--override key=value`.
+//! Parses Java's `.properties` format, and `--override key=value`.
 //!
 //! The format is that of `java.util.Properties`. Comments begin with `#` or `!`. An `=`, a `:` or blanks separate key
 //! and value. A backslash continues the line, or begins an escape: `\t \n \r \f \uXXXX`, and `\x` for any other x. If a
-//! key occurs twice, the later line counts.
+//! key occurs twice, the later line wins.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -24,7 +24,7 @@ impl Properties {
         Self::default()
     }
 
-    /// Copies the entries of any map. If a key occurs twice, the later entry counts.
+    /// Copies the entries of any map. If a key occurs twice, the later entry wins.
     pub(crate) fn copy_of<K: AsRef<str>, V: AsRef<str>>(entries: impl IntoIterator<Item = (K, V)>) -> Self {
         let owned = |(key, value): (K, V)| (key.as_ref().to_owned(), value.as_ref().to_owned());
         entries.into_iter().map(owned).collect()
@@ -79,7 +79,7 @@ impl Properties {
                 Ok(())
             }
             Some(_) | None => {
-                // The error shows only the key, because the text after a wrong separator may be a secret.
+                // The error shows only the key. If the user mistyped the `=`, the rest of the text may be a secret.
                 let key = assignment.split_inclusive(['=', ':', ' ']).next().unwrap_or_default();
                 Err(ConfigError::invalid("--override", key, "expected key=value"))
             }
@@ -130,12 +130,13 @@ fn is_blank(letter: char) -> bool {
     matches!(letter, ' ' | '\t' | '\u{c}')
 }
 
-/// The lines without comments and empty ones. Continued lines are joined, but a comment can't be continued.
+/// Splits the text into logical lines, each with its line number. Comments and empty lines are dropped. A line that
+/// ends with a backslash is joined with the next line, unless it is a comment.
 fn logical_lines(text: &str) -> Vec<(usize, String)> {
     let mut lines = Vec::new();
     let mut open: Option<(usize, String)> = None;
-    // `\r` alone ends a line, too. Replace CRLF before the split. Otherwise it would produce an extra empty line, which
-    // would end a continued line too early.
+    // A lone `\r` also ends a line, so the split below matches both `\r` and `\n`. Replace CRLF first. Otherwise the
+    // split would produce an extra empty line, which would end a continued line too early.
     let text = text.replace("\r\n", "\n");
     for (at, natural) in text.split(['\n', '\r']).enumerate() {
         let line = natural.trim_start_matches(is_blank);

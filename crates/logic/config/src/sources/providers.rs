@@ -1,9 +1,9 @@
-//! `config.providers` (KIP-297, KIP-421): replaces `${PROVIDER:[PATH:]KEY}` in values by environment variables or parts
-//! of files.
+//! `config.providers` (KIP-297, KIP-421): replaces `${PROVIDER:[PATH:]KEY}` in configuration values by the value of an
+//! environment variable, or by text from a file.
 //!
 //! Klamm implements Kafka's `EnvVarConfigProvider`, `FileConfigProvider` and `DirectoryConfigProvider`, with the rules
-//! of Kafka's `ConfigTransformer` and `AbstractConfig`. A variable that can't be replaced stays in the value, as in
-//! Kafka, and causes a warning. The caller reads the environment and the files.
+//! of Kafka's `ConfigTransformer` and `AbstractConfig`. A `${...}` variable that can't be resolved is left unchanged,
+//! as in Kafka, and causes a warning. The caller reads the environment and the files.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -31,7 +31,7 @@ pub trait ProviderSources {
     fn text(&self, path: &Path) -> Result<String, String>;
 }
 
-/// An empty environment without files.
+/// A `ProviderSources` that has no environment variables and no files.
 pub(crate) struct NoSources;
 
 impl ProviderSources for NoSources {
@@ -94,7 +94,7 @@ pub fn resolve_providers(
     }
 }
 
-/// `${provider:path:key}`; the path may be missing.
+/// A variable in a configuration value, written as `${provider:path:key}`. The path is optional.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Variable<'a> {
     provider: &'a str,
@@ -315,7 +315,7 @@ impl AllowedPaths {
 mod tests {
     use super::*;
 
-    /// Files by path; a name ending with a slash is a directory.
+    /// Fake files for tests, as pairs of path and content. The directories in these paths exist, too.
     struct TestSources(&'static [(&'static str, &'static str)]);
 
     impl ProviderSources for TestSources {

@@ -1,4 +1,4 @@
-//! Kafka's primitive types as bytes, for the keys and values of the coordinators' records.
+//! Encodes and decodes Kafka's primitive types, for the keys and values of the coordinators' records.
 
 mod reader;
 mod writer;

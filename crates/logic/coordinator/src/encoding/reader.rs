@@ -1,4 +1,4 @@
-//! Reads Kafka's primitive types from a slice, bounded by the bytes that are left.
+//! Reads Kafka's primitive types from a slice. Every length is checked against the remaining bytes.
 
 use bytes::Bytes;
 use thiserror::Error;
@@ -15,10 +15,10 @@ pub enum RecordError {
     /// A string isn't UTF-8.
     #[error("a string in the record isn't utf-8")]
     NotUtf8,
-    /// The version of the value is unknown.
+    /// The record's value has a schema version that this release doesn't know.
     #[error("the record's value has the unknown schema version {0}")]
     UnknownVersion(i16),
-    /// The state of a transaction is unknown.
+    /// The record has a transaction state code that this release doesn't know.
     #[error("unknown transaction state {0}")]
     UnknownState(i8),
 }

@@ -2,7 +2,8 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-/// The longest string that an i16 length allows. Operations refuse longer ones before they reach a record.
+/// The longest string that an i16 length allows. The coordinator refuses requests with longer strings before it builds
+/// a record from them.
 pub(crate) const MAX_STRING_BYTES: usize = i16::MAX as usize;
 
 /// A buffer in which the key or value of a coordinator's record is encoded.
@@ -95,7 +96,8 @@ impl Writer {
         self
     }
 
-    /// Writes a string. A string that is too long is cut at a character boundary, so that the record stays readable.
+    /// Writes a string. A string that is too long is truncated at a character boundary, so that the record can still be
+    /// decoded.
     pub(crate) fn string(mut self, text: &str) -> Self {
         let text = &text[..text.floor_char_boundary(MAX_STRING_BYTES)];
         if self.flexible {

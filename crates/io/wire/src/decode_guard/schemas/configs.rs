@@ -11,7 +11,6 @@ const DESCRIBE_CONFIGS_RESOURCE: &[Field] = &[
     strings("configuration_keys").nullable(),
 ];
 
-/// `DescribeConfigs`.
 pub(super) static DESCRIBE_CONFIGS: Schema = Schema::new(
     4,
     &[
@@ -29,7 +28,6 @@ const ALTER_CONFIGS_RESOURCE: &[Field] = &[
     structs("configs", ALTERABLE_CONFIG),
 ];
 
-/// `AlterConfigs`.
 pub(super) static ALTER_CONFIGS: Schema = Schema::new(
     2,
     &[structs("resources", ALTER_CONFIGS_RESOURCE), boolean("validate_only")],
@@ -43,18 +41,15 @@ const INCREMENTAL_RESOURCE: &[Field] = &[
     structs("configs", INCREMENTAL_CONFIG),
 ];
 
-/// `IncrementalAlterConfigs`.
 pub(super) static INCREMENTAL_ALTER_CONFIGS: Schema = Schema::new(
     1,
     &[structs("resources", INCREMENTAL_RESOURCE), boolean("validate_only")],
 );
 
-/// `ListConfigResources`.
 pub(super) static LIST_CONFIG_RESOURCES: Schema = Schema::new(0, &[int8s("resource_types").since(1)]);
 
 const QUOTA_FILTER: &[Field] = &[string("entity_type"), int8("match_type"), string("match").nullable()];
 
-/// `DescribeClientQuotas`.
 pub(super) static DESCRIBE_CLIENT_QUOTAS: Schema =
     Schema::new(1, &[structs("components", QUOTA_FILTER), boolean("strict")]);
 
@@ -65,6 +60,5 @@ const QUOTA_OPERATION: &[Field] = &[string("key"), int64("value"), boolean("remo
 
 const QUOTA_CHANGE: &[Field] = &[structs("entity", QUOTA_ENTITY), structs("ops", QUOTA_OPERATION)];
 
-/// `AlterClientQuotas`.
 pub(super) static ALTER_CLIENT_QUOTAS: Schema =
     Schema::new(1, &[structs("entries", QUOTA_CHANGE), boolean("validate_only")]);

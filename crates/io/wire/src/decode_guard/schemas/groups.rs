@@ -1,7 +1,7 @@
 //! Schemas of requests about groups: membership, committed offsets, administration.
 //!
-//! They follow Kafka's `OffsetCommitRequest.json`, `JoinGroupRequest.json` and so on, in the supported versions. Only
-//! the members know the format of their metadata and assignments, so these are plain bytes.
+//! They follow Kafka's `OffsetCommitRequest.json`, `JoinGroupRequest.json` and so on, in the supported versions. Member
+//! metadata and assignments are declared as plain bytes, because the clients define their format.
 
 use super::super::schema::{
     Field, NEVER, Schema, boolean, bytes, int8, int32, int32s, int64, string, strings, structs, uuid,
@@ -20,7 +20,6 @@ const OFFSET_COMMIT_TOPIC: &[Field] = &[
     structs("partitions", OFFSET_COMMIT_PARTITION),
 ];
 
-/// `OffsetCommit`.
 pub(super) static OFFSET_COMMIT: Schema = Schema::new(
     8,
     &[
@@ -48,7 +47,6 @@ const OFFSET_FETCH_GROUP: &[Field] = &[
     structs("topics", OFFSET_FETCH_TOPICS).since(8).nullable(),
 ];
 
-/// `OffsetFetch`.
 pub(super) static OFFSET_FETCH: Schema = Schema::new(
     6,
     &[
@@ -59,7 +57,6 @@ pub(super) static OFFSET_FETCH: Schema = Schema::new(
     ],
 );
 
-/// `FindCoordinator`.
 pub(super) static FIND_COORDINATOR: Schema = Schema::new(
     3,
     &[
@@ -71,7 +68,6 @@ pub(super) static FIND_COORDINATOR: Schema = Schema::new(
 
 const JOIN_GROUP_PROTOCOL: &[Field] = &[string("name"), bytes("metadata")];
 
-/// `JoinGroup`.
 pub(super) static JOIN_GROUP: Schema = Schema::new(
     6,
     &[
@@ -86,7 +82,6 @@ pub(super) static JOIN_GROUP: Schema = Schema::new(
     ],
 );
 
-/// `Heartbeat`.
 pub(super) static HEARTBEAT: Schema = Schema::new(
     4,
     &[
@@ -103,7 +98,6 @@ const LEAVE_GROUP_MEMBER: &[Field] = &[
     string("reason").since(5).nullable(),
 ];
 
-/// `LeaveGroup`.
 pub(super) static LEAVE_GROUP: Schema = Schema::new(
     4,
     &[
@@ -115,7 +109,6 @@ pub(super) static LEAVE_GROUP: Schema = Schema::new(
 
 const SYNC_GROUP_ASSIGNMENT: &[Field] = &[string("member_id"), bytes("assignment")];
 
-/// `SyncGroup`.
 pub(super) static SYNC_GROUP: Schema = Schema::new(
     4,
     &[
@@ -129,32 +122,27 @@ pub(super) static SYNC_GROUP: Schema = Schema::new(
     ],
 );
 
-/// `DescribeGroups`.
 pub(super) static DESCRIBE_GROUPS: Schema = Schema::new(
     5,
     &[strings("groups"), boolean("include_authorized_operations").since(3)],
 );
 
-/// `ListGroups`.
 pub(super) static LIST_GROUPS: Schema = Schema::new(
     3,
     &[strings("states_filter").since(4), strings("types_filter").since(5)],
 );
 
-/// `DeleteGroups`.
 pub(super) static DELETE_GROUPS: Schema = Schema::new(2, &[strings("groups_names")]);
 
 const OFFSET_DELETE_PARTITION: &[Field] = &[int32("partition_index")];
 
 const OFFSET_DELETE_TOPIC: &[Field] = &[string("name"), structs("partitions", OFFSET_DELETE_PARTITION)];
 
-/// `OffsetDelete`.
 pub(super) static OFFSET_DELETE: Schema =
     Schema::new(NEVER, &[string("group_id"), structs("topics", OFFSET_DELETE_TOPIC)]);
 
 const OWNED_PARTITIONS: &[Field] = &[uuid("topic_id"), int32s("partitions")];
 
-/// `ConsumerGroupHeartbeat`.
 pub(super) static CONSUMER_GROUP_HEARTBEAT: Schema = Schema::new(
     0,
     &[
@@ -171,6 +159,5 @@ pub(super) static CONSUMER_GROUP_HEARTBEAT: Schema = Schema::new(
     ],
 );
 
-/// `ConsumerGroupDescribe`.
 pub(super) static CONSUMER_GROUP_DESCRIBE: Schema =
     Schema::new(0, &[strings("group_ids"), boolean("include_authorized_operations")]);

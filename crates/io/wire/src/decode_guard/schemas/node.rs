@@ -6,7 +6,6 @@
 
 use super::super::schema::{Field, Schema, boolean, bytes, int8, int16, int32, int32s, string, structs, uuid};
 
-/// `ApiVersions`.
 pub(super) static API_VERSIONS: Schema = Schema::new(
     3,
     &[
@@ -21,12 +20,10 @@ const ALTER_REPLICA_LOG_DIR_TOPIC: &[Field] = &[string("name"), int32s("partitio
 
 const ALTER_REPLICA_LOG_DIR: &[Field] = &[string("path"), structs("topics", ALTER_REPLICA_LOG_DIR_TOPIC)];
 
-/// `AlterReplicaLogDirs`.
 pub(super) static ALTER_REPLICA_LOG_DIRS: Schema = Schema::new(2, &[structs("dirs", ALTER_REPLICA_LOG_DIR)]);
 
 const DESCRIBABLE_LOG_DIR_TOPIC: &[Field] = &[string("topic"), int32s("partitions")];
 
-/// `DescribeLogDirs`.
 pub(super) static DESCRIBE_LOG_DIRS: Schema =
     Schema::new(2, &[structs("topics", DESCRIBABLE_LOG_DIR_TOPIC).nullable()]);
 
@@ -34,10 +31,8 @@ const DESCRIBE_QUORUM_PARTITION: &[Field] = &[int32("partition_index")];
 
 const DESCRIBE_QUORUM_TOPIC: &[Field] = &[string("topic_name"), structs("partitions", DESCRIBE_QUORUM_PARTITION)];
 
-/// `DescribeQuorum`.
 pub(super) static DESCRIBE_QUORUM: Schema = Schema::new(0, &[structs("topics", DESCRIBE_QUORUM_TOPIC)]);
 
-/// `DescribeCluster`.
 pub(super) static DESCRIBE_CLUSTER: Schema = Schema::new(
     0,
     &[
@@ -47,10 +42,8 @@ pub(super) static DESCRIBE_CLUSTER: Schema = Schema::new(
     ],
 );
 
-/// `GetTelemetrySubscriptions`.
 pub(super) static GET_TELEMETRY_SUBSCRIPTIONS: Schema = Schema::new(0, &[uuid("client_instance_id")]);
 
-/// `PushTelemetry`.
 pub(super) static PUSH_TELEMETRY: Schema = Schema::new(
     0,
     &[
@@ -69,7 +62,6 @@ const FEATURE_UPDATE: &[Field] = &[
     int8("upgrade_type").since(1),
 ];
 
-/// `UpdateFeatures`.
 pub(super) static UPDATE_FEATURES: Schema = Schema::new(
     0,
     &[
@@ -79,13 +71,11 @@ pub(super) static UPDATE_FEATURES: Schema = Schema::new(
     ],
 );
 
-/// `UnregisterBroker`.
 pub(super) static UNREGISTER_BROKER: Schema = Schema::new(0, &[int32("broker_id")]);
 
 // `port` is a uint16. It is declared as int16, because only its size of two bytes matters here.
 const ADD_RAFT_VOTER_LISTENER: &[Field] = &[string("name"), string("host"), int16("port")];
 
-/// `AddRaftVoter`.
 pub(super) static ADD_RAFT_VOTER: Schema = Schema::new(
     0,
     &[
@@ -98,7 +88,6 @@ pub(super) static ADD_RAFT_VOTER: Schema = Schema::new(
     ],
 );
 
-/// `RemoveRaftVoter`.
 pub(super) static REMOVE_RAFT_VOTER: Schema = Schema::new(
     0,
     &[

@@ -13,7 +13,6 @@ const TOPIC_PRODUCE_DATA: &[Field] = &[
     structs("partition_data", PARTITION_PRODUCE_DATA),
 ];
 
-/// `Produce`.
 pub(super) static PRODUCE: Schema = Schema::new(
     9,
     &[
@@ -49,7 +48,6 @@ const FORGOTTEN_TOPIC: &[Field] = &[
 
 const REPLICA_STATE: &[Field] = &[int32("replica_id").since(15), int64("replica_epoch").since(15)];
 
-/// `Fetch`.
 pub(super) static FETCH: Schema = Schema::new(
     12,
     &[
@@ -76,7 +74,6 @@ const LIST_OFFSETS_PARTITION: &[Field] = &[
 
 const LIST_OFFSETS_TOPIC: &[Field] = &[string("name"), structs("partitions", LIST_OFFSETS_PARTITION)];
 
-/// `ListOffsets`.
 pub(super) static LIST_OFFSETS: Schema = Schema::new(
     6,
     &[
@@ -91,11 +88,9 @@ const DELETE_RECORDS_PARTITION: &[Field] = &[int32("partition_index"), int64("of
 
 const DELETE_RECORDS_TOPIC: &[Field] = &[string("name"), structs("partitions", DELETE_RECORDS_PARTITION)];
 
-/// `DeleteRecords`.
 pub(super) static DELETE_RECORDS: Schema =
     Schema::new(2, &[structs("topics", DELETE_RECORDS_TOPIC), int32("timeout_ms")]);
 
-/// `InitProducerId`.
 pub(super) static INIT_PRODUCER_ID: Schema = Schema::new(
     2,
     &[
@@ -111,7 +106,6 @@ const OFFSET_FOR_LEADER_PARTITION: &[Field] =
 
 const OFFSET_FOR_LEADER_TOPIC: &[Field] = &[string("topic"), structs("partitions", OFFSET_FOR_LEADER_PARTITION)];
 
-/// `OffsetForLeaderEpoch`.
 pub(super) static OFFSET_FOR_LEADER_EPOCH: Schema = Schema::new(
     4,
     &[int32("replica_id").since(3), structs("topics", OFFSET_FOR_LEADER_TOPIC)],
@@ -119,5 +113,4 @@ pub(super) static OFFSET_FOR_LEADER_EPOCH: Schema = Schema::new(
 
 const DESCRIBE_PRODUCERS_TOPIC: &[Field] = &[string("name"), int32s("partition_indexes")];
 
-/// `DescribeProducers`.
 pub(super) static DESCRIBE_PRODUCERS: Schema = Schema::new(0, &[structs("topics", DESCRIBE_PRODUCERS_TOPIC)]);

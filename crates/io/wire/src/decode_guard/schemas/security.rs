@@ -2,13 +2,11 @@
 
 use super::super::schema::{Field, Schema, bytes, int8, int32, int64, string, structs};
 
-/// `SaslHandshake`. No version is flexible.
+/// No version of `SaslHandshake` is flexible.
 pub(super) static SASL_HANDSHAKE: Schema = Schema::new(i16::MAX, &[string("mechanism")]);
 
-/// `SaslAuthenticate`.
 pub(super) static SASL_AUTHENTICATE: Schema = Schema::new(2, &[bytes("auth_bytes")]);
 
-/// `DescribeAcls`.
 pub(super) static DESCRIBE_ACLS: Schema = Schema::new(
     2,
     &[
@@ -32,7 +30,6 @@ const ACL_CREATION: &[Field] = &[
     int8("permission_type"),
 ];
 
-/// `CreateAcls`.
 pub(super) static CREATE_ACLS: Schema = Schema::new(2, &[structs("creations", ACL_CREATION)]);
 
 const DELETE_ACLS_FILTER: &[Field] = &[
@@ -45,12 +42,10 @@ const DELETE_ACLS_FILTER: &[Field] = &[
     int8("permission_type"),
 ];
 
-/// `DeleteAcls`.
 pub(super) static DELETE_ACLS: Schema = Schema::new(2, &[structs("filters", DELETE_ACLS_FILTER)]);
 
 const PRINCIPAL: &[Field] = &[string("principal_type"), string("principal_name")];
 
-/// `CreateDelegationToken`.
 pub(super) static CREATE_DELEGATION_TOKEN: Schema = Schema::new(
     2,
     &[
@@ -61,18 +56,14 @@ pub(super) static CREATE_DELEGATION_TOKEN: Schema = Schema::new(
     ],
 );
 
-/// `RenewDelegationToken`.
 pub(super) static RENEW_DELEGATION_TOKEN: Schema = Schema::new(2, &[bytes("hmac"), int64("renew_period_ms")]);
 
-/// `ExpireDelegationToken`.
 pub(super) static EXPIRE_DELEGATION_TOKEN: Schema = Schema::new(2, &[bytes("hmac"), int64("expiry_time_period_ms")]);
 
-/// `DescribeDelegationToken`.
 pub(super) static DESCRIBE_DELEGATION_TOKEN: Schema = Schema::new(2, &[structs("owners", PRINCIPAL).nullable()]);
 
 const USER_NAME: &[Field] = &[string("name")];
 
-/// `DescribeUserScramCredentials`.
 pub(super) static DESCRIBE_USER_SCRAM_CREDENTIALS: Schema = Schema::new(0, &[structs("users", USER_NAME).nullable()]);
 
 const SCRAM_DELETION: &[Field] = &[string("name"), int8("mechanism")];
@@ -84,7 +75,6 @@ const SCRAM_UPSERTION: &[Field] = &[
     bytes("salted_password"),
 ];
 
-/// `AlterUserScramCredentials`.
 pub(super) static ALTER_USER_SCRAM_CREDENTIALS: Schema = Schema::new(
     0,
     &[

@@ -9,7 +9,6 @@ use super::super::schema::{
 
 const METADATA_TOPIC: &[Field] = &[uuid("topic_id").since(10), string("name").nullable_since(10)];
 
-/// `Metadata`.
 pub(super) static METADATA: Schema = Schema::new(
     9,
     &[
@@ -32,7 +31,6 @@ const CREATABLE_TOPIC: &[Field] = &[
     structs("configs", CREATABLE_TOPIC_CONFIG),
 ];
 
-/// `CreateTopics`.
 pub(super) static CREATE_TOPICS: Schema = Schema::new(
     5,
     &[
@@ -44,7 +42,6 @@ pub(super) static CREATE_TOPICS: Schema = Schema::new(
 
 const DELETE_TOPICS_TOPIC: &[Field] = &[string("name").since(6).nullable(), uuid("topic_id").since(6)];
 
-/// `DeleteTopics`.
 pub(super) static DELETE_TOPICS: Schema = Schema::new(
     4,
     &[
@@ -62,7 +59,6 @@ const CREATE_PARTITIONS_TOPIC: &[Field] = &[
     structs("assignments", CREATE_PARTITIONS_ASSIGNMENT).nullable(),
 ];
 
-/// `CreatePartitions`.
 pub(super) static CREATE_PARTITIONS: Schema = Schema::new(
     2,
     &[
@@ -74,7 +70,6 @@ pub(super) static CREATE_PARTITIONS: Schema = Schema::new(
 
 const ELECT_LEADERS_TOPIC: &[Field] = &[string("topic"), int32s("partitions")];
 
-/// `ElectLeaders`.
 pub(super) static ELECT_LEADERS: Schema = Schema::new(
     2,
     &[
@@ -88,7 +83,6 @@ const REASSIGNABLE_PARTITION: &[Field] = &[int32("partition_index"), int32s("rep
 
 const REASSIGNABLE_TOPIC: &[Field] = &[string("name"), structs("partitions", REASSIGNABLE_PARTITION)];
 
-/// `AlterPartitionReassignments`.
 pub(super) static ALTER_PARTITION_REASSIGNMENTS: Schema = Schema::new(
     0,
     &[
@@ -100,7 +94,6 @@ pub(super) static ALTER_PARTITION_REASSIGNMENTS: Schema = Schema::new(
 
 const LIST_PARTITION_REASSIGNMENTS_TOPIC: &[Field] = &[string("name"), int32s("partition_indexes")];
 
-/// `ListPartitionReassignments`.
 pub(super) static LIST_PARTITION_REASSIGNMENTS: Schema = Schema::new(
     0,
     &[
@@ -113,7 +106,6 @@ const DESCRIBE_TOPIC_PARTITIONS_TOPIC: &[Field] = &[string("name")];
 
 const DESCRIBE_TOPIC_PARTITIONS_CURSOR: &[Field] = &[string("topic_name"), int32("partition_index")];
 
-/// `DescribeTopicPartitions`.
 pub(super) static DESCRIBE_TOPIC_PARTITIONS: Schema = Schema::new(
     0,
     &[

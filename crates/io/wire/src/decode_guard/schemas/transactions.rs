@@ -14,7 +14,6 @@ const TRANSACTION: &[Field] = &[
     structs("topics", TOPIC),
 ];
 
-/// `AddPartitionsToTxn`.
 pub(super) static ADD_PARTITIONS_TO_TXN: Schema = Schema::new(
     3,
     &[
@@ -26,7 +25,6 @@ pub(super) static ADD_PARTITIONS_TO_TXN: Schema = Schema::new(
     ],
 );
 
-/// `AddOffsetsToTxn`.
 pub(super) static ADD_OFFSETS_TO_TXN: Schema = Schema::new(
     3,
     &[
@@ -37,7 +35,6 @@ pub(super) static ADD_OFFSETS_TO_TXN: Schema = Schema::new(
     ],
 );
 
-/// `EndTxn`.
 pub(super) static END_TXN: Schema = Schema::new(
     3,
     &[
@@ -57,7 +54,6 @@ const MARKER: &[Field] = &[
     int8("transaction_version").since(2),
 ];
 
-/// `WriteTxnMarkers`.
 pub(super) static WRITE_TXN_MARKERS: Schema = Schema::new(1, &[structs("markers", MARKER)]);
 
 const OFFSET: &[Field] = &[
@@ -73,7 +69,6 @@ const TOPIC_OFFSETS: &[Field] = &[
     structs("partitions", OFFSET),
 ];
 
-/// `TxnOffsetCommit`.
 pub(super) static TXN_OFFSET_COMMIT: Schema = Schema::new(
     3,
     &[
@@ -88,10 +83,8 @@ pub(super) static TXN_OFFSET_COMMIT: Schema = Schema::new(
     ],
 );
 
-/// `DescribeTransactions`.
 pub(super) static DESCRIBE_TRANSACTIONS: Schema = Schema::new(0, &[strings("transactional_ids")]);
 
-/// `ListTransactions`.
 pub(super) static LIST_TRANSACTIONS: Schema = Schema::new(
     0,
     &[

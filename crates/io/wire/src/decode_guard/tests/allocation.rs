@@ -1,4 +1,5 @@
-//! Measures the allocations of a closure, for the limit of DECODE-2.
+//! Measures the peak memory that a closure allocates. Tests use it to check that the codec's allocations are
+//! proportional to a body's length (DECODE-2).
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;

@@ -22,7 +22,8 @@ impl<'a> Entropy<'a> {
     }
 }
 
-/// A body of this version with all fields.
+/// Builds a valid request body with all untagged fields of `version`. `entropy` determines the values and the tagged
+/// fields.
 pub(super) fn body_of(schema: &Schema, version: i16, entropy: &mut Entropy<'_>) -> Vec<u8> {
     let mut builder = Builder {
         version,

@@ -107,7 +107,7 @@ pub(super) fn decode(key: i16, version: i16, body: Bytes) -> Result<Decoded, Str
     by_key!(key, decode_as(version, body))
 }
 
-/// The codec's default request; `None` if it has a field that this version lacks.
+/// Encodes the codec's default request for this API. Returns `None` if that request sets a field that `version` lacks.
 pub(super) fn encode_default(key: i16, version: i16) -> Option<Bytes> {
     by_key!(key, encode_default_as(version))
 }

@@ -14,7 +14,8 @@ use super::*;
 use crate::apis::served_apis;
 use crate::beyond_codec::request_codec_version;
 
-/// All APIs in all supported versions that the codec reads without a conversion.
+/// Each supported pair of API key and version, except the versions that the codec must decode as if they were another
+/// version.
 fn all() -> impl Iterator<Item = (i16, i16)> {
     served_apis()
         .iter()
@@ -54,8 +55,9 @@ fn the_default_request_of_the_codec_is_accepted_in_every_version() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(128))]
 
-    /// DECODE-1. The bodies are built from the schemas. If a field were missing, misplaced or of the wrong type, the
-    /// codec would stop at another byte.
+    /// The guard accepts every valid body, and reads as many bytes as the codec (DECODE-1). The bodies are built from
+    /// the schemas. If a schema's field were missing, misplaced or of the wrong type, the codec would read a different
+    /// number of bytes.
     #[test]
     fn the_codec_and_the_guard_take_the_same_bytes(entropy in prop::collection::vec(any::<u8>(), 0..600)) {
         for (key, version) in all() {
@@ -72,7 +74,8 @@ proptest! {
         }
     }
 
-    /// DECODE-2, and no panic: the codec's allocations for an accepted body are limited by its length.
+    /// A damaged body causes no panic. If the guard accepts it, the codec's allocations are proportional to the body's
+    /// length (DECODE-2).
     #[test]
     fn mutilated_bodies_are_refused_or_decoded_within_bounds(
         entropy in prop::collection::vec(any::<u8>(), 0..300),
@@ -187,7 +190,7 @@ fn each_kind_of_invalid_length_has_its_own_error() {
             left_bytes: 1
         }
     );
-    // The compact length of 32768 bytes is 32769.
+    // A compact string encodes its length plus one, so the varint 32769 declares 32768 bytes.
     let long = [&[0x81, 0x80, 0x02][..], &[b'a'; 40_000]].concat();
     assert_eq!(
         violation(ApiKey::FindCoordinator, 3, &long),
@@ -206,7 +209,8 @@ fn bytes_after_the_request_are_ignored_as_in_kafka() {
 
 #[test]
 fn a_known_tagged_field_must_have_its_declared_size() {
-    // Fetch 15: wait, min, max, isolation, session, epoch, no topics, no forgotten topics, empty rack, one tag.
+    // A Fetch v15 body. The zeros are max wait, min bytes, max bytes, isolation level, session id and session epoch.
+    // Then follow no topics, no forgotten topics, an empty rack id and one tagged field.
     let mut body = vec![0; 4 + 4 + 4 + 1 + 4 + 4];
     body.extend([1, 1, 1]);
     let replica_state = [&[1, 1, 13][..], &[0; 13]].concat();
@@ -234,7 +238,7 @@ fn elements_and_unknown_tags_are_limited_for_each_request() {
     let fewer = (count - 1).to_be_bytes();
     let names = [&fewer[..], &names[4..names.len() - 2]].concat();
     assert_eq!(check_body(ApiKey::DeleteGroups as i16, 0, &names), Ok(names.len()));
-    // An empty array, then 32768 tags of no length.
+    // An empty array, followed by 32768 empty tagged fields.
     let tags = [&[1, 0x80, 0x80, 0x02][..], &[0x64, 0].repeat(32_768)].concat();
     assert_eq!(
         violation(ApiKey::DeleteGroups, 2, &tags),
@@ -244,7 +248,8 @@ fn elements_and_unknown_tags_are_limited_for_each_request() {
 
 #[test]
 fn numbers_in_arrays_count_as_elements() {
-    // AddPartitionsToTxn 0: an empty id, the producer, and one topic with an empty name.
+    // An AddPartitionsToTxn v0 body: an empty transactional id, the producer id and epoch, and one topic with an empty
+    // name.
     let body = |partitions: usize| {
         let count = u32::try_from(partitions).unwrap().to_be_bytes();
         [&[0; 12][..], &[0, 0, 0, 1, 0, 0], &count, &vec![0; 4 * partitions]].concat()
@@ -259,7 +264,7 @@ fn numbers_in_arrays_count_as_elements() {
 
 #[test]
 fn a_long_name_cannot_apply_to_many_partitions() {
-    // AddPartitionsToTxn 0: an empty id, the producer, and one topic.
+    // An AddPartitionsToTxn v0 body: an empty transactional id, the producer id and epoch, and one topic.
     let body = |name_bytes: u16, partitions: usize| {
         let name = [&name_bytes.to_be_bytes()[..], &vec![b'a'; name_bytes.into()]].concat();
         let count = u32::try_from(partitions).unwrap().to_be_bytes();

@@ -39,7 +39,7 @@ pub struct ClassicGroup {
     pub(crate) static_members: BTreeMap<String, String>,
     /// Member ids that were sent with `MEMBER_ID_REQUIRED` and haven't joined yet, with their expiry times (KIP-394).
     pub(crate) pending: BTreeMap<String, TimestampMs>,
-    /// Members of this generation that haven't sent SyncGroup.
+    /// The members of the current generation that haven't sent SyncGroup yet.
     pub(crate) pending_sync: BTreeSet<String>,
     /// The number of members that support each protocol.
     pub(super) supported: BTreeMap<String, usize>,
@@ -48,9 +48,10 @@ pub struct ClassicGroup {
     pub(crate) subscribed_topics: Option<BTreeSet<String>>,
     pub(super) join_timer: Option<JoinTimer>,
     pub(super) sync_deadline: Option<TimestampMs>,
-    /// The offset of the record that holds the leader's assignment. It is only set in CompletingRebalance.
+    /// The log offset of the record that holds the group leader's assignment, while that record isn't committed yet.
+    /// Only set in CompletingRebalance.
     pub(crate) assignment_at: Option<Offset>,
-    /// The deadline for the commit of the record at `assignment_at`.
+    /// The time by which the record with the group leader's assignment must be committed to the log.
     pub(super) commit_deadline: Option<TimestampMs>,
 }
 
@@ -93,7 +94,8 @@ impl ClassicGroup {
         group.protocol = record.protocol.clone();
         group.current_state_timestamp = record.current_state_timestamp;
         for persisted in &record.members {
-            // A record that Klamm didn't write could name a member id or instance id twice. The later entry wins.
+            // A record that Klamm didn't write could contain the same member id or instance id twice. The later entry
+            // wins.
             group.remove(&persisted.member_id);
             if let Some(taken) = persisted
                 .group_instance_id
@@ -159,8 +161,8 @@ impl ClassicGroup {
         self.members.insert(member_id, member);
     }
 
-    /// Removes a member or a pending member id, without answering its requests. If the leader is removed, another
-    /// member takes over.
+    /// Removes a member or a pending member id, without answering its waiting requests. If the member was the group's
+    /// leader, another member becomes the leader.
     pub(crate) fn remove(&mut self, member_id: &str) -> Option<Member> {
         self.pending.remove(member_id);
         self.pending_sync.remove(member_id);

@@ -20,7 +20,7 @@ pub(crate) struct Member {
     pub(crate) awaiting_join: Option<ReplyToken>,
     pub(crate) awaiting_sync: Option<ReplyToken>,
     /// Whether the member is waiting for its first JoinGroup response. A member's session normally can't expire while
-    /// it waits for a response. A new member's session can, because its client may be gone.
+    /// it waits for a response. A new member's session can expire, because its client may have given up on the join.
     pub(crate) is_new: bool,
     /// When the session expires. The deadline is suspended while the member waits for a response.
     pub(crate) session_deadline: TimestampMs,
@@ -31,7 +31,8 @@ impl Member {
         self.group_instance_id.is_some()
     }
 
-    /// Whether the member waits for a response, and so can't send heartbeats.
+    /// Whether the member is waiting for a JoinGroup or SyncGroup response, so that it can't send heartbeats and its
+    /// session must not expire. Always false for a new member (`is_new`).
     pub(crate) fn awaits_response(&self) -> bool {
         !self.is_new && (self.awaiting_join.is_some() || self.awaiting_sync.is_some())
     }

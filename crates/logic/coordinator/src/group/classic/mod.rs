@@ -1,4 +1,5 @@
-//! One classic group: its members, its state machine and its timers, without the log.
+//! One classic group: its members, its state machine and its timers. This module doesn't read or write the
+//! coordinator's log.
 
 mod classic_group;
 mod member;
