@@ -12,7 +12,7 @@ fn java_string_hash(text: &str) -> i32 {
 /// The partition of a group id, or of another coordinator's key (Kafka: `Utils.abs(key.hashCode()) % partitions`).
 /// Returns partition 0 if `partitions` is 0.
 ///
-/// Kafka's `abs` maps the smallest integer to 0.
+/// Like Kafka's `Utils.abs`, this function maps the hash `i32::MIN` to 0.
 #[must_use]
 pub fn partition_for(key: &str, partitions: i32) -> PartitionIndex {
     let hash = java_string_hash(key);
@@ -28,7 +28,7 @@ mod tests {
     fn hashes_are_javas() {
         assert_eq!(java_string_hash(""), 0);
         assert_eq!(java_string_hash("hello"), 99_162_322);
-        // One code point above the BMP counts as its two UTF-16 units.
+        // A code point above U+FFFF is hashed as two UTF-16 code units.
         assert_eq!(java_string_hash("\u{1f600}"), 1_772_899);
         assert_eq!(java_string_hash("polygenelubricants"), i32::MIN);
     }

@@ -7,8 +7,8 @@ pub(crate) enum Answer {
     None,
     /// The broker acknowledged the record at this offset.
     AckedAt(u64),
-    /// The broker acknowledged the record without an offset. The record was a duplicate, and the broker no longer knew
-    /// its original offset.
+    /// The broker acknowledged the record without an offset. The record was a duplicate, and the broker no longer
+    /// stored its original offset.
     Acked,
     /// The broker refused the record, so it isn't in the log.
     Refused,

@@ -7,7 +7,7 @@ use crate::transactions::TransactionEvent;
 /// An event with its time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
-    /// Microseconds since the start of the run.
+    /// Microseconds since the start of the test run.
     pub us: u64,
     /// The client operation or fault that happened at that time.
     #[serde(flatten)]
@@ -25,7 +25,8 @@ pub enum ReaderKind {
         /// The group.
         group: u16,
     },
-    /// The final reader. It reads all partitions after the last record was sent, and its result counts as the true log.
+    /// The final reader. It reads all partitions after the last record was sent, and the checks treat what it reads as
+    /// the log's true content.
     Final,
 }
 
@@ -61,7 +62,7 @@ pub struct Records {
 pub enum Event {
     /// The first event, with the numbers of partitions and clients.
     Begin {
-        /// The id of the run. Every record contains it.
+        /// The id of the test run. Every produced record contains it.
         run: u64,
         /// The number of partitions of the topic.
         partitions: u32,
@@ -112,7 +113,7 @@ pub enum Event {
         /// The producer, partition and sequence range of the records.
         records: Records,
     },
-    /// A reader received a record that no producer of this run has sent, or that is damaged.
+    /// A reader received a record that no producer of this test run has sent, or that is damaged.
     Foreign {
         /// The consumer, as an index into `readers` of the `Begin` event.
         reader: u16,
@@ -138,7 +139,7 @@ pub enum Event {
         partition: u32,
         /// The offset.
         offset: u64,
-        /// When the request was sent, in microseconds since the start of the run.
+        /// When the request was sent, in microseconds since the start of the test run.
         began_us: u64,
         /// Whether the commit was acknowledged.
         outcome: CommitOutcome,
@@ -151,7 +152,7 @@ pub enum Event {
         partition: u32,
         /// The committed offset, or `None` if the group has none for this partition.
         offset: Option<u64>,
-        /// When the request was sent, in microseconds since the start of the run.
+        /// When the request was sent, in microseconds since the start of the test run.
         asked_us: u64,
     },
     /// The log end offset of a partition after the last record was sent.

@@ -1,9 +1,9 @@
 //! The state that the checks keep about a test run: a few bytes for each record, whatever the number of readers.
 //!
-//! For each record, the ledger has its outcome (8 bytes) and the record that was first read at its offset (8 bytes).
-//! Bits mark the offsets that each group has read, and those found when the log is read back after the run. Properties
-//! that depend on the order of events are checked as each event arrives. [`Ledger::check`] checks the others at the
-//! end.
+//! For each record, the ledger stores its outcome (8 bytes) and the record that was first read at its offset (8 bytes).
+//! Bit sets mark the offsets that each group has read, and the offsets found when the log is read back after the test.
+//! Properties that depend on the order of events are checked as each event arrives. [`Ledger::check`] checks the
+//! remaining properties at the end.
 
 use crate::answer::{Answer, PackedAnswer};
 use crate::checks;
@@ -45,7 +45,7 @@ pub enum MalformedHistory {
         /// The number of records that the producer sent to this partition before this one.
         sequence: u64,
     },
-    /// An event has too many records, or the run has too many partitions and clients.
+    /// An event has too many records, or the `Begin` event declares too many partitions and clients.
     #[error("the history has a count, sequence or offset that is too large to check: {0}")]
     TooMuch(u64),
 }

@@ -38,7 +38,8 @@ pub enum Damage {
 }
 
 impl Identity {
-    /// Writes a value of `bytes` bytes, but at least `VALUE_BYTES_MIN`.
+    /// Writes the record's value into `value`, padded to the length `bytes`. The value is never shorter than
+    /// `VALUE_BYTES_MIN`.
     pub fn write(&self, key: Option<&[u8]>, bytes: usize, value: &mut Vec<u8>) {
         value.clear();
         value.extend_from_slice(&MAGIC);

@@ -1,4 +1,4 @@
-//! The state that a [`crate::Ledger`] has for partitions, readers and groups.
+//! The state that a [`crate::Ledger`] keeps for each partition, reader and group of a test run.
 
 use crate::answer::{Answer, PackedAnswer};
 use crate::bits::Bits;
@@ -9,9 +9,9 @@ use crate::event::ReaderKind;
 pub(crate) enum Seen {
     /// No reader has read this offset.
     Nothing,
-    /// A record that no producer of this run has sent, or that is damaged.
+    /// A record that no producer of this test run has sent, or that is damaged.
     Foreign,
-    /// A record of this run.
+    /// A record that a producer of this test run has sent.
     Record { producer: u16, sequence: u64 },
 }
 
@@ -23,10 +23,10 @@ pub(crate) const SEQUENCE_BITS: u32 = 48;
 /// The records that were produced to one partition and read from it during a test run.
 #[derive(Debug, Default)]
 pub(crate) struct Partition {
-    /// The record at each offset, as a packed [`Seen`]. The first read sets it, and the read at the end of the run
-    /// overwrites it.
+    /// The record at each offset, as a packed [`Seen`]. The first read of an offset sets its entry, and the read-back
+    /// after the test run overwrites the entry.
     seen: Vec<u64>,
-    /// The offsets that were read back at the end of the run.
+    /// The offsets that were read back after the test run.
     pub(crate) confirmed: Bits,
     /// The log end offset after the last record was sent.
     pub(crate) end: Option<u64>,
@@ -103,8 +103,8 @@ pub(crate) struct Reader {
 /// The commits and reads of one consumer group in one partition.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct GroupPartition {
-    /// The acknowledged commits, each as its time and the highest offset committed up to that time. Neither value ever
-    /// decreases along the list.
+    /// The acknowledged offset commits. Each entry has the time of the acknowledgement, and the highest offset
+    /// committed up to that time. Neither value ever decreases along the list.
     pub(crate) commits: Vec<(u64, u64)>,
     /// The offsets that any member of the group has read.
     pub(crate) read: Bits,

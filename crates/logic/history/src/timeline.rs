@@ -1,7 +1,7 @@
-//! The course of a test run over time: throughput, latency, faults, and the times when partitions were unavailable.
+//! The timeline of a test run: throughput, latency, faults, and the periods in which partitions were unavailable.
 //!
-//! A partition counts as unavailable while a produced record waits for its response and no write to the partition is
-//! acknowledged. Periods in which no record is waiting don't count.
+//! A partition is considered unavailable while a produced record waits for its response and no write to the partition
+//! is acknowledged. A partition for which no record is waiting is considered available.
 
 use std::collections::VecDeque;
 
@@ -38,9 +38,10 @@ pub struct Bucket {
 pub struct Gap {
     /// The partition.
     pub partition: u32,
-    /// The time of the last acknowledgement, or when the first waiting record was sent.
+    /// The start of the gap. It is the time of the previous acknowledgement or, if no record was waiting after that,
+    /// the time of the next send.
     pub from_us: u64,
-    /// The time of the next acknowledgement.
+    /// The end of the gap: the time of the next acknowledgement.
     pub to_us: u64,
 }
 
@@ -60,7 +61,7 @@ pub struct Phase {
     pub name: String,
     /// The kinds of fault that were injected, as named on the command line.
     pub kinds: Vec<String>,
-    /// When the fault was injected, in microseconds since the start of the run.
+    /// When the fault was injected, in microseconds since the start of the test run.
     pub began_us: u64,
     /// When the fault was undone, for example by restarting the process.
     pub ended_us: Option<u64>,
@@ -76,8 +77,8 @@ pub struct Timeline {
     latencies: Latencies,
     partitions: Vec<Partition>,
     producers: usize,
-    /// The groups of records that were sent together and have no response yet, by partition and producer. Each entry is
-    /// the sequence after the group's last record, and the send time.
+    /// The records that have no response yet, by partition and producer. Each entry stands for records that were sent
+    /// together. It holds the sequence after their last record, and their send time.
     waiting: Vec<VecDeque<(u64, u64)>>,
     readers: Vec<ReaderKind>,
     gaps: Vec<Gap>,
@@ -104,8 +105,8 @@ impl Timeline {
     /// Adds the next event.
     pub fn record(&mut self, entry: &Entry) {
         let us = entry.us;
-        // Reads don't advance `end_us`, because reads after the last produced record belong to the final check, not to
-        // the run.
+        // Reads don't advance `end_us`, because reads after the last produced record belong to the final check and not
+        // to the measured workload.
         match &entry.event {
             Event::Begin {
                 partitions,
@@ -181,7 +182,7 @@ impl Timeline {
         &self.latencies
     }
 
-    /// The time when the last record was sent, or got its response.
+    /// The end of the measured workload: the last time that a record was sent or got its response.
     pub fn end_us(&self) -> u64 {
         self.end_us
     }

@@ -22,7 +22,7 @@ pub struct Totals {
     pub read: u64,
     /// The number of records that members of groups have read.
     pub read_in_groups: u64,
-    /// The number of records that were in the log when it was read back at the end of the run.
+    /// The number of records that were in the log when it was read back after the test run.
     pub in_the_log: u64,
     /// Offset commits that were acknowledged.
     pub commits: u64,
@@ -47,7 +47,7 @@ pub struct TransactionTotals {
     pub aborted: u64,
     /// Transactions that the client gave up on after an error.
     pub failed: u64,
-    /// The number of records that a read_committed consumer found in the log at the end of the run.
+    /// The number of records that a read_committed consumer found in the log after the test run.
     pub records: u64,
     /// How many of `records` were written by copy jobs (clients that consume, transform and produce).
     pub copies: u64,

@@ -23,7 +23,7 @@ fn one(producer: u16, partition: u32, sequence: u64, count: u32) -> Records {
     }
 }
 
-/// One step of a run.
+/// One step of a simulated test run.
 #[derive(Debug, Clone)]
 enum Step {
     Send {
@@ -67,7 +67,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// A cluster that keeps its promises, and the events of its clients.
+/// A simulated cluster that keeps all guarantees, with the events that its clients have recorded.
 struct World {
     us: u64,
     events: Vec<Entry>,
@@ -113,7 +113,7 @@ impl World {
         self.events.push(Entry { us: self.us, event });
     }
 
-    /// Builds a run from these steps. The run always contains every kind of event.
+    /// Simulates a test run with these steps. Its history always contains every kind of event.
     fn run(steps: &[Step]) -> Self {
         let mut world = Self::new();
         for partition in 0..PARTITIONS {
@@ -286,7 +286,7 @@ proptest! {
         world.logs[0].pop();
         let violations = world.finish();
         prop_assert_eq!(violations.count(Property::Ack1), 1);
-        // A reader had already received the record.
+        // A reader had already received the lost record, which is now beyond the log end. That violates VIS-3.
         prop_assert_eq!(violations.count(Property::Vis3), 1);
     }
 

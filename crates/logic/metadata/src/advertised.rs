@@ -1,9 +1,9 @@
-//! The advertised addresses that the controller tries to connect to, and what follows from a refused connection.
+//! The advertised addresses that the controller tries to connect to, and the consequences of a refused connection.
 //!
 //! - The inter-broker address: if it refuses connections, the broker is the last choice in leader elections (META-10).
 //!   Other brokers replicate over this address, so it must work inside the cluster.
 //! - All other addresses are for clients. A load balancer or a NAT may refuse connections from inside the cluster, and
-//!   accept those of clients. So a refusal is only reported.
+//!   accept those of clients. So a refusal is only reported, and doesn't affect elections.
 //! - A broker in a container may advertise a published port to clients, such as `localhost:29092`. That address works
 //!   on the client's machine, but not inside the cluster. So the controller only tries `localhost` if the inter-broker
 //!   address is a loopback address, too. In that case all brokers are on one machine.
@@ -23,8 +23,8 @@ pub struct AdvertisedAddress {
     /// Whether other brokers use this address. If it refuses connections, the broker is the last choice in leader
     /// elections (META-10).
     pub inter_broker: bool,
-    /// Whether a refused connection is reported. It isn't for a single broker on `localhost`. That address may be a
-    /// container's published port, and no other broker needs it.
+    /// Whether a refused connection is reported. False for a loopback address of the cluster's only broker. That
+    /// address may be a container's published port, and no other broker needs it.
     pub reported: bool,
 }
 
@@ -61,8 +61,8 @@ pub struct SharedAddress {
     pub other: BrokerId,
 }
 
-/// The addresses of a broker that other brokers advertise, too. Fenced brokers don't count: a dead broker's address may
-/// belong to its replacement.
+/// The addresses of a broker that other brokers advertise, too. Fenced brokers are ignored, because a dead broker's
+/// address may now belong to its replacement.
 #[must_use]
 pub fn shared_addresses(image: &MetadataImage, broker: BrokerId) -> BTreeSet<SharedAddress> {
     let Some(own) = image.broker(broker) else {
@@ -119,7 +119,7 @@ mod tests {
         image
     }
 
-    /// For each address its host, `inter_broker` and `reported`.
+    /// Returns the host, `inter_broker` and `reported` of each address that the controller would try for broker 1.
     fn tried(brokers: i32, listeners: &[(&str, &str)]) -> Vec<(String, bool, bool)> {
         let image = image(brokers, listeners);
         let broker = image.broker(types::BrokerId(1)).unwrap();

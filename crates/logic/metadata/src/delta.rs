@@ -1,7 +1,9 @@
-//! The differences between two metadata images. A broker acts on them when it switches to the newer image.
+//! The differences between two versions of the cluster's metadata (`MetadataImage`). A broker acts on the differences
+//! when it switches to the newer image.
 //!
 //! The differences are computed from the records between the images, so the work is proportional to the number of
-//! changes. Whole images are compared only after a snapshot is loaded, and the comparison skips data that they share.
+//! changes. Whole images are compared only after a snapshot is loaded, and the comparison skips data that the two
+//! images share.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -37,7 +39,8 @@ impl ImageDelta {
         delta
     }
 
-    /// Compares two whole images, after a snapshot.
+    /// Compares two whole images. This is needed after loading a snapshot, when the records between the images aren't
+    /// available.
     #[must_use]
     pub fn between(older: &MetadataImage, newer: &MetadataImage) -> Self {
         let mut delta = Self::default();
@@ -95,7 +98,7 @@ impl ImageDelta {
         };
         self.topics_deleted.insert(id, topic.name.clone());
         // Deleting the topic also deleted its configuration. If the topic was recreated with the same name and a
-        // different configuration, that counts as a configuration change.
+        // different configuration, report that as a configuration change.
         let resource = ConfigResource::Topic(topic.name.clone());
         if exists(newer, &resource) && older.config(&resource) != newer.config(&resource) {
             self.configs_changed.insert(resource);

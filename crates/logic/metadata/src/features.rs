@@ -49,7 +49,8 @@ pub const KAFKA_FEATURES: &[KafkaFeature] = &[
         settable: false,
         since: Level::FIRST,
     },
-    // Level 33 is Kafka's 4.4-IV2. Klamm's own metadata records are versioned separately, unseen by clients.
+    // Level 33 is Kafka's 4.4-IV2. Klamm's own metadata records have a separate version, which isn't visible to
+    // clients.
     KafkaFeature {
         name: "metadata.version",
         min: 7,

@@ -1,10 +1,11 @@
-//! The listeners that brokers use for each other.
+//! The listeners that brokers use to connect to each other.
 //!
 //! While a rolling restart changes `inter.broker.listener.name`, the brokers use different listeners. So each broker
-//! registers the name of its inter-broker listener, and accepts other brokers on every listener that is registered.
+//! registers the name of its inter-broker listener. A broker accepts connections from other brokers on every listener
+//! whose name any broker has registered in this way.
 //!
-//! A broker registers the listener's name in its list of features, which nodes of Klamm 0.1 store unchanged. Those
-//! nodes would drop a new field of the registration. Such a field may be written only after the cluster has been
+//! The name is stored in the registration's list of features, because nodes of Klamm 0.1 keep that list unchanged.
+//! Those nodes would drop a new field of the registration. A new field may be written only after the cluster has been
 //! upgraded to Klamm's format level 2.
 
 use crate::image::{BrokerListener, BrokerRegistration, MetadataImage};
@@ -22,8 +23,8 @@ pub fn inter_broker_feature(name: &str) -> SupportedFeature {
 }
 
 impl BrokerRegistration {
-    /// The broker's own inter-broker listener. A broker of release 0.1 doesn't register which one that is. For such a
-    /// broker, returns the listener named `assumed`, or else the first listener.
+    /// The broker's own inter-broker listener. A broker of release 0.1 doesn't register that listener's name. For such
+    /// a broker, returns the listener named `assumed`, or else the first listener.
     #[must_use]
     pub fn inter_broker_listener(&self, assumed: &str) -> Option<&BrokerListener> {
         let name = self.inter_broker_name().unwrap_or(assumed);

@@ -33,7 +33,7 @@ pub struct GroupConfig {
     pub consumer_upgrade: bool,
     /// `group.consumer.migration.policy`: whether consumer groups with members may become classic groups.
     pub consumer_downgrade: bool,
-    /// The assignor for groups whose members name none. It is the first entry of `group.consumer.assignors`.
+    /// The assignor for groups in which no member requests one. It is the first entry of `group.consumer.assignors`.
     pub consumer_default_assignor: AssignorKind,
 }
 

@@ -10,7 +10,7 @@ use types::{PartitionIndex, ProducerId, TopicName};
 use super::classic::GroupId;
 use super::record::CommittedOffset;
 
-/// A partition that a group reads.
+/// A topic partition for which a group commits offsets.
 pub(super) type ReadPartition = (TopicName, PartitionIndex);
 
 /// The last offset that one open transaction has committed for one partition.
@@ -33,7 +33,8 @@ pub(super) struct PendingOffsets {
 }
 
 impl PendingOffsets {
-    /// Adds an offset. It replaces an earlier one of the same transaction.
+    /// Adds a pending offset. It replaces any offset that the same transaction committed earlier for this group and
+    /// partition.
     pub(super) fn add(
         &mut self,
         producer: ProducerId,
@@ -78,7 +79,8 @@ impl PendingOffsets {
         }
     }
 
-    /// Ends a transaction. Returns its groups and partitions, each with the offset that now becomes committed, if any.
+    /// Removes the pending offsets of a transaction that has ended. Returns each affected group and partition, with the
+    /// offset that now becomes committed, if any.
     pub(super) fn complete(
         &mut self,
         producer: ProducerId,

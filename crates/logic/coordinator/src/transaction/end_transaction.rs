@@ -1,5 +1,5 @@
-//! EndTxn: commits or aborts a transaction. The response is sent once that decision is committed in the coordinator's
-//! log, without waiting for the markers.
+//! EndTxn: commits or aborts a transaction. The response is sent once the PrepareCommit or PrepareAbort record is
+//! committed in `__transaction_state`, without waiting for the markers.
 
 use types::{ErrorCode, ProducerId, ProducerIdAndEpoch, TimestampMs, TransactionVersion};
 
@@ -58,11 +58,12 @@ impl EndTransaction {
         Ok(Decision::Write(next))
     }
 
-    /// Answers an EndTxn for a transaction that an earlier copy of the request, or a timeout, has already ended.
+    /// Answers an EndTxn whose transaction has already ended, either through an earlier attempt of the same request or
+    /// by a timeout.
     fn retry(&self, present: &TransactionMetadata, unused_id: Option<ProducerId>) -> Result<Decision, ErrorCode> {
         match (present.state, self.commit) {
-            // The stored epoch is higher than the request's. Transaction version 1 doesn't raise the epoch at EndTxn,
-            // so the stored epoch belongs to a newer producer instance.
+            // The stored epoch is higher than the request's, and was stored with transaction version 1. That version
+            // doesn't raise the epoch at EndTxn, so the stored epoch belongs to a newer producer instance.
             _ if present.version == TransactionVersion::V1 => Err(ErrorCode::ProducerFenced),
             // The abort after a timeout used up the highest producer epoch, so the producer needs a new producer id.
             (CompleteAbort, false) if present.producer.epoch > LAST_EPOCH => {

@@ -1,5 +1,5 @@
-//! Tells a partition's leader whether an open transaction will still get a marker. The marker may have been lost in an
-//! unclean election.
+//! Answers a partition's leader that asks whether a transaction that is open in its log will still get a marker. The
+//! marker may have been lost in an unclean leader election.
 
 use types::{ErrorCode, ProducerIdAndEpoch, TopicPartition, TransactionVersion};
 
@@ -13,13 +13,15 @@ pub enum TransactionResult {
     Undecided,
     /// The transaction is committed, and the coordinator will send no further marker.
     Committed,
-    /// The coordinator will send no further marker. The transaction is aborted, or its result isn't stored any more.
+    /// The coordinator will send no further marker. The transaction was aborted, or the coordinator no longer stores
+    /// its result.
     Ended,
 }
 
 impl TransactionShard {
-    /// Finds the outcome of a producer's transaction. It scans all transactional ids, because a partition knows only
-    /// the producer id. It is only called after unclean elections, so an index isn't worthwhile.
+    /// Finds the outcome of a producer's transaction. This scans all transactional ids, because the partition's log
+    /// contains only the producer id. The function is only called after unclean leader elections, so an index isn't
+    /// worthwhile.
     pub(super) fn find_result(&self, producer: ProducerIdAndEpoch, partition: &TopicPartition) -> TransactionResponse {
         let mut all = self.entries.values().map(|entry| &entry.metadata);
         let Some(present) = all
@@ -31,8 +33,9 @@ impl TransactionShard {
         // transaction its own epoch.
         let is_last = present.version == TransactionVersion::V2 && present.follows(producer);
         TransactionResponse::Found(Some(match present.state {
-            // Markers are still being written, so the leader must ask again later. It may never get a marker: the
-            // previous leader may have acknowledged one, and the coordinator doesn't send that marker again.
+            // Markers are still being written, so the partition's leader must ask again later. `Undecided` would be
+            // wrong, because the leader may never get a marker. The previous leader may have acknowledged the marker,
+            // and the coordinator doesn't resend it.
             PrepareCommit | PrepareAbort => return TransactionResponse::Refused(ErrorCode::ConcurrentTransactions),
             Ongoing if present.producer == producer && present.partitions.contains(partition) => {
                 TransactionResult::Undecided

@@ -22,8 +22,8 @@ pub struct MarkerJob {
 }
 
 impl TransactionShard {
-    /// Takes the marker jobs of transactions whose PrepareCommit or PrepareAbort record is committed (TXCO-1). Each job
-    /// is returned once.
+    /// Removes and returns the marker jobs of transactions whose PrepareCommit or PrepareAbort record is committed
+    /// (TXCO-1). Each job is returned once.
     pub fn take_marker_jobs(&mut self) -> Vec<MarkerJob> {
         let committed = self.high_watermark;
         #[cfg(feature = "bugs")]

@@ -6,7 +6,8 @@ use types::{
     ErrorCode, ProducerEpoch, ProducerId, ProducerIdAndEpoch, TimestampMs, TopicPartition, TransactionVersion,
 };
 
-/// The highest producer epoch that a client gets. The one above it is reserved for markers (TXCO-5).
+/// The highest producer epoch that a client gets. The epoch above it, 32767, is reserved for the markers of a producer
+/// id's last transaction (TXCO-5).
 pub(super) const LAST_EPOCH: ProducerEpoch = ProducerEpoch(i16::MAX - 1);
 
 /// The state of a transaction. The numbers are the codes that Kafka stores.
@@ -78,14 +79,14 @@ pub struct TransactionMetadata {
     pub partitions: BTreeSet<TopicPartition>,
     /// When this record was written.
     pub updated: TimestampMs,
-    /// When the last transaction began; -1 in the state Empty.
+    /// When the current or last transaction began. -1 in the state Empty.
     pub started: TimestampMs,
     /// The transaction version (KIP-890) that was used for the last state change.
     pub version: TransactionVersion,
 }
 
 impl TransactionMetadata {
-    /// Checks that a request has the producer id and epoch that own the transactional id.
+    /// Checks that the request's producer id and epoch are those of the transactional id's current owner.
     pub(super) fn check_owner(&self, producer: ProducerIdAndEpoch) -> Result<(), ErrorCode> {
         if producer.id != self.producer.id {
             Err(ErrorCode::InvalidProducerIdMapping)

@@ -17,7 +17,8 @@ pub enum TransactionRequest {
     Producer(ProducerRequest),
     /// A notification that a transaction's marker is committed in one partition.
     MarkerWritten(Arc<MarkerJob>, TopicPartition),
-    /// A leader asks about a transaction that is open in its partition after an unclean election.
+    /// A partition's leader asks for the outcome of a transaction that is still open in its log after an unclean leader
+    /// election.
     FindResult(ProducerIdAndEpoch, TopicPartition),
     /// DescribeTransactions for one transactional id.
     Describe(String),
@@ -34,8 +35,9 @@ pub struct ProducerRequest {
     pub operation: ProducerOperation,
     /// A fresh producer id. The caller sets it when it retries after [`TransactionResponse::NeedsProducerId`].
     pub unused_producer_id: Option<ProducerId>,
-    /// Whether the broker may have lost the leadership of its `__transaction_state` partition without knowing it. The
-    /// response then waits until a new record is committed, which proves the leadership.
+    /// Whether the broker may have lost the leadership of its `__transaction_state` partition without noticing. If so,
+    /// the coordinator appends a record, and the response waits until that record is committed. The commit proves that
+    /// the broker is still the leader.
     pub confirm_leadership: bool,
 }
 
@@ -68,8 +70,8 @@ pub enum TransactionResponse {
     Described(Box<TransactionMetadata>),
     /// The transactional ids that pass the filters.
     Listed(Vec<TransactionListing>),
-    /// The answer to `FindResult`: the outcome of a transaction that is still open in a partition's log. `None` if this
-    /// shard doesn't have the producer id.
+    /// The answer to `FindResult`: the outcome of a transaction that is still open in a partition's log. `None` if no
+    /// transactional id of this shard uses that producer id.
     Found(Option<TransactionResult>),
     /// The request failed.
     Refused(ErrorCode),

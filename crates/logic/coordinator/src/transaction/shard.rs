@@ -16,9 +16,10 @@ use crate::{
 
 /// The longest time that a request waits for markers to be written (TXCO-4). It is far below clients' request timeout.
 const WAIT_MS: i64 = 2_000;
-/// The limit for waiting requests per transactional id. A producer causes at most one such request per broker.
+/// The maximum number of waiting requests per transactional id. A producer causes at most one waiting request per
+/// broker.
 const WAITING_MAX: usize = 1_024;
-/// The shard's timers pause this long after a refused append.
+/// How long the transaction coordinator's timers pause after an append to its log has failed.
 const APPEND_RETRY_MS: i64 = 50;
 
 /// The settings of a transaction shard.
@@ -65,7 +66,8 @@ impl Entry {
     /// Whether an operation must wait until the markers are written and earlier requests are decided (TXCO-4).
     fn delays(&self, operation: &ProducerOperation) -> bool {
         match operation {
-            // A verification never waits. If it did, it could admit a late batch into the next transaction.
+            // A verification never waits. After waiting it would be checked against the next transaction, and could
+            // admit a late batch of the previous transaction.
             ProducerOperation::Verify(_) => false,
             // As in Kafka, transaction version 1 refuses a fenced producer at once, in every state.
             ProducerOperation::End(end)
@@ -78,7 +80,8 @@ impl Entry {
     }
 }
 
-/// A request that waits for its decision.
+/// A queued request. It waits until the markers are written and the earlier requests for its transactional id are
+/// decided.
 #[derive(Debug, Clone)]
 pub(super) struct Waiting {
     pub(super) token: ReplyToken,
@@ -107,8 +110,9 @@ impl Step {
         TransactionVersion::v2_if(self.feature_level >= 2)
     }
 
-    /// Writes a dummy record that the response must wait for. A coordinator that has been replaced can't commit the
-    /// record, and so can't respond. The record is a tombstone for the empty transactional id, which never exists.
+    /// Writes a dummy record that must be committed before the response is sent. A coordinator that has been replaced
+    /// can't commit the record, and so can't respond. The record is a tombstone for the empty transactional id, which
+    /// never exists.
     fn confirm_leadership(&mut self) {
         self.effects.records.push(record("", None));
     }
@@ -249,8 +253,8 @@ impl CoordinatorShard for TransactionShard {
         if bugs::is_planted(bugs::Bug::PrepareNotResumed) {
             self.unsent.clear();
         }
-        // Set start times in the future to `now`. They come from a previous coordinator whose clock was ahead, and
-        // would delay the transaction timeout.
+        // Reset any transaction start time that is in the future to `now`. Such a time comes from a previous
+        // coordinator whose clock was ahead, and would delay the transaction timeout.
         let mut corrected = Vec::new();
         for (id, entry) in self
             .entries

@@ -1,4 +1,5 @@
-//! One transactional id through its states. `crates/testing/model` tries random orders of the same events.
+//! Tests that take one transactional id through its states. `crates/testing/model` tries random orders of the same
+//! events.
 
 use std::sync::Arc;
 
@@ -27,7 +28,7 @@ impl TransactionCluster for Newest {
     }
 }
 
-/// A shard with its log, and one id whose producer id is 7.
+/// A transaction shard with its log, for tests of a single transactional id with producer id 7.
 struct Driver {
     shard: TransactionShard,
     log: Vec<CoordinatorRecord>,
@@ -154,7 +155,8 @@ impl Driver {
 #[test]
 fn end_txn_answers_as_kafkas_table_says() {
     let (invalid, fenced) = (Err(InvalidTxnState), Err(ProducerFenced));
-    // Each row has a commit and an abort: with transaction version 1, with 2, and with 2 and the previous epoch.
+    // Each row lists the results of EndTxn in one state, as three pairs of a commit and an abort. The pairs use
+    // transaction version 1, version 2, and version 2 with the previous producer epoch.
     for (state, row) in [
         (Empty, [invalid, invalid, invalid, Ok(6), fenced, fenced]),
         (Ongoing, [Ok(5), Ok(5), Ok(6), Ok(6), fenced, fenced]),

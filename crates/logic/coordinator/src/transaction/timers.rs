@@ -14,7 +14,7 @@ use super::{TransactionResponse, TransactionShard, TransactionState};
 
 /// A deadline in the past, for work that is due at once.
 const AT_ONCE: TimestampMs = TimestampMs(0);
-/// The maximum number of transactional ids whose expired timers are handled at once. Their records form one batch.
+/// The maximum number of transactional ids whose expired timers one tick handles. Their records form one batch.
 const IDS_A_TICK: usize = 128;
 
 impl TransactionShard {

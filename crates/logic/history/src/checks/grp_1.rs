@@ -1,8 +1,8 @@
-//! Committed offsets never decrease (GRP-1).
+//! Checks that committed offsets never decrease (GRP-1).
 //!
 //! An acknowledged commit is a lower bound for the offsets of all operations that begin later. These operations are
-//! commits, fetches of the committed offset, and the first read of a member after an assignment. A commit that is still
-//! in progress doesn't count yet.
+//! commits, fetches of the committed offset, and the first read of a member after an assignment. A commit that isn't
+//! acknowledged yet sets no lower bound.
 
 use crate::event::ReaderKind;
 use crate::ledger::{Ledger, MalformedHistory};

@@ -1,4 +1,4 @@
-//! The members of a group have read every record below its highest commit (GRP-2).
+//! Checks that the members of a group have read every record below the group's highest committed offset (GRP-2).
 
 use crate::ledger::Ledger;
 use crate::violations::{Property, Violations};

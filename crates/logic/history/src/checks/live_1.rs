@@ -1,14 +1,16 @@
-//! Every record got a response, and the final reader has reached the end of each partition (LIVE-1).
+//! Checks that every produced record got a response, and that the final reader has reached the end of each partition
+//! (LIVE-1).
 //!
-//! The final reader is the consumer that reads the log back after the run. During the run, the test itself verifies
-//! that the cluster recovers in time, and that groups reach the end. A failure becomes a `Stalled` event.
+//! The final reader is the consumer that reads the log back after the test run. While the test runs, it verifies that
+//! the cluster recovers in time and that groups reach the log end. The test reports such a failure as a `Stalled`
+//! event.
 
 use crate::answer::Answer;
 use crate::event::ReaderKind;
 use crate::ledger::Ledger;
 use crate::violations::{Property, Violations};
 
-/// Finds records without a response, and offsets below the log end that weren't read back at the end of the run.
+/// Finds records without a response, and offsets below the log end that weren't read back at the end of the test run.
 pub(crate) fn check(ledger: &Ledger, violations: &mut Violations) {
     let has_final = ledger.readers.iter().any(|reader| reader.kind == ReaderKind::Final);
     for (number, partition) in ledger.partitions.iter().enumerate() {

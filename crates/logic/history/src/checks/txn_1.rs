@@ -1,10 +1,10 @@
-//! A transaction is atomic across its partitions and its consumer offsets (TXN-1).
+//! Checks that a transaction is atomic across its partitions and its consumer offsets (TXN-1).
 
 use crate::transactions::{TransactionId, Transactions};
 use crate::violations::{Property, Violations};
 
-/// Compares each transaction with the final log. For a copy job (consume, transform, produce), also compares the
-/// fetched offsets with those of its last committed transaction.
+/// Compares each transaction with the log as it was read back after the test run. For a copy job (consume, transform,
+/// produce), also checks that OffsetFetch returned the offsets of the job's last committed transaction.
 pub(crate) fn check(state: &Transactions, violations: &mut Violations) {
     if !state.committed.is_complete() {
         return;

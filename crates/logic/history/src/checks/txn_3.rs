@@ -3,7 +3,8 @@
 use crate::transactions::Transactions;
 use crate::violations::{Property, Violations};
 
-/// Finds committed transactions that were still open when a newer instance was initialized.
+/// Finds transactions that were committed although a newer producer instance called InitProducerId while they were
+/// open.
 pub(crate) fn check(state: &Transactions, violations: &mut Violations) {
     for (id, transaction) in &state.all {
         if transaction.fenced && state.is_committed(transaction) {

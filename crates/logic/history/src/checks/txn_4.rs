@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use crate::transactions::{RecordId, Transactions};
 use crate::violations::{Property, Violations};
 
-/// Counts the committed copies of each input record. Missing copies are ignored for a job that didn't finish, because
-/// it is already reported as stalled.
+/// Counts the committed copies of each input record. Missing copies are ignored for a copy job that didn't finish,
+/// because that job is already reported as stalled.
 pub(crate) fn check(state: &Transactions, violations: &mut Violations) {
     if !state.committed.is_complete() {
         return;

@@ -1,9 +1,10 @@
-//! The last stable offset never advances past an open transaction, and eventually reaches the end of the log (TXN-5).
+//! Checks that the last stable offset never advances past an open transaction, and eventually reaches the end of the
+//! log (TXN-5).
 //!
 //! A record that a read_committed consumer received is below the last stable offset. So the consumer must not receive a
-//! record beyond the start of an open transaction. The check covers only transactions that were later committed,
-//! because only they are known to have stayed open until their client ended them. The coordinator may have aborted any
-//! other transaction earlier.
+//! record beyond the start of an open transaction. The check covers only transactions that were later committed. Only
+//! those transactions are known to have stayed open until their producer ended them. The coordinator may have aborted
+//! any other transaction earlier.
 
 use crate::transactions::Transactions;
 use crate::violations::{Property, Violations};

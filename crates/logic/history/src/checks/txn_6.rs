@@ -1,13 +1,13 @@
-//! All replicas give read_committed the same records (TXN-6).
+//! Checks that all replicas return the same records to read_committed consumers (TXN-6).
 //!
-//! The check compares the reads during the run with a final read at its end. Both go to the leader, so after a failover
-//! they come from different replicas.
+//! The check compares the reads during the test run with a final read after it. All reads are served by the leader, so
+//! after a failover they come from different replicas.
 
 use crate::transactions::Transactions;
 use crate::violations::{Property, Violations};
 
-/// Compares each read with the final log. The consumer must have received the log's first record at or after its
-/// position.
+/// Compares each read with the log as it was read back after the test run. The consumer must have received the first
+/// committed record at or after its position.
 pub(crate) fn check(state: &Transactions, violations: &mut Violations) {
     if !state.committed.is_complete() {
         return;

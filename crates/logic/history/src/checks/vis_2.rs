@@ -17,8 +17,8 @@ pub(crate) fn on_record(ledger: &mut Ledger, reader: u16, partition: u32, offset
     };
     let before = state.seen(offset);
     if before == Seen::Nothing || is_final {
-        // The last read, at the end of the run, defines the content of the log, even if other readers received
-        // different records.
+        // The read-back after the test run defines the content of the log, even if other readers received different
+        // records.
         state.set_seen(offset, record);
     }
     if before != Seen::Nothing && before != record {

@@ -1,10 +1,10 @@
-//! A reader's offsets are consecutive (VIS-4). Readers without a group, and the reader that reads the log back after
-//! the test run, begin at offset 0.
+//! Checks that a reader's offsets are consecutive (VIS-4). Readers without a group, and the reader that reads the log
+//! back after the test run, begin at offset 0.
 //!
 //! A member of a group may receive its last record again. During a rebalance, librdkafka (2.12) pauses partitions, and
 //! resumes after the last record that it counted as consumed. That count can be one less than the number of records
-//! that librdkafka has delivered. Readers without a group are never paused, so they show whether a broker repeats
-//! records.
+//! that librdkafka has delivered. Readers without a group are never paused, so the check still detects a broker that
+//! repeats records.
 
 use crate::event::ReaderKind;
 use crate::ledger::Ledger;

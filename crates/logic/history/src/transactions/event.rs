@@ -48,7 +48,8 @@ pub enum Isolation {
     ReadUncommitted,
 }
 
-/// An operation of a transactional client. A request is recorded before it is sent, a response after it has arrived.
+/// An operation of a transactional client. A request is recorded before it is sent, and a response is recorded after it
+/// has arrived.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum TransactionEvent {
@@ -73,13 +74,15 @@ pub enum TransactionEvent {
     OffsetsFetched(u16, Vec<u64>),
     /// The client is ending a transaction.
     Ending(TransactionId, Decision),
-    /// The coordinator acknowledged the client's decision.
+    /// The coordinator acknowledged the client's commit or abort.
     Ended(TransactionId),
-    /// The client gave up on a transaction after this error. If it has requested the commit, the outcome is unknown.
+    /// The client gave up on a transaction after this error. If the client had already requested the commit, the
+    /// outcome is unknown.
     Failed(TransactionId, String),
     /// The test killed the client's current instance while this transaction was open.
     ClientKilled(TransactionId),
-    /// A node is being killed. Both lists are empty if the test doesn't know what the node coordinates and leads.
+    /// The test is killing a node. Both lists are empty if the test couldn't determine which transactions the node
+    /// coordinates and which partitions it leads.
     NodeKilled {
         /// The clients whose transaction coordinator is on the node.
         coordinates: Vec<u16>,
@@ -102,7 +105,7 @@ pub enum TransactionEvent {
     Foreign(String),
     /// The copy job (consume, transform, produce) with this client number has reached the end of its input.
     CopiedAll(u16),
-    /// The consumer that reads the log back at the end of the run received a record at this offset.
+    /// The consumer that reads the log back after the test run received a record at this offset.
     ReadBack(Isolation, u64, RecordId),
     /// The consumer that reads the log back has stopped. The list has the partitions whose end it didn't reach.
     ReadBackEnded(Isolation, Vec<u32>),

@@ -8,7 +8,7 @@ use crate::{Property, TransactionTotals, Violations};
 pub(crate) struct Script {
     events: Vec<TransactionEvent>,
     begun: u32,
-    /// The records that read_uncommitted gets at the end.
+    /// The records that a read_uncommitted consumer receives when it reads the log back after the script.
     pub(crate) log: Vec<RecordId>,
 }
 

@@ -9,21 +9,21 @@ use crate::ledger::MalformedHistory;
 use crate::totals::TransactionTotals;
 use crate::violations::{Property, Violations};
 
-/// A transaction, as its client knows it.
+/// A transaction, as recorded by the test client that ran it.
 #[derive(Debug, Default)]
 pub(crate) struct Transaction {
     pub(crate) records: Vec<RecordId>,
     pub(crate) offsets: Option<Vec<u64>>,
     pub(crate) requested: Option<Decision>,
     pub(crate) acknowledged: Option<Decision>,
-    /// Whether a newer instance of the client was initialized before this one requested the commit or abort.
+    /// Whether a newer instance of the client was initialized before this transaction's commit or abort was requested.
     pub(crate) fenced: bool,
     /// For each partition, the highest offset that any client had read when this transaction's commit or abort was
     /// requested.
     pub(crate) read_while_open: BTreeMap<u32, u64>,
 }
 
-/// A record that a client received during the run.
+/// A record that a read_committed client received while the test was running.
 #[derive(Debug)]
 pub(crate) struct Read {
     pub(crate) by: TransactionId,
@@ -32,7 +32,7 @@ pub(crate) struct Read {
     pub(crate) record: RecordId,
 }
 
-/// The records that a consumer received when it read the log back at the end of the run.
+/// The records that a consumer received when it read the log back after the test run.
 #[derive(Debug, Default)]
 pub(crate) struct FinalLog {
     /// The received records, by partition and offset.
@@ -48,7 +48,7 @@ impl FinalLog {
         self.counts.get(record).copied().unwrap_or(0)
     }
 
-    /// Whether the reader reached the end of every partition. Only then does a missing record count as lost.
+    /// Whether the reader reached the end of every partition. If it didn't, a missing record isn't reported as lost.
     pub(crate) fn is_complete(&self) -> bool {
         self.unfinished.as_ref().is_some_and(Vec::is_empty)
     }
@@ -177,8 +177,8 @@ impl Transactions {
         checks::txn_7::check(self, violations);
     }
 
-    /// Whether a transaction is committed. Without an acknowledged commit or abort, it counts as committed if the final
-    /// read_committed read found one of its records.
+    /// Whether a transaction is committed. Without an acknowledged commit or abort, it is considered committed if the
+    /// read_committed read-back after the test run found one of its records.
     pub(crate) fn is_committed(&self, transaction: &Transaction) -> bool {
         match transaction.acknowledged {
             Some(decision) => decision == Decision::Commit,

@@ -1,16 +1,16 @@
-//! Turns many controller requests into one batch of metadata records. Each request is decided on the metadata as the
-//! earlier records of the batch have changed it.
+//! Turns many controller requests into one batch of metadata records. Each request is decided against the metadata with
+//! the batch's earlier records already applied.
 //!
-//! A refused or invalid request never affects the others. The controller's metadata writer calls this module. The
-//! writer commits the records as one Raft entry, and then sends the responses.
+//! A refused or invalid request never affects the other requests. The controller's metadata writer calls this module.
+//! The writer commits the records as one Raft entry, and then sends the responses.
 //!
-//! BATCH-1: one request may need several Raft entries, for example to fence a broker with 100,000 partitions. They are
-//! committed in sequence, without other records between them. If the controller dies before the last one, the metadata
-//! is still valid (see [`Decision`]). In the example, the next controller finds the broker unfenced and without a
-//! session, and fences it.
+//! BATCH-1: one request may need several Raft entries, for example to fence a broker with 100,000 partitions. The
+//! entries are committed in sequence, without other records between them. If the controller dies before the last entry,
+//! the metadata is still valid (see [`Decision`]). In the example, the next controller finds the broker unfenced and
+//! without a session, and fences it.
 //!
-//! BATCH-2: a topic and its partitions must appear together, and so must the ACLs or credentials of one request. Their
-//! records go into one Raft entry. If they don't fit, the request is refused, as in Kafka.
+//! BATCH-2: a topic and its partitions must be committed atomically, and so must the ACLs or credentials of one
+//! request. Their records go into one Raft entry. If they don't fit, the request is refused, as in Kafka.
 
 use types::ErrorCode;
 
@@ -29,14 +29,14 @@ pub struct BatchDecision {
     /// The records of all decided requests. Their encoded size is at most [`MAX_BATCH_BYTES`], unless the first request
     /// alone needs more. [`BatchDecision::entries`] handles that case.
     pub records: Vec<MetadataRecord>,
-    /// Whether all records must be in one entry (BATCH-2).
+    /// Whether all records must be committed atomically, in one Raft entry (BATCH-2).
     whole: bool,
     /// The responses, in request order. Requests that didn't fit into this batch have none, and wait for the next
     /// batch. The first request always fits.
     pub responses: Vec<ControlResponse>,
     /// The changes of leaders and ISRs. The active controller logs them when the records are committed.
     pub reports: Vec<ChangeReport>,
-    /// The image after the replay of the records.
+    /// The cluster's metadata after `records` have been applied.
     pub image_after: MetadataImage,
 }
 
@@ -134,8 +134,8 @@ pub fn decide_batch(
                     take_back(&batch.image_after, &account, context);
                     break;
                 }
-                // A request above `MAX_BATCH_BYTES` only gets here as the first of its batch. If it must not be split,
-                // the batch becomes one entry.
+                // A request larger than `MAX_BATCH_BYTES` reaches this line only as the first request of its batch. If
+                // its records must be committed atomically, the whole batch becomes one Raft entry.
                 batch.whole |= own_bytes > MAX_BATCH_BYTES && is_whole_or_nothing(request);
                 if let Some(request) = &request.request {
                     let reports = report_changes(request, &decision.records, &batch.image_after, &after);

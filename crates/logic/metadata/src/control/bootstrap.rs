@@ -1,5 +1,5 @@
-//! The first records of a new cluster: its id, its format level and its first users. The format level names the set of
-//! formats that all nodes write.
+//! The first metadata records of a new cluster: its id, its format level and its first users. The format level is a
+//! number that selects the formats that all nodes write.
 
 use types::ErrorCode;
 
@@ -8,12 +8,12 @@ use crate::image::{ConfigResource, MIN_INSYNC_REPLICAS, MetadataImage, config_re
 use crate::levels::{LEVEL_FEATURE, Level};
 use crate::proto::{BootstrapRequest, BootstrapResponse, ClusterIdentity, ClusterLevel, FeatureLevel};
 
-/// Decides on the first records of a cluster. An existing cluster id is never replaced.
+/// Builds the first metadata records of a cluster. An existing cluster id is never replaced.
 ///
 /// The node's `min.insync.replicas` becomes the dynamic default of all brokers, as in Kafka with KIP-966. If each node
-/// used the value from its own properties file, leader and controller could have different values. The leader could
-/// then advance the high watermark while the controller still considers a replica eligible. That replica could become
-/// leader without records that consumers have seen.
+/// used the value from its own properties file, a partition's leader and the controller could have different values.
+/// The leader could then advance the high watermark while the controller still lists a lagging replica as an eligible
+/// leader replica (ELR). That replica could become leader without records that consumers have already read.
 ///
 /// # Errors
 /// INVALID_REQUEST if the cluster id is empty.

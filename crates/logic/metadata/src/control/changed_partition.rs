@@ -1,4 +1,4 @@
-//! The state that a partition will have once a change record that the controller has just built is replayed.
+//! Computes a partition's state after a change record that the controller has built but not yet replayed.
 
 use crate::image::PartitionRegistration;
 use crate::proto::MetadataRecord;

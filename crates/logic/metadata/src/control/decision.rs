@@ -1,5 +1,5 @@
-//! The result of a controller's decision, and the context that a decision needs besides the current metadata (the
-//! image) and the request.
+//! `Decision`, the result of handling a controller request, and `ControlContext`, the inputs besides the request and
+//! the current `MetadataImage`.
 
 use std::fmt;
 
@@ -90,7 +90,7 @@ impl Default for ControlDefaults {
     }
 }
 
-/// The inputs of a decision besides the image and the request.
+/// The inputs that the controller needs to handle a request, besides the request itself and the `MetadataImage`.
 pub struct ControlContext<'a> {
     /// The time of the decision.
     pub now: TimestampMs,

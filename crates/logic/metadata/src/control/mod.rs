@@ -1,9 +1,9 @@
-//! The decisions of the active controller, each in its own file. A decision handles one request. It never directly
-//! changes the image, which is the cluster's metadata in memory.
+//! The decisions of the active controller, each in its own file. A decision is a function that handles one request. It
+//! never directly changes the `MetadataImage`, which is the cluster's metadata in memory.
 //!
-//! A decision reads the image (with the records of the batch so far), the request and the context. It returns records
-//! and a response. The controller's metadata writer combines many decisions into one batch ([`decide_batch`]) and
-//! commits it. All nodes replay the records, and then the writer sends the responses.
+//! A decision reads the request, the `ControlContext`, and the image with the batch's earlier records applied. It
+//! returns records and a response. The controller's metadata writer combines many decisions into one batch
+//! ([`decide_batch`]) and commits it. All nodes replay the records, and then the writer sends the responses.
 
 mod allocate_producer_ids;
 mod batch;

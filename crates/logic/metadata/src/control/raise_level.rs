@@ -1,5 +1,5 @@
-//! Finishes an upgrade: raises the cluster's format level if every node supports the new one (LEVEL-2). The format
-//! level names the set of formats that all nodes write: metadata records, calls between nodes, and files.
+//! Finishes an upgrade: raises the cluster's format level if every node supports the new level (LEVEL-2). The format
+//! level is a number that selects the formats of metadata records, calls between nodes, and files.
 
 use crate::image::MetadataImage;
 use crate::levels::{Level, Release};
@@ -31,7 +31,7 @@ pub(super) fn raise_level(
             Some(_) => {}
         }
     }
-    // Fenced brokers are checked, too, because they may come back.
+    // Fenced brokers are checked, too, because they may return and would then have to read the new formats.
     for broker in image.brokers() {
         let release = Release::from_features(&broker.features);
         if release.newest < level {

@@ -1,4 +1,4 @@
-//! The kinds of requests to the active controller: who sends each of them, and which decision answers it.
+//! The table of the active controller's request types, each with its kind of sender and the function that handles it.
 
 use types::ErrorCode;
 
@@ -19,7 +19,7 @@ use crate::proto::control_response::Response;
 /// The sender of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Sender {
-    /// A client, through any broker. Its response waits up to 1 s until all brokers have applied the change (the
+    /// A client, through any broker. The response waits up to 1 s until all brokers have applied the change (the
     /// guarantee named META).
     Client,
     /// A broker, over the network.
@@ -31,7 +31,7 @@ pub enum Sender {
 
 macro_rules! requests {
     (($image:ident, $request:ident, $context:ident) $($kind:ident from $sender:ident: $decision:expr,)+) => {
-        /// Who may send a request of this kind.
+        /// The kind of sender that may send this request.
         #[must_use]
         pub fn sender(request: &Request) -> Sender {
             match request {

@@ -69,7 +69,8 @@ pub struct BrokerRegistration {
     pub features: Vec<proto::SupportedFeature>,
     /// Replicas in offline log directories. They can't lead or join an ISR.
     pub offline_replicas: BTreeSet<TopicIdPartition>,
-    /// Replicas in full log directories. They can be read, but accept no records until there is room again.
+    /// Replicas in full log directories. They can be read, but accept no records until their directory has free space
+    /// again.
     pub full_replicas: BTreeSet<TopicIdPartition>,
     /// Whether the broker's inter-broker address refuses connections. Such a broker only leads partitions that no other
     /// replica can lead (META-10).

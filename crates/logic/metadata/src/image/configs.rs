@@ -53,7 +53,7 @@ impl ConfigResource {
         }
     }
 
-    /// Kafka's resource name. The default of all brokers has an empty name.
+    /// Kafka's resource name. The name of the cluster-wide broker defaults is empty.
     #[must_use]
     pub fn name(&self) -> String {
         match self {

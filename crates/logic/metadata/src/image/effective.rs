@@ -13,7 +13,7 @@ pub(crate) const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 const UNCLEAN_LEADER_ELECTION: &str = "unclean.leader.election.enable";
 
 impl MetadataImage {
-    /// The topic's `min.insync.replicas`. `static_default` is the node's own value.
+    /// The topic's `min.insync.replicas`. `static_default` is the value from the calling node's static configuration.
     ///
     /// The result can exceed the number of replicas. As in Kafka, callers then use the number of replicas.
     #[must_use]

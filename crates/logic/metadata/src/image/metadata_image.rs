@@ -1,4 +1,4 @@
-//! `MetadataImage`, and the ways to look something up in it.
+//! `MetadataImage`, the cluster's metadata in memory, and its lookup methods.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,7 +13,7 @@ use crate::levels::Level;
 
 static NO_CONFIGS: ConfigMap = BTreeMap::new();
 
-/// The cluster's metadata at one offset.
+/// The cluster's metadata, as of one offset of the metadata log.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct MetadataImage {
     pub(super) offset: MetadataOffset,
@@ -22,8 +22,8 @@ pub struct MetadataImage {
     pub(super) brokers: OrdMap<BrokerId, Arc<BrokerRegistration>>,
     pub(super) topics: OrdMap<TopicId, Arc<TopicImage>>,
     pub(super) names: OrdMap<TopicName, TopicId>,
-    /// Topics whose names contain `.` or `_`, keyed by the name with each `.` replaced by `_`. This finds new topics
-    /// whose metric names would collide.
+    /// Topics whose names contain `.` or `_`, keyed by the name with each `.` replaced by `_`. The map is used to
+    /// detect a new topic whose metric names would collide with those of an existing topic.
     pub(super) collision_names: OrdMap<TopicName, TopicId>,
     pub(super) replicas_of: OrdMap<BrokerId, OrdSet<TopicIdPartition>>,
     pub(super) leaderless: OrdSet<TopicIdPartition>,
@@ -62,7 +62,8 @@ impl MetadataImage {
     /// It may return false although nothing differs, but never true if something does.
     #[must_use]
     pub fn has_same_topics(&self, other: &Self) -> bool {
-        // A topic never loses partitions, so the same topics with the same total count have the same partitions.
+        // A topic's partition count never shrinks. So if the topics and the total partition count are the same, each
+        // topic has the same partitions.
         self.names.ptr_eq(&other.names) && self.partition_count == other.partition_count
     }
 
@@ -123,9 +124,9 @@ impl MetadataImage {
         self.brokers.values().any(|broker| !broker.full_replicas.is_empty())
     }
 
-    /// Whether a full log directory keeps the replica from joining the ISR. Returns false if the replica is already a
-    /// member. Also returns false if all members' directories are full, because the partition then gets no new records
-    /// (META-11).
+    /// Whether a full log directory keeps the replica from joining the ISR. Returns false if the replica is already in
+    /// the ISR. Also returns false if all ISR members' directories are full, because the partition then gets no new
+    /// records (META-11).
     #[must_use]
     pub fn is_too_full_to_join(&self, id: TopicIdPartition, broker: BrokerId) -> bool {
         let takes_writes = |partition: &Arc<PartitionRegistration>| {
@@ -144,8 +145,8 @@ impl MetadataImage {
         is_eligible.then_some(registration.epoch)
     }
 
-    /// Whether all replicas of the broker are in full log directories. This is an estimate, because a replica that has
-    /// moved away stays marked as full until the broker's next report.
+    /// Whether all replicas of the broker are in full log directories. This is an estimate, because a replica that was
+    /// reassigned to another broker stays marked as full until this broker's next report.
     #[must_use]
     pub fn is_broker_full(&self, id: BrokerId) -> bool {
         let replicas = self.replicas_of.get(&id).map_or(0, OrdSet::len);
@@ -185,7 +186,7 @@ impl MetadataImage {
         self.replicas_of.values().map(OrdSet::len).sum()
     }
 
-    /// An existing topic with a name that only differs in `.` and `_`.
+    /// An existing topic whose name differs from `name` only by having `.` in place of `_`, or the reverse.
     #[must_use]
     pub fn colliding_topic(&self, name: &TopicName) -> Option<&Arc<TopicImage>> {
         let found = self
@@ -235,7 +236,7 @@ impl MetadataImage {
         self.configs.iter().map(|(resource, map)| (resource, &**map))
     }
 
-    /// The subscriptions to clients' metrics (KIP-714).
+    /// The configurations of the client metrics subscriptions (KIP-714).
     pub fn client_metrics(&self) -> impl Iterator<Item = &Arc<ConfigMap>> {
         let from = ConfigResource::ClientMetrics(String::new());
         let range = self.configs.range(from..);

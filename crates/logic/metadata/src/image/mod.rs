@@ -1,10 +1,10 @@
 //! The metadata image: the state of the cluster after the replay of the metadata log up to an offset.
 //!
 //! The controllers' state machine, the brokers' cache, and the active controller's working copy all have this type. The
-//! maps are persistent, so a clone shares all data, and applying a record takes O(log n) time. All maps are ordered, so
-//! that every node and every run of a simulation iterates in the same order.
+//! maps are persistent data structures, so a clone shares all data, and applying a record takes O(log n) time. All maps
+//! are ordered, so that every node and every run of a simulation iterates in the same order.
 //!
-//! META-7: the indexes (partitions of a broker, leaderless partitions, names) always match the topics.
+//! META-7: the lookup indexes (partitions by broker, leaderless partitions, topic ids by name) always match the topics.
 
 mod broker;
 mod configs;

@@ -25,20 +25,21 @@ pub struct PartitionRegistration {
     pub replicas: Vec<BrokerId>,
     /// The in-sync replicas. The list is only empty if an unclean shutdown removed the last member.
     pub isr: Vec<BrokerId>,
-    /// The eligible leader replicas (KIP-966). They have every record that consumers have seen.
+    /// The eligible leader replicas (KIP-966). They are outside the ISR, but have every record below the high
+    /// watermark.
     pub elr: Vec<BrokerId>,
     /// The last known ELR (KIP-966): replicas that an unclean shutdown removed from the ISR or ELR. The list is empty
-    /// while the ISR has `min.insync.replicas` members.
+    /// while the ISR has at least `min.insync.replicas` members.
     pub last_known_elr: Vec<BrokerId>,
     /// The leader; `None` if no replica can lead.
     pub leader: Option<BrokerId>,
-    /// The number of leadership changes, including the loss of a leader.
+    /// The leader epoch. It grows with every leadership change, including the loss of a leader.
     pub leader_epoch: LeaderEpoch,
-    /// The number of changes to this partition's state.
+    /// The partition epoch. It grows by one with every change to this partition's state.
     pub partition_epoch: PartitionEpoch,
     /// Replicas that a reassignment adds (KIP-455).
     pub adding: Vec<BrokerId>,
-    /// Replicas that a reassignment removes when the added ones are in sync.
+    /// Replicas that a reassignment will remove once the replicas in `adding` are in sync.
     pub removing: Vec<BrokerId>,
     /// Whether the leader has recovered from an unclean election.
     pub recovery: LeaderRecovery,
@@ -86,8 +87,9 @@ impl PartitionRegistration {
         !self.adding.is_empty() || !self.removing.is_empty()
     }
 
-    /// Whether the ISR lacks a replica. As in Kafka, replicas that a reassignment adds don't count until it ends. So a
-    /// reassignment causes no alarm while the old replicas are in sync.
+    /// Whether the partition is under-replicated. As in Kafka, the replicas that a reassignment adds are left out of
+    /// the expected ISR size until the reassignment completes. So a reassignment causes no alarm while the old replicas
+    /// are in sync.
     #[must_use]
     pub fn is_under_replicated(&self) -> bool {
         self.isr.len() + self.adding.len() < self.replicas.len()

@@ -1,7 +1,7 @@
-//! Applies metadata records to an image (replay). Nothing else changes an image.
+//! Applies metadata records to a `MetadataImage` (replay). Nothing else changes an image.
 //!
-//! Every committed record must apply. If one fails, the node must stop, because its image would differ from those of
-//! other nodes. A record that fails leaves the image unchanged.
+//! Every committed record must apply. If a record fails to apply, the node must stop, because its image would differ
+//! from those of other nodes. A record that fails leaves the image unchanged.
 
 use std::sync::Arc;
 
@@ -248,8 +248,8 @@ impl MetadataImage {
     }
 
     fn apply_cluster_level(&mut self, level: Level) -> Result<(), ReplayError> {
-        // Only a format level that is too new for this release is refused. Every release must replay the records of
-        // earlier levels.
+        // Refuse only a format level that is too new for this release. An older level is accepted, because every
+        // release must be able to replay the records of earlier levels.
         Release::current().check(level.max(Level::NEWEST))?;
         self.level = self.level.max(level);
         Ok(())

@@ -12,8 +12,8 @@ use crate::record::{ReplayError, uuid_bytes};
 impl MetadataImage {
     /// The records of a snapshot. They are created one by one, so that a large image isn't copied.
     pub fn to_records(&self) -> impl Iterator<Item = MetadataRecord> + '_ {
-        // The cluster's format level comes first. A release that is too old then fails on this record, with a clear
-        // error.
+        // The cluster's format level comes first. A release that is too old to read the snapshot then fails on this
+        // record, with a clear error.
         let level = (self.level > Level::FIRST).then(|| proto::ClusterLevel { level: self.level.0 }.into());
         let identity = self.cluster_id.iter().map(|id| {
             proto::ClusterIdentity {

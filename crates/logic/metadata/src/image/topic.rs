@@ -7,7 +7,7 @@ use types::{PartitionIndex, TopicId, TopicName};
 
 use super::PartitionRegistration;
 
-/// A committed topic. It is cheap to clone, because images share their partitions.
+/// The committed metadata of a topic. It is cheap to clone, because the clones share the partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicImage {
     /// The topic id.

@@ -180,7 +180,8 @@ impl ClassicGroup {
         });
     }
 
-    /// Ends the join phase early if all members have joined. The initial delay always runs to its end.
+    /// Ends the join phase early if all members have joined. A group that was empty always waits for the whole of
+    /// `group.initial.rebalance.delay.ms`.
     pub(crate) fn maybe_complete_join(&mut self, turn: &mut Turn) {
         if self.state == GroupState::PreparingRebalance && self.previous_state != GroupState::Empty && self.all_joined()
         {
@@ -261,7 +262,8 @@ impl ClassicGroup {
             self.remove(&member_id);
         }
         if !self.members.is_empty() && !self.elect_joined_leader() {
-            // Only static members are left, and none has joined again. The group waits until their sessions end.
+            // Only static members are left, and none has rejoined. The join phase continues until one of them rejoins
+            // or their sessions expire.
             self.await_joins(turn);
             return;
         }

@@ -9,8 +9,8 @@ use super::ClassicGroup;
 pub(super) enum JoinTimer {
     /// The join phase ends when the members' rebalance timeout expires.
     Rebalance { at: TimestampMs },
-    /// The initial delay of a new group, which waits for more members (KIP-134). If more members join, the delay is
-    /// extended by up to `remaining_ms`.
+    /// The initial rebalance delay of a new group, which waits for more members (KIP-134). If more members join, the
+    /// delay is extended by up to `remaining_ms`.
     Initial {
         at: TimestampMs,
         delay_ms: i64,
@@ -42,7 +42,8 @@ pub(crate) enum Due {
 }
 
 impl ClassicGroup {
-    /// The next timer to expire. A member's session can't expire while the member waits for a response.
+    /// The next timer to expire. A member's session can't expire while the member waits for a JoinGroup or SyncGroup
+    /// response.
     pub(crate) fn next_due(&self) -> Option<(TimestampMs, Due)> {
         let pending = self
             .pending

@@ -2,7 +2,7 @@
 
 use types::{TopicId, TopicName};
 
-/// A topic as an assignor sees it.
+/// A topic, as input to an assignor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TopicView {
     /// The topic's id.
@@ -40,7 +40,8 @@ pub trait ClusterView {
     fn overrides(&self, group_id: &str) -> GroupOverrides;
 }
 
-/// The topics that a member's client may describe. A regular expression matches only these.
+/// Decides which topics a member's client is authorized to describe. The member's regular expression matches only
+/// authorized topics.
 pub trait TopicFilter: std::fmt::Debug + Send + Sync {
     /// Whether the client may describe the topic.
     fn is_visible(&self, topic: &TopicName) -> bool;

@@ -94,7 +94,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Sets a member's subscription.
+    /// Sets a member's subscription and updates `static_members`. Adds the member to the group if it is new.
     pub(crate) fn set_subscription(&mut self, member_id: &str, subscription: MemberSubscription) {
         let member = self.members.entry(member_id.to_owned()).or_default();
         let before = std::mem::replace(&mut member.subscription, subscription);
@@ -130,7 +130,8 @@ impl ConsumerGroup {
         }
     }
 
-    /// Sets a member's current assignment.
+    /// Sets a member's current assignment. The member becomes the holder of its assigned partitions and of those that
+    /// it still has to revoke.
     pub(crate) fn set_current(&mut self, member_id: &str, current: CurrentAssignment) {
         self.clear_current(member_id);
         let holder: Arc<str> = Arc::from(member_id);
@@ -144,7 +145,7 @@ impl ConsumerGroup {
         self.members.entry(member_id.to_owned()).or_default().current = current;
     }
 
-    /// Removes a member's current assignment.
+    /// Removes a member's current assignment, so that other members can be given its partitions.
     pub(crate) fn clear_current(&mut self, member_id: &str) {
         let Some(member) = self.members.get_mut(member_id) else {
             return;
@@ -169,12 +170,12 @@ impl ConsumerGroup {
             .is_some_and(|holder| **holder != *member_id)
     }
 
-    /// A member's target assignment.
+    /// A member's target assignment, which is empty if none has been computed for the member.
     pub(crate) fn target_of(&self, member_id: &str) -> Assignment {
         self.targets.get(member_id).cloned().unwrap_or_default()
     }
 
-    /// All subscribed topics, by name or by regular expression.
+    /// All topics that any member subscribes to, by name or by regular expression.
     pub(crate) fn subscribed_topics(&self) -> BTreeSet<&TopicName> {
         let named = self.members.values().flat_map(|member| &member.subscription.topics);
         let matched = self.patterns_in_use();
@@ -190,7 +191,7 @@ impl ConsumerGroup {
         used.into_iter().filter_map(|pattern| self.patterns.get(pattern))
     }
 
-    /// The subscribed topics of one member.
+    /// The topics that one member subscribes to, by name or by regular expression.
     pub(crate) fn topics_of<'a>(&'a self, member: &'a ConsumerMember) -> BTreeSet<&'a TopicName> {
         let pattern = member.subscription.pattern.as_ref();
         let matched = pattern.and_then(|pattern| self.patterns.get(pattern));
@@ -234,7 +235,8 @@ impl ConsumerGroup {
         winner.map(|(name, _)| name)
     }
 
-    /// Whether a member may join. A static member that returns may join a full group.
+    /// Whether the group's size limit lets this member join. An existing member, or a static member with a known
+    /// instance id, may join a full group.
     pub(crate) fn has_room_for(&self, member_id: &str, instance_id: Option<&str>, max_size: i32) -> bool {
         self.members.len() < usize::try_from(max_size).unwrap_or(0)
             || self.members.contains_key(member_id)

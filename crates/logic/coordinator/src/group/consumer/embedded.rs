@@ -10,7 +10,7 @@ use crate::encoding::{Reader, RecordError, Writer};
 /// Partitions by topic name, in their encoded order.
 pub(crate) type NamedPartitions = Vec<(TopicName, Vec<PartitionIndex>)>;
 
-/// The newest known version. Later versions only append fields.
+/// The newest version of the classic consumer protocol that this code supports. Later versions only append fields.
 const NEWEST: i16 = 3;
 
 /// A member's subscription.
@@ -19,7 +19,8 @@ pub(crate) struct EmbeddedSubscription {
     /// The version of the subscription's format. The member's assignment is encoded in the same version.
     pub(crate) version: i16,
     pub(crate) topics: Vec<TopicName>,
-    /// The partitions that the member holds. Members that rebalance cooperatively send them, since v1.
+    /// The partitions that the member owns. The field exists since v1, and members that rebalance cooperatively fill it
+    /// in.
     pub(crate) owned: NamedPartitions,
     /// The member's `client.rack`, sent since v3.
     pub(crate) rack_id: Option<String>,
@@ -35,7 +36,8 @@ pub(crate) fn decode_subscription(bytes: &[u8]) -> Result<EmbeddedSubscription, 
         Vec::new()
     };
     if version >= 2 {
-        // Skips the generation in which the member owned these partitions. The coordinator knows it already.
+        // Skip the generation in which the member owned these partitions. The coordinator tracks each member's
+        // generation itself.
         reader.i32()?;
     }
     let rack_id = match version >= 3 {

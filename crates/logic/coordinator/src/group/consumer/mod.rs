@@ -1,5 +1,5 @@
-//! Groups of the consumer protocol (KIP-848): the coordinator computes a target assignment, and heartbeats take each
-//! member towards its target.
+//! Groups of the consumer protocol (KIP-848). The coordinator computes a target assignment, and reconciles each member
+//! with its target step by step, in heartbeats.
 //!
 //! Durable state changes only when records are replayed ([`ConsumerGroup`]'s `set_…` and `remove_…`). Timers aren't
 //! durable, and are kept outside of the group. So if an append fails, the group is unchanged, and only the timers must

@@ -1,8 +1,9 @@
 //! Computes a member's next step towards its target assignment. The behaviour follows Kafka's
 //! `CurrentAssignmentBuilder`.
 //!
-//! A member first revokes partitions, and then gets those that are free. It never gets a partition that another
-//! member still holds. It moves to the target's epoch when it has nothing left to revoke.
+//! A member first revokes the partitions that aren't in its target. It is then assigned the partitions of its target
+//! that no other member still holds. The member epoch advances to the target assignment's epoch when the member has
+//! nothing left to revoke.
 
 use std::collections::BTreeMap;
 
@@ -24,11 +25,12 @@ pub(crate) struct Reconciliation<'a> {
     pub(crate) subscribed: &'a dyn Fn(TopicId) -> bool,
 }
 
-/// The member's next assignment. It equals the current one while the member must wait.
+/// The member's next assignment. It equals the current assignment while the member has yet to confirm a revocation, or
+/// waits for other members to release partitions.
 ///
 /// # Errors
-/// FENCED_MEMBER_EPOCH if a later release wrote a member state that this release doesn't know. The member must join
-/// again.
+/// FENCED_MEMBER_EPOCH if a later release wrote a member state that this release doesn't recognize. The member must
+/// join again.
 pub(crate) fn next_assignment(
     current: &CurrentAssignment,
     step: &Reconciliation<'_>,

@@ -9,8 +9,8 @@ use super::{ClusterView, ConsumerGroup, TopicFilter};
 use crate::group::record::{Assignment, ResolvedPattern};
 use crate::pattern::compile_whole_match;
 
-/// A hash that changes with the subscribed topics: their names, ids and numbers of partitions (FNV-1a). 0 stands for
-/// "unknown" and is never returned.
+/// An FNV-1a hash of the subscribed topics' names, ids and partition counts. The result is never 0, because 0 means
+/// "unknown".
 pub(crate) fn metadata_hash<'a>(topics: impl IntoIterator<Item = &'a TopicName>, cluster: &dyn ClusterView) -> i64 {
     let mut hash = 0xcbf2_9ce4_8422_2325_u64;
     let mut feed = |bytes: &[u8]| {

@@ -53,7 +53,6 @@ impl ConsumerTimers {
         self.queue.insert((until, ConsumerDue::Rebalance { member_id, epoch }));
     }
 
-    /// Whether the member has a session timer.
     pub(crate) fn has_session(&self, member_id: &str) -> bool {
         self.of.get(member_id).is_some_and(|of| of.session.is_some())
     }
@@ -69,7 +68,6 @@ impl ConsumerTimers {
         self.of.get(member_id).is_some_and(|of| of.rebalance.is_some())
     }
 
-    /// Stops a member's rebalance timeout.
     pub(crate) fn stop_rebalance(&mut self, member_id: &str) {
         let running = self.of.get_mut(member_id).and_then(|of| of.rebalance.take());
         if let Some((at, epoch)) = running {

@@ -43,7 +43,8 @@ pub struct TargetEpoch {
     pub made_at: TimestampMs,
 }
 
-/// The extra fields of a member that uses the classic protocol, while the group migrates.
+/// The extra fields of a consumer group's member that uses the classic protocol. Such members exist while a group
+/// migrates between the protocols.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClassicMember {
     /// The member's session timeout, in milliseconds.
@@ -85,7 +86,7 @@ pub enum MemberState {
     Unrevoked,
     /// The member waits for partitions that other members still hold.
     Unreleased,
-    /// A state that a later release wrote and this one doesn't know. The member must join again.
+    /// A member state that a later release wrote and that this release doesn't recognize. The member must join again.
     Unknown,
 }
 
@@ -121,7 +122,7 @@ impl Default for CurrentAssignment {
 pub struct ResolvedPattern {
     /// The matching topics.
     pub topics: BTreeSet<TopicName>,
-    /// The metadata offset at which the expression was matched against the topics.
+    /// The offset in the cluster's metadata log at which the expression was matched against the topics.
     pub version: i64,
     /// When the expression was matched against the topics.
     pub resolved_at: TimestampMs,
@@ -282,8 +283,8 @@ impl ClassicMember {
     }
 }
 
-// Kafka stores these states as 0 to 2, Klamm as 1 to 3. Klamm keeps its own codes, because release 0.1 already wrote
-// them and the record version doesn't tell the two numberings apart.
+// Kafka stores these states as 0 to 2, and Klamm as 1 to 3. Klamm keeps its own codes, because its release 0.1 already
+// wrote them. The record version doesn't distinguish the two numberings.
 impl MemberState {
     fn from_code(code: i8) -> Self {
         match code {

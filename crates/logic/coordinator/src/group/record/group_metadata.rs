@@ -20,7 +20,8 @@ pub struct GroupMetadata {
     pub protocol: Option<String>,
     /// The leader's member id. `None` if the group is empty.
     pub leader: Option<String>,
-    /// When the group entered its state. For an empty group, the retention of offsets counts from this time (KIP-211).
+    /// When the group entered its current state. For an empty group, the retention period of its offsets starts at this
+    /// time (KIP-211).
     pub current_state_timestamp: Option<TimestampMs>,
     /// The members of the group in this generation.
     pub members: Vec<PersistedMember>,

@@ -137,7 +137,7 @@ impl RecordKey {
         Writer::new(5).string(group_id).string(member_id).finish()
     }
 
-    /// The key of a group's target assignment.
+    /// The key of the record that holds the epoch of a group's target assignment.
     #[must_use]
     pub fn encode_target_assignment(group_id: &str) -> Bytes {
         Writer::new(6).string(group_id).finish()

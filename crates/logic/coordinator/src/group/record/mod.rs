@@ -1,7 +1,7 @@
-//! The records of `__consumer_offsets`, in Kafka's own format. So Apache Kafka's tools, Burrow and MirrorMaker can read
-//! them.
+//! The records of `__consumer_offsets`. They use Kafka's own format, so Apache Kafka's tools, Burrow and MirrorMaker
+//! can read them.
 //!
-//! A key starts with an i16 version that names its kind:
+//! A key starts with an i16 version that identifies the record type:
 //! - 0 and 1: a committed offset;
 //! - 2: the metadata of a classic group;
 //! - 3 to 8, and 16: consumer groups (KIP-848), of which 4 is obsolete;

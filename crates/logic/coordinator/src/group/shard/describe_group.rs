@@ -38,7 +38,8 @@ pub struct DescribedMember {
 pub struct DescribeGroupResponse {
     /// The group.
     pub group_id: String,
-    /// The error. For an unknown group it depends on [`crate::DescribeGroupRequest::api_version`].
+    /// The error code, or NONE on success. For an unknown group, the code depends on
+    /// [`crate::DescribeGroupRequest::api_version`].
     pub error: ErrorCode,
     /// The group's state, or `Dead` if the group doesn't exist.
     pub state: GroupState,

@@ -18,7 +18,7 @@ pub struct GroupProgress {
     pub offsets: Vec<(TopicName, Vec<(PartitionIndex, Offset)>)>,
 }
 
-/// The groups of a shard, ordered by id.
+/// The member counts and committed offsets of all groups in one partition of `__consumer_offsets`, ordered by group id.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupProgressResponse(pub Vec<GroupProgress>);
 

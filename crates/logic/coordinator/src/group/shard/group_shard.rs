@@ -33,7 +33,7 @@ pub(crate) type GroupOffsets = BTreeMap<TopicName, BTreeMap<PartitionIndex, Comm
 #[derive(Debug)]
 pub struct GroupShard {
     pub(super) config: GroupConfig,
-    /// The last metadata record of each group.
+    /// The last metadata record of each classic group.
     pub(super) metadata: BTreeMap<GroupId, GroupMetadata>,
     pub(super) offsets: BTreeMap<GroupId, GroupOffsets>,
     pub(super) pending_offsets: PendingOffsets,
@@ -47,7 +47,8 @@ pub struct GroupShard {
     pub(super) consumer_timers: BTreeMap<GroupId, ConsumerTimers>,
     /// The classic groups whose assignment record isn't committed yet, ordered by the offset of that record.
     pub(super) uncommitted: BTreeSet<(Offset, GroupId)>,
-    /// When each group's timers are checked next. A check may come before any timer has expired.
+    /// When each group's timers are checked next. The check may be early, because a heartbeat extends a session without
+    /// rescheduling the check.
     timers: BTreeSet<(TimestampMs, GroupId)>,
     armed: BTreeMap<GroupId, TimestampMs>,
     /// When the shard next checks for expired offsets.
@@ -175,7 +176,7 @@ impl GroupShard {
         self.armed.get(group_id).copied()
     }
 
-    /// The next group whose deadline has passed.
+    /// The group whose timer check has been due the longest, or `None` if no check is due at `now`.
     pub(super) fn next_due_group(&self, now: TimestampMs) -> Option<GroupId> {
         self.timers
             .first()

@@ -23,7 +23,8 @@ pub struct BrokenInvariant {
 }
 
 impl GroupShard {
-    /// Checks every invariant. Call it between operations, after the records of the last effects were replayed.
+    /// Checks every invariant. Call it between operations, once the records that the last operation returned have been
+    /// replayed.
     ///
     /// # Errors
     /// The first invariant that doesn't hold.

@@ -15,7 +15,7 @@ use crate::{
     GroupUndo as Undo, JoinGroupResponse, Reply, ReplyToken, SyncGroupResponse,
 };
 
-/// The delay of the next check for expired offsets, after an append to the log has failed.
+/// The minimum delay before the next check for expired offsets, after an append to the log has failed.
 const REFUSED_PAUSE_MS: i64 = 1_000;
 
 impl CoordinatorShard for GroupShard {
@@ -46,7 +46,8 @@ impl CoordinatorShard for GroupShard {
         self.complete_transaction(producer, committed);
     }
 
-    /// Starts the timers after loading. Every member gets a full session timeout.
+    /// Starts the timers once the coordinator has loaded its partition of `__consumer_offsets`. Every member gets a
+    /// full session timeout.
     fn on_load_finished(&mut self, now: TimestampMs, cluster: &dyn ClusterView) -> GroupEffects {
         self.active = true;
         for (id, record) in &self.metadata {
@@ -65,8 +66,8 @@ impl CoordinatorShard for GroupShard {
         let max_size = usize::try_from(self.config.max_size).unwrap_or(0);
         for group in self.groups.values_mut() {
             // A group that exceeds a lowered `group.max.size` rebalances, and keeps the members that join first. A
-            // group without a leader rebalances, too. It was converted from a consumer group, and its members haven't
-            // joined again yet.
+            // group without a leader rebalances, too. Such a group was converted from a consumer group, and its members
+            // haven't rejoined yet.
             let record = self.metadata.get(&group.id);
             let leaderless = record.is_some_and(|record| record.leader.is_none() && !record.members.is_empty());
             if group.members.len() > max_size || leaderless {
@@ -136,8 +137,8 @@ impl CoordinatorShard for GroupShard {
         cluster: &dyn ClusterView,
     ) -> GroupEffects {
         let error = append_error_for_clients(error);
-        // Delay the next check for expired offsets. The failed append may have held that check's tombstones, and an
-        // immediate retry would be a busy loop.
+        // Delay the next check for expired offsets. The failed append may have held the tombstones of such a check, and
+        // retrying the check at once would be a busy loop.
         let pause = now.plus_ms(REFUSED_PAUSE_MS);
         self.expiry_at = self.expiry_at.map(|at| at.max(pause));
         let mut effects = GroupEffects {

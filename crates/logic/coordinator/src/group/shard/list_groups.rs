@@ -51,7 +51,7 @@ const CLASSIC_TYPE: &str = "classic";
 const CONSUMER_TYPE: &str = "consumer";
 
 impl GroupShard {
-    /// Lists groups by state (KIP-518) and type (KIP-848). Unknown names match no group.
+    /// Lists groups by state (KIP-518) and type (KIP-848). An unknown state or type in a filter matches no group.
     pub fn list_groups(&self, token: ReplyToken, request: &ListGroupsRequest) -> GroupEffects {
         let matches = |filter: &[String], name: &str| {
             filter.is_empty() || filter.iter().any(|wanted| wanted.trim().eq_ignore_ascii_case(name))

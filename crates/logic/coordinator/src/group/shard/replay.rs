@@ -97,7 +97,7 @@ impl GroupShard {
         known.cloned().unwrap_or_else(|| Arc::from(group_id))
     }
 
-    /// Creates a simple group (one that only stores offsets) if a commit names an unknown group.
+    /// Creates a simple group (one that only stores offsets) if an offset is committed for an unknown group.
     fn materialize_simple_group(&mut self, group_id: &str, committed: &CommittedOffset) {
         let known = self.groups.contains_key(group_id) || self.consumer_groups.contains_key(group_id);
         if self.active && !known {
@@ -148,8 +148,8 @@ impl GroupShard {
         self.metadata.insert(id, record);
     }
 
-    /// Applies a classic group's tombstone to an empty group. Clients that hold a pending member id must start their
-    /// join again.
+    /// Applies a classic group's tombstone. If the group is empty, it is removed, or reset if it still has offsets.
+    /// Clients that hold a pending member id must then join again without an id.
     fn replay_group_tombstone(&mut self, group_id: &str) {
         self.metadata.remove(group_id);
         if self

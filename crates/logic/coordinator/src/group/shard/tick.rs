@@ -24,7 +24,7 @@ impl GroupShard {
             }
             let mut turn = self.turn(now);
             if let Some(group) = self.groups.get_mut(&group_id) {
-                // Each step removes a timer or moves it past `now`, so that the loop ends.
+                // `on_due` removes the timer or moves it past `now`, so the loop terminates.
                 while let Some((_, due)) = group.next_due().filter(|(at, _)| *at <= now) {
                     group.on_due(&mut turn, due);
                 }

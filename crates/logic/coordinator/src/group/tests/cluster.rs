@@ -1,4 +1,4 @@
-//! A cluster that consists of its topics only.
+//! A `ClusterView` for tests, with topics but no brokers.
 
 use std::collections::BTreeMap;
 

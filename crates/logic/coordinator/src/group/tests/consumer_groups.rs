@@ -1,4 +1,4 @@
-//! The life of consumer groups, step by step.
+//! Step-by-step tests of the lifecycle of consumer groups.
 
 use types::{ErrorCode, TopicName};
 
@@ -54,7 +54,8 @@ impl Group {
         self.shell.consumer_heartbeat(request, &self.cluster)
     }
 
-    /// Sends the partitions that a member holds. Returns its epoch and its assignment.
+    /// Sends a heartbeat that reports the member's owned partitions. Returns the member epoch and the assignment from
+    /// the response.
     pub(super) fn tell(&mut self, member_id: &str, epoch: i32, owned: &Assignment) -> (i32, Option<Assignment>) {
         let request = ConsumerGroupHeartbeatRequest {
             owned: Some(owned.clone()),
@@ -125,7 +126,7 @@ fn a_second_member_gets_its_share_when_the_first_has_given_it_up() {
 fn members_that_come_within_the_assignment_interval_are_assigned_together() {
     let mut group = Group::new(&[("t", 3)]);
     let all = group.send(&joining("a", &["t"])).assignment.unwrap();
-    // The second and the third member wait in the target's epoch, without partitions.
+    // The second and the third member join at the epoch of the existing target assignment, and have no partitions yet.
     for member in ["b", "c"] {
         let joined = group.send(&joining(member, &["t"]));
         assert_eq!((joined.member_epoch, joined.assignment), (2, Some(Assignment::new())));
@@ -149,7 +150,7 @@ fn a_classic_member_waits_for_the_assignment_interval_without_being_sent_back() 
     assert_eq!(group.shell.joined(token).error, ErrorCode::None);
     assert_eq!(group.shell.joined(token).generation_id, 2);
     assert_eq!(group.describe().state, ConsumerGroupState::Assigning);
-    // The member has no partitions yet, and its assignment hasn't changed.
+    // No new target assignment is due yet, so `b` syncs without partitions and isn't asked to rejoin.
     let token = group.shell.sync("b", 2, &[]);
     assert_eq!(group.shell.synced(token).error, ErrorCode::None);
     assert_eq!(group.shell.heartbeat("b", 2), ErrorCode::None);
@@ -356,7 +357,8 @@ fn a_name_changes_its_protocol_when_nobody_is_there() {
     assert_eq!(group.send(&joining("a", &["t"])).error, ErrorCode::None);
 }
 
-/// `a` uses the consumer protocol and `b` the classic one, with one partition each. Returns the assignment of `b`.
+/// Builds a group in which `a` uses the consumer protocol and `b` the classic protocol, with one partition each. Also
+/// returns the assignment of `b`.
 pub(super) fn mixed() -> (Group, Assignment) {
     let mut group = Group::new(&[("t", 2)]);
     group.shell.cluster = group.cluster.clone();
@@ -401,7 +403,7 @@ fn who_comes_into_a_group_that_was_classic_for_a_moment_gets_nothing_that_anothe
             group.shell.fail_over(group.shell.log.len());
             assert_eq!(group.shell.describe().state, GroupState::PreparingRebalance);
         }
-        // The first heartbeat comes before `b` has joined again.
+        // `c` sends its first heartbeat before `b` has rejoined.
         let mut joined = group.send(&joining("c", &["t"]));
         assert_eq!(joined.error, ErrorCode::None);
         for _ in 0..3 {
@@ -427,7 +429,7 @@ fn a_classic_group_whose_assignor_needs_more_than_partitions_stays_classic() {
         let joined = group.shell.joined(token);
         (joined.generation_id, joined.member_id.clone())
     };
-    // Version 0, no partitions, one byte of user data.
+    // The assignment's bytes encode version 0, no partitions and one byte of user data.
     group
         .shell
         .sync(&member_id, generation, &[(&member_id, "\0\0\0\0\0\0\0\0\0\x01u")]);

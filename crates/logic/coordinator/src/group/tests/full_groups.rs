@@ -15,7 +15,7 @@ fn static_joining(member_id: &str, instance: &str) -> ConsumerGroupHeartbeatRequ
     }
 }
 
-/// Static members `i0`, `i1` and `i2`, the maximum.
+/// A group at its size limit, with the static members `i0`, `i1` and `i2`.
 fn full() -> Group {
     let mut group = Group::new(&[("t", 3)]);
     group.shell = Shell::new(GroupConfig {

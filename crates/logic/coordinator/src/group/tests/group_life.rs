@@ -58,7 +58,8 @@ fn a_new_member_must_come_back_with_its_id_from_v4_on() {
     });
     shell.pass(3_000);
     assert_eq!(shell.joined(second).member_id, "a");
-    // Another member never returns. It delays the group until its session ends, and is unknown then.
+    // A second client gets a member id but doesn't join with it in time. The pending id expires after the session
+    // timeout, so the late JoinGroup gets UNKNOWN_MEMBER_ID.
     shell.sync("a", 1, &[("a", "0")]);
     shell.join(JoinGroupRequest {
         api_version: 4,
@@ -171,7 +172,7 @@ fn a_follower_that_joins_again_unchanged_is_answered_from_memory_and_the_leader_
     let follower = shell.join(join("b", ""));
     assert_eq!(shell.joined(leader).generation_id, 2);
     assert_eq!(shell.joined(follower).generation_id, 2);
-    // The response was lost. A repeated join gets the same generation, and the leader its members.
+    // The response was lost. A repeated JoinGroup gets the same generation, and the leader gets the member list again.
     let again = shell.join(join("a", ""));
     assert_eq!(shell.joined(again).members.len(), 2);
     let waiting = shell.sync("b", 2, &[]);
@@ -250,7 +251,8 @@ fn nobody_gets_an_assignment_before_it_is_committed() {
     assert!(shell.answer(sync).is_none());
     shell.pass(5_000);
     assert_eq!(shell.synced(sync).error, ErrorCode::CoordinatorNotAvailable);
-    // The leader repeats its request with another assignment. The first one counts, and no second record is written.
+    // The leader repeats its SyncGroup with another assignment. The first assignment remains valid, and no second
+    // record is written.
     let records = shell.log.len();
     let again = shell.sync("a", 1, &[("a", "other")]);
     assert_eq!(shell.log.len(), records);
@@ -300,7 +302,7 @@ fn a_loaded_group_goes_on_where_it_was() {
     let sync = shell.sync("b", 1, &[]);
     assert_eq!(&shell.synced(sync).assignment[..], b"b");
     assert_eq!(shell.describe().members.len(), 2);
-    // After a lowered limit, the group rebalances when it is loaded.
+    // After `group.max.size` is lowered, the group rebalances when the next coordinator loads it.
     shell.config.max_size = 1;
     shell.fail_over(shell.log.len());
     assert_eq!(shell.describe().state, GroupState::PreparingRebalance);

@@ -1,4 +1,4 @@
-//! Drives the shard as the runtime does.
+//! Tests of the group coordinator. They call `GroupShard` in the same way as the broker does.
 
 mod cluster;
 mod consumer_groups;

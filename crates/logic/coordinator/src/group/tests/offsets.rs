@@ -159,7 +159,8 @@ fn offsets_expire_once_the_group_is_empty_for_the_retention() {
     commit_as(&mut shell, |request| {
         (request.member_id, request.generation_id) = ("a".into(), 1)
     });
-    // Ten days of heartbeats. Only the last ones matter, because the expiry compares timestamps.
+    // Skip ten days and send only the last heartbeat. The earlier heartbeats don't matter, because offset expiry only
+    // compares timestamps.
     let idle = shell.shard.tick(shell.now.plus_ms(1), &shell.cluster);
     assert!(idle.is_empty());
     shell.now = shell.now.plus_ms(10 * DAY_MS);

@@ -1,6 +1,6 @@
-//! Members of consumer groups join, work, crash and return at random. Topics come and go, appends fail, commits lag
-//! and coordinators fail over. At every moment, each partition that a living member reads is recorded as its own. In
-//! the end every partition has exactly one reader.
+//! Members of consumer groups join, work, crash and restart at random. Topics are created and deleted, appends fail,
+//! commits lag and coordinators fail over. At every moment, the coordinator must list each partition that a live member
+//! reads as held by that member. In the end every partition has exactly one reader.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,7 +26,7 @@ struct Client {
     epoch: i32,
     owned: Assignment,
     asked: Option<ReplyToken>,
-    /// After an error the member sends all fields.
+    /// Whether the next heartbeat carries all fields, as it must after an error.
     says_all: bool,
 }
 
@@ -130,7 +130,7 @@ impl World {
         }
     }
 
-    /// Takes a response that has arrived, or sends a heartbeat.
+    /// Makes a client handle the response to its outstanding heartbeat, or send a new heartbeat if none is outstanding.
     fn act(&mut self, at: usize) {
         if !self.clients[at].alive {
             return;

@@ -283,11 +283,12 @@ impl World {
         for step in [Step::Refuse(false), Step::InstantCommit(true), Step::CommitLog] {
             self.apply(&step);
         }
-        // The limit is one below the number of members.
+        // `group.max.size` is one less than the number of clients, so one client must crash if all are still alive.
         if self.clients.iter().all(|client| client.phase != Phase::Dead) {
             self.apply(&Step::Crash(0));
         }
-        // A member without a first response is removed after five minutes. Then its rebalance has to end.
+        // A new member that gets no JoinGroup response is removed after five minutes. The 450 s also leave time for the
+        // rebalance that follows.
         for _ in 0..450 {
             for at in 0..self.clients.len() {
                 self.apply(&Step::Act(at));

@@ -1,4 +1,4 @@
-//! A runtime for tests: the log is a vector, and the high watermark moves when the test says so.
+//! A stand-in for the broker in tests. The log is a vector, and the test controls when the high watermark advances.
 
 use std::collections::BTreeMap;
 
@@ -96,7 +96,7 @@ impl Shell {
         }
     }
 
-    /// Lets time pass, stopping at every deadline.
+    /// Advances the clock by `millis`, and runs the coordinator's timers at every deadline on the way.
     pub(super) fn pass(&mut self, millis: i64) {
         let end = self.now.plus_ms(millis);
         while let Some(at) = self.shard.next_deadline().filter(|at| *at <= end) {
@@ -308,7 +308,7 @@ impl Shell {
 /// A consumer's subscription to topic `t`.
 pub(super) const SUBSCRIPTION: &[u8] = b"\0\0\0\0\0\x01\0\x01t\xff\xff\xff\xff";
 
-/// A JoinGroup for group `g`, in a version that needs no assigned id (v3).
+/// A JoinGroup v3 for group `g`. In this version a new member joins at once, without MEMBER_ID_REQUIRED.
 pub(super) fn join(member_id: &str, fresh: &str) -> JoinGroupRequest {
     JoinGroupRequest {
         api_version: 3,

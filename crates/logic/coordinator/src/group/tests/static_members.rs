@@ -11,7 +11,7 @@ fn static_join(fresh: &str, instance: &str) -> JoinGroupRequest {
     }
 }
 
-/// Static members `i-1` (leader) and `j-1`.
+/// A stable group with the static members `i-1` (the leader) and `j-1`.
 fn stable() -> Shell {
     let mut shell = Shell::new(GroupConfig::default());
     shell.join(static_join("i-1", "i"));
@@ -78,7 +78,7 @@ fn a_replaced_static_member_is_fenced() {
         shell.leave(&[("j-1", Some("j"))]).members[0].error,
         ErrorCode::FencedInstanceId
     );
-    // While all members join again, the old client learns at once that it was replaced.
+    // During the join phase, the waiting JoinGroup of a replaced static member gets FENCED_INSTANCE_ID at once.
     let parked = shell.join(static_join("k-1", "k"));
     shell.join(static_join("k-2", "k"));
     assert_eq!(shell.joined(parked).error, ErrorCode::FencedInstanceId);

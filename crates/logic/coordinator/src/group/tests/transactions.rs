@@ -200,7 +200,8 @@ fn a_deleted_offset_group_or_topic_does_not_return_with_the_marker() {
     }
 }
 
-/// A regression test for KAFKA-19163.
+/// A regression test for KAFKA-19163. Neither a committed offset nor its group may expire while an open transaction has
+/// an offset for the partition.
 #[test]
 fn nothing_expires_while_an_offset_is_pending() {
     for has_committed in [false, true] {

@@ -9,10 +9,11 @@ use crate::control::{BrokerEpochError, ControlContext, Decision};
 use crate::image::MetadataImage;
 use crate::proto::{BrokerChange, BrokerReachabilityRequest, BrokerReachabilityResponse};
 
-/// Marks a broker as unreachable, or removes the mark. An unreachable broker is the last choice in elections (META-10).
+/// Marks a broker as unreachable, or as reachable again. An unreachable broker is the last choice in leader elections
+/// (META-10).
 ///
-/// Only a fenced broker gets the mark, because it leads no partitions. An active leader keeps its leaderships, because
-/// clients may reach it over networks that the controller isn't in.
+/// Only a fenced broker is marked as unreachable, because it leads no partitions. An unfenced broker keeps its
+/// leaderships, because clients may reach it over networks that the controller isn't in.
 ///
 /// # Errors
 /// The broker has registered again, with a newer epoch.

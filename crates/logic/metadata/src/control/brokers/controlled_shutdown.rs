@@ -1,7 +1,8 @@
-//! Moves the leaderships of a broker in controlled shutdown, while it still serves clients (KIP-631).
+//! Moves the leaderships of a broker in controlled shutdown, while the broker still serves clients (KIP-631).
 //!
-//! Unlike in Kafka, a partition without another eligible replica keeps its leader until the broker stops, so it is
-//! available for longer. If a follower catches up meanwhile, the leader's AlterPartition moves the leadership to it.
+//! Unlike in Kafka, a partition without another eligible replica keeps its leader until the broker stops, so the
+//! partition is available for longer. If a follower catches up meanwhile, the AlterPartition that adds it to the ISR
+//! also makes it the leader.
 
 use types::{BrokerEpoch, BrokerId, TopicIdPartition};
 
@@ -82,8 +83,8 @@ fn hands_over(image: &MetadataImage, record: &MetadataRecord, leaving: BrokerId)
         .is_some_and(|leader| leader >= 0 && serves_as_well(image, BrokerId(leader), leaving))
 }
 
-/// Whether `successor` can serve clients as well as the broker that shuts down. Returns false if only `successor` is
-/// unreachable. The old leader then keeps the leadership until it stops (META-10).
+/// Whether `successor` can serve clients as well as `leaving`, the broker that shuts down. Returns false if `successor`
+/// is unreachable while `leaving` is reachable. The old leader then keeps the leadership until it stops (META-10).
 fn serves_as_well(image: &MetadataImage, successor: BrokerId, leaving: BrokerId) -> bool {
     image.is_reachable(successor) || !image.is_reachable(leaving)
 }

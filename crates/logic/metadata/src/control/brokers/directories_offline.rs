@@ -1,8 +1,9 @@
-//! Handles failed log directories of a broker. The replicas there lose their leaderships and leave the ISRs (KIP-112).
+//! Handles failed log directories of a broker. The replicas in these directories lose their leaderships and leave the
+//! ISRs (KIP-112).
 //!
-//! In Kafka the metadata has the directory of every replica (KIP-858). In Klamm the broker lists the replicas in the
-//! failed directory, so the metadata only grows when a disk fails. In both systems, the replicas stop counting as
-//! offline when the broker registers again.
+//! In Kafka the metadata stores the directory of every replica (KIP-858). In Klamm the broker reports the replicas in
+//! the failed directory, so the metadata only grows when a disk fails. In both systems, the replicas are no longer
+//! offline once the broker registers again.
 
 use std::collections::BTreeSet;
 
@@ -15,14 +16,15 @@ use crate::image::{MetadataImage, replica_records};
 use crate::proto::{BrokerChange, DirectoriesOfflineRequest, DirectoriesOfflineResponse, DirectoryIds};
 use crate::record::uuid_bytes;
 
-/// The maximum number of offline replicas that one decision handles. The broker reports the remaining ones again.
+/// The maximum number of replicas that one request takes offline. The broker reports the remaining replicas in a later
+/// request.
 const REPLICAS_MAX: usize = 2_000;
 
 /// Takes the replicas in a broker's failed log directories offline. A replica that is the last member of its ISR stays
-/// in it, but doesn't lead (META-3). Its records are available again when the disk is back.
+/// in the ISR, but doesn't lead (META-3). Its records are available again when the disk is back.
 ///
-/// The record that changes the broker comes after the partition changes. So if only some of the records are committed,
-/// the broker reports the replicas again.
+/// The record that marks the broker's replicas as offline is written after the partition changes. If only some of the
+/// records are committed, the replicas aren't marked yet, so the broker reports them again.
 ///
 /// # Errors
 /// The broker has registered again, with a newer epoch.

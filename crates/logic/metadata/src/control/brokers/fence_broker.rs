@@ -8,10 +8,11 @@ use crate::control::{BrokerEpochError, ControlContext, Decision};
 use crate::image::MetadataImage;
 use crate::proto::{BrokerChange, FenceBrokerRequest, FenceBrokerResponse, MetadataRecord};
 
-/// Decides on fencing a broker. The work grows with the broker's own partitions, not with the size of the cluster.
+/// Builds the records that fence a broker. The work grows with the number of the broker's own partitions, not with the
+/// size of the cluster.
 ///
 /// The record that fences the broker comes after the partition changes. If only some of the records are committed, the
-/// broker is still unfenced. The next active controller finds no session, and fences it again.
+/// broker is still unfenced. The next active controller then finds no session for the broker, and fences it again.
 ///
 /// # Errors
 /// The broker has registered again, with a newer epoch. The new incarnation must not be fenced.
@@ -24,7 +25,8 @@ pub fn fence_broker(
     check_broker_epoch(image, id, BrokerEpoch(request.broker_epoch))?;
     let mut records = leave_in_sync(image, id, context);
     if image.broker(id).is_some_and(|broker| !broker.fenced) {
-        // `in_controlled_shutdown` stays as it is, until the broker is unfenced or a new process registers.
+        // Fencing doesn't clear `in_controlled_shutdown`. The flag is cleared when the broker is unfenced or a new
+        // process registers.
         let change = BrokerChange {
             broker_id: id.0,
             broker_epoch: request.broker_epoch,

@@ -1,4 +1,4 @@
-//! Decisions about brokers: registration, fencing, shutdown and their disks.
+//! The controller's decisions about brokers: registration, fencing, shutdown, and failed or full log directories.
 
 pub(crate) mod broker_reachability;
 pub(crate) mod controlled_shutdown;

@@ -2,8 +2,8 @@
 //!
 //! When a restarted broker registers (a new incarnation), the controller also removes the broker's leaderships and
 //! raises their leader epochs. This happens even if the old process was never fenced. Without new epochs, records that
-//! only the old process had would seem to belong to the current leader epoch. After an unclean shutdown, the broker
-//! also leaves ISR and ELR, because its log may lack acknowledged records.
+//! the broker lost in the restart would seem to belong to the current leader epoch. After an unclean shutdown, the
+//! broker also leaves the ISRs and ELRs, because its logs may lack acknowledged records.
 
 use std::collections::BTreeSet;
 
@@ -36,12 +36,13 @@ pub enum RegisterBrokerError {
     /// The broker id is negative, the broker has no listeners, or an id or listener is malformed.
     #[error("{0}")]
     Invalid(String),
-    /// The broker's release doesn't support the formats that the cluster writes (its level).
+    /// The broker's release doesn't support the cluster's format level, which selects the formats that all nodes write.
     #[error(transparent)]
     Level(#[from] LevelMismatch),
 }
 
-/// Decides on a registration. If the same incarnation repeats its request, it keeps its epoch.
+/// Handles a broker's registration. If the same broker process (incarnation) repeats its request, it keeps its broker
+/// epoch.
 ///
 /// # Errors
 /// The broker belongs to another cluster, its registration is invalid, or another running process has its id.
@@ -169,8 +170,9 @@ enum Unclean {
 
 fn unclean_partitions(image: &MetadataImage, request: &RegisterBrokerRequest) -> Result<Unclean, RegisterBrokerError> {
     let registered = image.broker(BrokerId(request.broker_id)).map(|broker| broker.epoch.0);
-    // The broker's log directories store the broker epoch of its last registration. If the epoch differs, they were
-    // restored, replaced or wiped, or missed that registration. They may then lack acknowledged records (KIP-966).
+    // The broker's log directories store the broker epoch of its last registration. If that epoch differs from the one
+    // in the metadata, the directories were restored, replaced or wiped, or missed the registration. They may then lack
+    // acknowledged records (KIP-966).
     let other_epoch = registered.is_some() && request.previous_broker_epoch != registered;
     if request.unclean_shutdown || other_epoch {
         return Ok(Unclean::All);

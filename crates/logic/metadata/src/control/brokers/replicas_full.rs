@@ -14,14 +14,14 @@ use crate::control::{BrokerEpochError, ControlContext, Decision};
 use crate::image::{MetadataImage, replica_records};
 use crate::proto::{BrokerChange, MetadataRecord, PartitionId, ReplicasFullRequest, ReplicasFullResponse};
 
-/// The maximum number of replicas that one decision marks as full. The same limit applies to removing the mark. The
-/// broker reports the remaining replicas again.
+/// The maximum number of replicas that one request marks as full, and also the maximum that it marks as no longer full.
+/// The broker reports the remaining replicas in a later request.
 const REPLICAS_MAX: usize = 2_000;
 
-/// Decides on a broker's report of replicas whose log directory is full, or has free space again.
+/// Handles a broker's report of replicas whose log directory is full, or has free space again.
 ///
-/// The record that changes the broker comes after the partition changes. So if only some of the records are committed,
-/// the broker reports the same replicas again.
+/// The record that updates the broker's list of full replicas is written after the partition changes. If only some of
+/// the records are committed, the list is unchanged, so the broker reports the same replicas again.
 ///
 /// # Errors
 /// The broker has registered again, with a newer epoch.

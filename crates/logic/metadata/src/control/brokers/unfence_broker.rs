@@ -8,7 +8,8 @@ use crate::control::{BrokerEpochError, ControlContext, Decision};
 use crate::image::MetadataImage;
 use crate::proto::{BrokerChange, MetadataRecord, UnfenceBrokerRequest, UnfenceBrokerResponse};
 
-/// Elects the broker in partitions whose leader is missing, unreachable (META-10) or out of disk space (META-11).
+/// Runs a leader election for each of the broker's partitions whose leader is missing, unreachable (META-10) or out of
+/// disk space (META-11).
 pub(crate) fn take_over(
     image: &MetadataImage,
     id: BrokerId,
@@ -29,10 +30,10 @@ pub(crate) fn take_over(
         .collect()
 }
 
-/// Decides on unfencing. The broker also becomes leader of partitions that had no other eligible replica.
+/// Unfences a broker. The broker also becomes leader of partitions that had no other eligible replica.
 ///
-/// The broker must have applied the record of its registration. The broker then also knows that it has lost all
-/// leaderships from before its restart.
+/// The broker stays fenced until it has applied the record of its registration. By then it has also applied the records
+/// that removed its leaderships from before the restart.
 ///
 /// # Errors
 /// The broker has registered again, with a newer epoch.

@@ -38,10 +38,10 @@ pub enum AlterClientQuotasError {
     #[error("Invalid client quota entity")]
     InvalidEntity,
     /// An empty name, or one that is too long.
-    #[error("Empty or too long name in a client quota entity")]
+    #[error("A name in the client quota entity is empty or longer than {MAX_NAME_BYTES} bytes")]
     InvalidName,
-    /// An entity or a quota that occurs twice in the request.
-    #[error("Ignoring a duplicate entity")]
+    /// An entity occurs twice in the request, or a quota key occurs twice for one entity.
+    #[error("Ignoring a duplicate entity: the request repeats this entity or one of its quota keys")]
     Twice,
     /// A quota that this type of entity doesn't have.
     #[error("Invalid configuration key {0}")]
@@ -59,7 +59,7 @@ pub enum AlterClientQuotasError {
     },
 }
 
-/// Decides on changes of quotas. With `validate_only` there are no records, but the same response.
+/// Handles AlterClientQuotas. With `validate_only`, the response is the same but no records are written.
 pub fn alter_client_quotas(
     image: &MetadataImage,
     request: &AlterClientQuotasRequest,

@@ -39,7 +39,8 @@ pub enum AlterConfigsError {
     InvalidConfig(String),
 }
 
-/// Decides on changes of configurations. With `validate_only` there are no records, but the same response.
+/// Handles AlterConfigs and IncrementalAlterConfigs. With `validate_only`, the response is the same but no records are
+/// written.
 pub fn alter_configs(
     image: &MetadataImage,
     request: &AlterConfigsRequest,
@@ -47,7 +48,8 @@ pub fn alter_configs(
 ) -> Decision<AlterConfigsResponse> {
     let mut records = Vec::new();
     let mut resources = Vec::with_capacity(request.resources.len());
-    // Two resources of a request can affect the ELR of the same partition. So each decision sees the records before it.
+    // Two resources of a request can affect the ELR of the same partition. So each resource is checked against the
+    // metadata with the records of the earlier resources applied.
     let mut so_far = image.clone();
     let mut seen = BTreeSet::new();
     for item in &request.resources {
@@ -95,7 +97,7 @@ fn alter(
 }
 
 /// Validates a change, and returns the resource with its new configuration. A broker also calls this to check changes
-/// of its own configuration, because the controller doesn't know the broker's properties file.
+/// of its own configuration, because the controller can't read the broker's properties file.
 ///
 /// # Errors
 /// The resource is unknown, or a key, value or operation is invalid.
@@ -213,8 +215,8 @@ fn merge(present: &str, change: &str, append: bool) -> String {
     parts.join(",")
 }
 
-/// With ELR, the leader and the controller must use the same `min.insync.replicas` (KIP-966). As in Kafka, it can't be
-/// set for a single broker, and the cluster-wide default can't be removed.
+/// With ELR, a partition's leader and the controller must use the same `min.insync.replicas` (KIP-966). So, as in
+/// Kafka, the setting can't be set for a single broker, and its cluster-wide default can't be removed.
 fn check_min_isr(
     resource: &ConfigResource,
     before: &ConfigMap,

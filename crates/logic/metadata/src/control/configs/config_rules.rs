@@ -11,7 +11,8 @@ pub trait ConfigRules {
     /// A key or value is invalid. The first such error is returned, with Kafka's error code.
     fn validate(&self, resource: &ConfigResource, configs: &ConfigMap) -> Result<(), AlterConfigsError>;
 
-    /// Whether a stored value has an effect. An invalid value, which an earlier release accepted, has none.
+    /// Whether a stored value takes effect. A value that an earlier release accepted but that is now invalid has no
+    /// effect.
     fn holds(&self, resource: &ConfigResource, key: &str, value: &str) -> bool;
 
     /// Whether the key is a comma-separated list. Only lists support APPEND and SUBTRACT.

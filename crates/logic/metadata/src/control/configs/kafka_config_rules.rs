@@ -14,8 +14,8 @@ use crate::image::{ConfigMap, ConfigResource};
 #[derive(Debug, Clone, Default)]
 pub struct KafkaConfigRules {
     broker: BrokerDefaults,
-    /// Whether this broker is validating a change of its own configuration. If so, the change is checked together with
-    /// the broker's properties file and its other values.
+    /// Whether this broker is validating a change of its own configuration. If so, the change is checked in combination
+    /// with the broker's other settings, including those from its properties file.
     is_for_own: bool,
 }
 
@@ -58,8 +58,8 @@ pub fn stored_value_error(resource: &ConfigResource, key: &str, value: &str) -> 
         ConfigResource::Broker(_) => validate_broker_config(key, value, BrokerScope::Broker),
         ConfigResource::DefaultBroker => validate_broker_config(key, value, BrokerScope::Cluster),
         ConfigResource::Group(_) => validate_group_config(key, value),
-        // Never ignore a value of a metrics subscription. Without its `match` value, even an invalid one, the
-        // subscription would apply to every client.
+        // Never ignore a value of a client metrics subscription, even an invalid one. If its `match` value were
+        // ignored, the subscription would apply to every client.
         ConfigResource::ClientMetrics(_) => Ok(()),
     };
     checked.err()

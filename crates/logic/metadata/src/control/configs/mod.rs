@@ -1,4 +1,4 @@
-//! Decisions about configurations and client quotas.
+//! The controller's decisions about configurations and client quotas.
 
 pub(crate) mod alter_client_quotas;
 pub(crate) mod alter_configs;

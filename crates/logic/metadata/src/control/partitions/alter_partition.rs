@@ -1,15 +1,15 @@
 //! Changes the ISR of partitions at their leader's request (KIP-497, KIP-841, KIP-903, KIP-704).
 //!
 //! The request must have the current partition epoch. New members must be active (neither fenced nor in controlled
-//! shutdown), and registered with the broker epoch that the leader knows. So a replica can't join if it has restarted
-//! since the leader saw it catch up, because the restart may have lost records.
+//! shutdown), and registered with the broker epoch that the leader sends for them. So a replica can't join if it has
+//! restarted since it caught up with the leader, because the restart may have lost records.
 //!
 //! ISR-4: refusing a proposed ISR member also raises the partition epoch. After the refusal, the leader advances the
 //! high watermark without that member. A delayed copy of the request must then not be accepted, even if the member has
 //! become eligible. Apache Kafka doesn't raise the epoch, and its leader relies on the response alone.
 //!
-//! A replica with a full log directory can't join while another member has room, because it couldn't store the records
-//! that the leader appends (META-11).
+//! A replica with a full log directory can't join while another ISR member has free disk space (META-11). The full
+//! replica couldn't store the records that the leader appends.
 
 use std::collections::BTreeSet;
 
@@ -33,9 +33,9 @@ pub enum AlterPartitionError {
     /// The topic has no such partition.
     #[error("no such partition")]
     UnknownPartition,
-    /// The request has a newer leader or partition epoch than this controller knows, so this isn't the active
-    /// controller.
-    #[error("the request has a newer leader epoch or partition epoch than this controller knows")]
+    /// The request has a newer leader epoch or partition epoch than this controller's metadata. So this node is no
+    /// longer the active controller.
+    #[error("the request has a newer leader epoch or partition epoch than the metadata of this controller")]
     NotController,
     /// Another leader has been elected.
     #[error("leader epoch {requested} is fenced: the current leader epoch is {present}")]
@@ -64,10 +64,10 @@ pub enum AlterPartitionError {
     NewLeaderElected,
 }
 
-/// Decides on new ISRs. Each partition has its own result, with its state after the decision.
+/// Handles AlterPartition. Each partition gets its own result, which includes the partition's state after the change.
 ///
 /// # Errors
-/// The broker isn't registered with this epoch.
+/// The broker isn't registered with the request's broker epoch.
 pub fn alter_partition(
     image: &MetadataImage,
     request: &AlterPartitionRequest,
@@ -111,7 +111,8 @@ fn decide(image: &MetadataImage, leader: BrokerId, item: &AlterPartitionItem, co
         Err(error) => error,
     };
     // Raise the partition epoch when a proposed ISR member is refused, so that a delayed copy of the request is
-    // refused, too (rule ISR-4).
+    // refused, too (ISR-4). The leader will advance the high watermark without that member, so the copy must not add it
+    // later.
     let record = partition_id(item)
         .filter(|_| matches!(error, AlterPartitionError::IneligibleReplica(_)))
         .and_then(|id| {
@@ -214,8 +215,8 @@ fn check_isr(
     Ok(())
 }
 
-/// Whether a proposed member may be in the ISR. A leader in controlled shutdown may stay, so that it can still add a
-/// successor to the ISR.
+/// Whether a proposed member may be in the ISR. A leader in controlled shutdown may stay in the ISR, so that it can
+/// still add a successor.
 fn is_eligible(image: &MetadataImage, leader: BrokerId, member: &IsrMember) -> bool {
     let id = BrokerId(member.broker_id);
     image.broker(id).is_some_and(|broker| {

@@ -1,7 +1,7 @@
 //! Moves partitions to other replicas, or cancels such a reassignment (KIP-455).
 //!
-//! New replicas are added first. The decision that adds the last of them to the ISR also removes the old replicas. A
-//! cancellation removes the new replicas at once, so it works even if they are on dead brokers.
+//! New replicas are added first. The partition change that adds the last new replica to the ISR also removes the old
+//! replicas. A cancellation removes the new replicas at once, so it works even if they are on dead brokers.
 
 use std::collections::BTreeSet;
 
@@ -45,7 +45,7 @@ pub enum ReassignmentError {
     Duplicate,
 }
 
-/// Decides on reassignments. Each partition succeeds or fails by itself.
+/// Handles AlterPartitionReassignments. Each partition succeeds or fails independently.
 pub fn alter_partition_reassignments(
     image: &MetadataImage,
     request: &AlterPartitionReassignmentsRequest,
@@ -103,9 +103,9 @@ fn reassign(
             if keep_replication_factor && target.len() != from {
                 return Err(ReassignmentError::OtherReplicationFactor { from, to: target.len() });
             }
-            // As in Kafka, a replica that an earlier reassignment has added to the ISR stays until the new reassignment
-            // is complete, because writes may be waiting for it. A replica in the ELR stays too, because it can be
-            // elected (KIP-966).
+            // An earlier reassignment may still be adding replicas. As in Kafka, such a replica stays until the new
+            // reassignment completes if it is in the ISR. Writes may be waiting for its acknowledgement. A replica in
+            // the ELR stays too, because it can be elected (KIP-966).
             let not_in_sync = difference(&partition.adding, &partition.isr);
             let not_there_yet = difference(&not_in_sync, &partition.elr);
             let present = difference(&partition.replicas, &not_there_yet);

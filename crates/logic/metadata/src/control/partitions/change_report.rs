@@ -1,7 +1,8 @@
-//! Describes a decision's changes of leaders and ISRs, for the active controller's log.
+//! Describes the changes of leaders and ISRs that one controller request causes, for the active controller's log
+//! messages.
 //!
-//! A failed broker changes thousands of partitions at once. So a report counts all partitions, and names only the first
-//! few.
+//! A failed broker changes thousands of partitions at once. So a report has the number of changed partitions, but lists
+//! only the first few.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +20,7 @@ const NAMED: usize = 5;
 /// of these partitions may have lost records.
 const NAMED_UNCLEAN: usize = 1_000;
 
-/// What has happened to a partition. If several kinds apply, the one listed first here is reported.
+/// The kind of a partition's change. If several kinds apply, the one listed first here is reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ChangeKind {
     /// The new leader may lack acknowledged records.
@@ -90,8 +91,8 @@ fn changed_partition(record: &MetadataRecord) -> Option<TopicIdPartition> {
 
 fn kind_of(old: &PartitionRegistration, new: &PartitionRegistration) -> Option<ChangeKind> {
     let has_lost_member = |from: &[BrokerId], to: &[BrokerId]| from.iter().any(|replica| !to.contains(replica));
-    // The partition may still be recovering from an earlier unclean election. In that case, a new unclean election is
-    // recognised by a leader from outside the ISR and ELR.
+    // The partition may still be recovering from an earlier unclean election. In that case, only a leader from outside
+    // the ISR and ELR indicates a new unclean election.
     let was_ineligible = |leader: BrokerId| !old.isr.contains(&leader) && !old.elr.contains(&leader);
     let is_recovering = |partition: &PartitionRegistration| partition.recovery == LeaderRecovery::Recovering;
     if is_recovering(new) && (!is_recovering(old) || new.leader.is_some_and(was_ineligible)) {

@@ -2,8 +2,8 @@
 //! The last known ELR holds the replicas that were eligible leaders (KIP-966) until they shut down uncleanly.
 //!
 //! *Every* member must have registered again and reported its log end. A missing member could be the only replica that
-//! holds some acknowledged records. Until all have reported, the partition has no leader, unless an operator starts an
-//! unclean election.
+//! holds some acknowledged records. Until all members have reported, the partition has no leader, unless an operator
+//! starts an unclean election.
 
 use std::collections::BTreeMap;
 

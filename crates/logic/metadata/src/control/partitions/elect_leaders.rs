@@ -17,18 +17,20 @@ pub enum ElectLeadersError {
     /// No such topic or partition.
     #[error("no such partition")]
     UnknownPartition,
-    /// The partition already has the requested leader.
+    /// The preferred replica already leads the partition or, for an unclean election, the partition already has a
+    /// leader.
     #[error("leader election isn't needed for this partition")]
     ElectionNotNeeded,
-    /// The preferred replica isn't in sync, or not active.
-    #[error("the preferred leader isn't available")]
+    /// The preferred replica is out of sync, or its log directory is full or offline. Or its broker is fenced, shutting
+    /// down or unreachable.
+    #[error("the preferred leader is out of sync, fenced, shutting down, unreachable, or on a full or failed disk")]
     PreferredLeaderNotAvailable,
-    /// No replica is active.
+    /// No replica is on an active broker, that is, on a broker that is neither fenced nor shutting down.
     #[error("no eligible leader is available")]
     EligibleLeadersNotAvailable,
 }
 
-/// Decides on elections. Each partition succeeds or fails by itself.
+/// Handles ElectLeaders. Each partition succeeds or fails independently.
 pub fn elect_leaders(
     image: &MetadataImage,
     request: &ElectLeadersRequest,

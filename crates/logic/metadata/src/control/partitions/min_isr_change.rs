@@ -1,8 +1,8 @@
 //! The effect of a changed `min.insync.replicas` on the ELR (KIP-966).
 //!
 //! With a lower value, the high watermark can advance with a smaller ISR. Replicas outside the ISR may then lack
-//! records that consumers have seen. So the controller clears the ELR of each partition whose ISR is large enough for
-//! the new value. The records that clear it precede the configuration record.
+//! records that consumers have read. So the controller clears the ELR of each partition whose ISR is large enough for
+//! the new value. The records that clear the ELRs are written before the configuration record.
 
 use types::{TopicIdPartition, TopicName};
 
@@ -11,7 +11,8 @@ use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuil
 use crate::image::{ConfigMap, ConfigResource, MIN_INSYNC_REPLICAS, MetadataImage, TopicImage};
 use crate::proto::MetadataRecord;
 
-/// The partition changes that must come before the change of `resource` to `configs`.
+/// The records that clear ELRs when the configuration of `resource` changes to `configs`. They must be written before
+/// the configuration records.
 pub(crate) fn partition_changes(
     image: &MetadataImage,
     resource: &ConfigResource,

@@ -1,4 +1,4 @@
-//! Decisions about the leader, the ISR and the replicas of existing partitions.
+//! The controller's decisions about the leader, the ISR and the replicas of existing partitions.
 
 pub(crate) mod alter_partition;
 pub(crate) mod alter_partition_reassignments;

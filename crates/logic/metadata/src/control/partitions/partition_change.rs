@@ -25,20 +25,20 @@ use crate::image::{LeaderRecovery, MetadataImage, PartitionRegistration, numbers
 use crate::proto::{BrokerIds, MetadataRecord, PartitionChange};
 use crate::record::uuid_bytes;
 
-/// The brokers' states as they will be after a decision: the current metadata, plus the decision's own change to a
-/// broker.
+/// The brokers' states as they will be after the current request. They combine the current metadata with the request's
+/// own change to a broker.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Liveness<'a> {
     image: &'a MetadataImage,
-    /// A broker that the decision makes inactive, so that it can't be elected.
+    /// A broker that the request makes inactive, so that it can't be elected.
     leaving: Option<BrokerId>,
-    /// A broker that the decision makes active, so that it can be elected.
+    /// A broker that the request makes active, so that it can be elected.
     coming: Option<BrokerId>,
-    /// A broker whose replica of the partition goes offline with the decision.
+    /// A broker whose replica of the partition the request takes offline.
     offline: Option<BrokerId>,
-    /// A broker that the decision marks as reachable: its inter-broker address accepts connections again.
+    /// A broker that the request marks as reachable, because its inter-broker address accepts connections again.
     reachable: Option<BrokerId>,
-    /// A broker, and whether the log directory of its replica counts as full after the decision.
+    /// A broker, and whether the log directory of its replica is marked as full after the request.
     full: Option<(BrokerId, bool)>,
 }
 
@@ -98,7 +98,8 @@ impl<'a> Liveness<'a> {
             && !self.is_offline(partition, id)
     }
 
-    /// Whether the current leader may stay. One in controlled shutdown stays until another replica can take over.
+    /// Whether the current leader may keep the leadership. A leader in controlled shutdown keeps it until another
+    /// replica can be elected.
     fn may_stay(&self, partition: TopicIdPartition, id: BrokerId) -> bool {
         Some(id) != self.leaving
             && self.image.broker(id).is_some_and(|broker| !broker.fenced)
@@ -132,7 +133,8 @@ pub(crate) enum Election {
     Online,
     /// Elects the first replica if it is in sync.
     Preferred,
-    /// Like `Online`, but elects any active replica if no other is eligible. This can lose acknowledged records.
+    /// Like `Online`, but elects any active replica if no member of the ISR or ELR can be elected. This can lose
+    /// acknowledged records.
     Unclean,
     /// Elects this replica, which has the longest log in the last known ELR. This can lose acknowledged records.
     LastKnown(BrokerId),
@@ -147,7 +149,8 @@ enum Elected {
     NoLeader,
 }
 
-/// Collects the requested changes of a partition, and builds the record with their consequences.
+/// Collects the requested changes of a partition, and builds the change record. The record includes the resulting
+/// changes of the leader, the ELR and the epochs.
 #[derive(Debug)]
 pub(crate) struct PartitionChangeBuilder<'a> {
     id: TopicIdPartition,
@@ -280,7 +283,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         recovering: bool,
     ) -> Option<MetadataRecord> {
         let now = self.partition;
-        // Removing a replica raises the leader epoch, so that the replica can't keep fetching with the current one.
+        // Removing a replica raises the leader epoch, so that the removed replica can't keep fetching with the current
+        // leader epoch.
         let removes_replicas = now.replicas.iter().any(|replica| !self.replicas.contains(replica));
         let new_leadership = leader != now.leader || removes_replicas;
         let recovering_now = now.recovery == LeaderRecovery::Recovering;
@@ -314,7 +318,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         changes_something.then(|| change.into())
     }
 
-    /// KIP-455: when all target replicas are in sync, the old ones are removed.
+    /// Completes a reassignment (KIP-455). When all target replicas are in sync, the old replicas are removed.
     fn complete_reassignment(&mut self) {
         if self.adding.is_empty() && self.removing.is_empty() {
             return;

@@ -1,7 +1,7 @@
 //! Elects preferred replicas that are in sync again, and retries elections for partitions without a leader.
 //!
-//! The controller calls this regularly, and after a broker has returned. The number of changes is limited, so that a
-//! returning broker doesn't get thousands of leaderships at once.
+//! The controller calls this regularly, and after a broker has returned. The number of leader changes per call is
+//! limited, so that a returning broker doesn't get thousands of leaderships at once.
 
 use types::TopicIdPartition;
 

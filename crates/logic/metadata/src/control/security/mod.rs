@@ -1,4 +1,5 @@
-//! Decisions about ACLs, SCRAM credentials and delegation tokens. The broker has already authorized the client.
+//! The controller's decisions about ACLs, SCRAM credentials and delegation tokens. The broker has already authorized
+//! the client.
 
 mod alter_scram_credentials;
 mod create_acls;

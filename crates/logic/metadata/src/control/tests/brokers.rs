@@ -116,7 +116,7 @@ fn only_unclean_partitions_lose_the_broker() {
     assert_eq!(cluster.state(kept), (-1, vec![1], vec![], vec![]));
 }
 
-/// Wiped directories have no epoch.
+/// `None` stands for wiped log directories, which store no broker epoch.
 #[test]
 fn directories_of_another_epoch_are_unclean() {
     for previous_broker_epoch in [Some(0), None] {

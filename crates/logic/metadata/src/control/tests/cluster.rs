@@ -1,4 +1,5 @@
-//! A cluster for tests. It decides on requests, replays the records, and checks the invariants after each.
+//! A cluster for tests. It handles controller requests, replays the resulting records, and checks the invariants
+//! afterwards.
 
 use bytes::Bytes;
 use types::{BrokerEpoch, BrokerId, ErrorCode, PartitionIndex, TimestampMs, TopicIdPartition};
@@ -362,7 +363,8 @@ impl Cluster {
         }
     }
 
-    /// Reports (broker, last epoch, log end) of several replicas, each with its current broker epoch.
+    /// Sends the log ends of several replicas to the controller, each as `(broker, last leader epoch, log end offset)`.
+    /// Each report carries the broker's current epoch. Returns whether a leader was elected.
     pub(crate) fn report(&mut self, id: TopicIdPartition, reports: &[(i32, i32, i64)]) -> bool {
         let report = |(broker, last_epoch, log_end_offset): &(i32, i32, i64)| proto::LogEndReport {
             broker_id: *broker,

@@ -17,7 +17,8 @@ fn fail_directory(cluster: &mut Cluster, broker: i32, directory: u128, replicas:
     cluster.request(Request::DirectoriesOffline(request)).error_code
 }
 
-/// The controller keeps a report until the other replicas have reported, too.
+/// The controller keeps a replica's log end report until the other replicas have reported, too. The replica's log
+/// directory can fail in the meantime.
 #[test]
 fn a_replica_whose_directory_failed_after_its_report_is_not_elected() {
     let mut cluster = Cluster::with_brokers(2, 2);

@@ -74,7 +74,8 @@ fn file_override_environment_and_running_brokers_accept_the_same_values() {
             if row.update == UpdateMode::ReadOnly {
                 continue;
             }
-            // Blanks around a value are ignored, so a single check is enough for all three.
+            // Blanks around a value are ignored, so the file, the override and the environment give the same value. One
+            // check covers all three.
             let mut in_file = file.clone();
             in_file.merge(environment);
             let taken = node(&in_file);
@@ -166,7 +167,7 @@ fn topics_accept_the_same_values_when_created_and_when_changed() {
     }
 }
 
-/// An earlier release accepted `max.connections=0`.
+/// The invalid stored value is `max.connections=0`, which an earlier release accepted.
 #[test]
 fn an_invalid_stored_value_does_not_prevent_other_changes() {
     let mut cluster = Cluster::with_brokers(1, 1);

@@ -1,4 +1,4 @@
-//! Levels of features.
+//! Tests of changing feature levels.
 
 use types::ErrorCode;
 

@@ -74,7 +74,8 @@ fn if_all_replicas_are_full_the_leader_stays_and_the_first_with_room_takes_over(
     cluster.report_room(3, &[idle, id], false);
     assert_eq!(cluster.state(idle), (3, vec![1, 2, 3], vec![], vec![]));
     assert_eq!(cluster.state(id).0, 1, "3 lacks records");
-    // The full leader adds the replica that has caught up, and that one takes over.
+    // The leader, whose log directory is full, adds broker 3 to the ISR once it has caught up. Broker 3 then becomes
+    // the leader.
     let answer = cluster.propose(id, &[1, 3]);
     assert_eq!(code(answer.error_code), ErrorCode::NewLeaderElected);
     assert_eq!(cluster.state(id), (3, vec![1, 3], vec![], vec![]));

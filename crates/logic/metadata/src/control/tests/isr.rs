@@ -72,7 +72,8 @@ fn fenced_stopping_and_restarted_replicas_arent_eligible() {
     assert_eq!(cluster.propose(id, &[1, 4]).error_code, 0);
 }
 
-/// Found by crates/testing/model: the leader had already committed records without the member.
+/// A regression test for a bug that `crates/testing/model` found. A delayed copy of a refused AlterPartition added a
+/// replica to the ISR, although the leader had already committed records without that replica.
 #[test]
 fn a_copy_of_a_refused_proposal_is_not_accepted_when_its_member_has_become_eligible() {
     let mut cluster = Cluster::with_brokers(2, 1);

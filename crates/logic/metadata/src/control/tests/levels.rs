@@ -1,4 +1,4 @@
-//! The cluster's level.
+//! Tests of raising the cluster's format level, which selects the formats that all nodes write.
 
 use types::ErrorCode;
 
@@ -10,7 +10,8 @@ use crate::proto::{
     UpgradeType,
 };
 
-/// Requests a level, with one controller. Returns the error's message.
+/// Requests a new format level in a cluster with one controller, whose release is `controller`. Returns the response's
+/// error message.
 pub(super) fn raise(cluster: &mut Cluster, level: i32, controller: Option<Release>) -> String {
     let request = UpdateFeaturesRequest {
         updates: vec![FeatureUpdate {

@@ -1,4 +1,4 @@
-//! Tests of decisions, on a cluster whose invariants are checked after every record.
+//! Tests of the controller's decisions, on a cluster whose invariants are checked after every record.
 
 mod big;
 mod brokers;

@@ -1,4 +1,5 @@
-//! Random sequences of decisions. The invariants hold after every record, and a snapshot gives the same image.
+//! Property tests with random sequences of controller requests. The invariants must hold after every record, and
+//! loading a snapshot must give the same `MetadataImage`.
 
 use std::collections::BTreeMap;
 
@@ -250,10 +251,11 @@ fn take(cluster: &mut Cluster, step: Step) {
     }
 }
 
-/// Checks the promise of the ELR: its members were in the ISR when the high watermark could last advance.
+/// Checks the guarantee of the ELR: its members were in the ISR when the high watermark could last advance.
 ///
-/// The test has no logs. Instead, `holders` lists the replicas that have all visible records. While the ISR has at
-/// least min ISR members, the high watermark may advance with them, so only they are holders.
+/// The test has no logs. Instead, `holders` lists the replicas that have all records visible to consumers. While the
+/// ISR has at least `min.insync.replicas` members, the high watermark may advance. Then only the ISR's members are sure
+/// to have all visible records.
 fn eligible_replicas_hold_everything(cluster: &Cluster, holders: &mut BTreeMap<TopicIdPartition, Vec<i32>>) {
     for topic in cluster.image.topics() {
         let min_isr = cluster
@@ -323,7 +325,8 @@ proptest! {
         }
         let by_records = ImageDelta::of(&older, &cluster.image, &cluster.records);
         let by_images = ImageDelta::between(&older, &cluster.image);
-        // Records can repeat a value that was already set. So they may name more changes, but never fewer.
+        // A record can set a value that was already set. So the delta built from records may list more changes than the
+        // delta between the images, but never fewer.
         prop_assert_eq!(by_records.topics_deleted, by_images.topics_deleted);
         prop_assert!(by_records.partitions_changed.is_superset(&by_images.partitions_changed));
         prop_assert!(by_records.brokers_changed.is_superset(&by_images.brokers_changed));

@@ -1,4 +1,5 @@
-//! Brokers with an unreachable address follow. They only lead partitions that no other replica can lead (META-10).
+//! Tests of brokers with an unreachable inter-broker address. Such brokers act as followers, and only lead partitions
+//! that no other replica can lead (META-10).
 
 use types::ErrorCode;
 

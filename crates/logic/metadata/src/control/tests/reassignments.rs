@@ -50,7 +50,7 @@ fn a_reassignment_waits_for_a_remaining_replica_that_lags() {
     let id = cluster.topic("t", &[1, 2, 3]);
     cluster.fence(2);
     assert_eq!(cluster.state(id).1, vec![1, 3]);
-    // No replica is added. Replica 3 can't be removed yet, because replica 2 lacks records.
+    // This reassignment only removes replica 3. It can't complete yet, because the target replica 2 isn't in the ISR.
     assert_eq!(cluster.reassign("t", Some(&[1, 2])), ErrorCode::None);
     assert!(cluster.partition(id).is_reassigning());
     assert_eq!(cluster.state(id).1, vec![1, 3]);

@@ -1,4 +1,4 @@
-//! The reports of changed leaders and ISRs, for the log.
+//! Tests of the reports of changed leaders and ISRs, which the active controller logs.
 
 use super::cluster::Cluster;
 use crate::control::ChangeKind;

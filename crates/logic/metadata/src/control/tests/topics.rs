@@ -301,7 +301,8 @@ fn a_decision_sees_the_earlier_ones_in_its_batch_and_a_full_batch_ends() {
     cluster.records.clear();
     let big: Vec<_> = (0..6).map(|n| create(&format!("big{n}"), 3_000)).collect();
     cluster.defaults.max_replicas_per_broker = 100_000;
-    // Other tests check decisions record by record. This one is only about the size.
+    // Skip the invariant checks after each record, which other tests cover. This test only checks the size of the
+    // batch.
     let answers = decide_unchecked(&cluster, &big);
     let bytes: usize = answers.records.iter().map(encoded_len).sum();
     assert!(bytes <= crate::record::MAX_BATCH_BYTES);

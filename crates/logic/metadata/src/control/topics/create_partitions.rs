@@ -59,8 +59,8 @@ pub enum CreatePartitionsError {
 
 /// Handles CreatePartitions. With `validate_only`, the response is the same, but no records are produced.
 ///
-/// The response first lists the topics that are named twice or have an empty assignment list. A topic that is named
-/// twice gets only one result.
+/// The response first lists the topics that appear twice in the request or have an empty assignment list. A topic that
+/// appears twice gets only one result.
 pub fn create_partitions(
     image: &MetadataImage,
     request: &CreatePartitionsRequest,

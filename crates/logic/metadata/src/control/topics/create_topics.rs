@@ -102,8 +102,9 @@ pub fn create_topics(
         .topics
         .iter()
         .filter(|item| !refused.contains(item.name.as_str()));
-    // As in Kafka, the partition limit is checked for the whole request before any topic is created. Otherwise a client
-    // that retries with smaller requests would find that some of its topics already exist.
+    // As in Kafka, the partition limit is checked for the whole request before any topic is created. Otherwise a
+    // request above the limit would create only its first topics. A client that retries with smaller requests would
+    // then find that these topics already exist.
     let requested = acceptable.clone().fold(0, |sum: usize, item| {
         sum.saturating_add(requested_partitions(item, context))
     });
@@ -145,7 +146,7 @@ fn failed(item: &CreateTopicItem, error: &CreateTopicError) -> CreateTopicResult
     }
 }
 
-/// The number of partitions, or 0 if it is invalid.
+/// The number of partitions that `item` would create, or 0 if the requested number is invalid.
 fn requested_partitions(item: &CreateTopicItem, context: &ControlContext<'_>) -> usize {
     match item.partitions {
         _ if !item.assignments.is_empty() => item.assignments.len(),

@@ -43,8 +43,8 @@ pub fn delete_topics(
     }
     for (item, found) in request.topics.iter().zip(found) {
         let decided = found.and_then(|topic| {
-            // As in Kafka, a topic that is named twice, by name and by id, isn't deleted. The client may have meant two
-            // topics.
+            // As in Kafka, a topic that appears twice in the request, by name and by id, isn't deleted. The client may
+            // have meant two different topics.
             if times.get(&topic.id).is_some_and(|times| *times > 1) {
                 let message = "The provided topic name maps to an ID that was already supplied.";
                 return Err(DeleteTopicError::Invalid(message));
@@ -82,7 +82,8 @@ fn find<'a>(image: &'a MetadataImage, item: &DeleteTopicItem) -> Result<&'a Topi
             .ok()
             .and_then(|id| image.topic_by_id(TopicId(id)))
             .ok_or(DeleteTopicError::UnknownId)?,
-        // A broker refuses such an entry itself, with Kafka's message, and doesn't forward it to the controller.
+        // The entry has both a name and an id, or neither. A broker refuses such an entry itself, with Kafka's message,
+        // and doesn't forward it to the controller.
         _ => return Err(DeleteTopicError::Invalid("give either a topic name or a topic id")),
     };
     Ok(topic)

@@ -1,4 +1,4 @@
-//! Decisions that create and delete topics and partitions, and the placement of new replicas.
+//! The controller's decisions that create and delete topics and partitions, and the placement of new replicas.
 
 pub(crate) mod assignment;
 pub(crate) mod create_partitions;

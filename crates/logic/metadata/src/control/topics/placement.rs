@@ -92,8 +92,14 @@ fn place_one(
     let mut racks: BTreeMap<Option<&str>, u32> = BTreeMap::new();
     while replicas.len() < replication_factor {
         let leads = replicas.is_empty();
-        // The best broker is chosen by these criteria, in order: active, reachable (leader only), free disk space,
-        // unused rack, fewest leaderships (leader only), fewest replicas, a random number.
+        // The best broker is chosen by these criteria, in order:
+        // 1. The broker is active.
+        // 2. It is reachable (only when choosing the leader).
+        // 3. It has free disk space.
+        // 4. Its rack has the fewest replicas of this partition.
+        // 5. It leads the fewest partitions (only when choosing the leader).
+        // 6. It has the fewest replicas.
+        // 7. A random number breaks ties.
         let best = candidates
             .iter_mut()
             .filter(|candidate| !replicas.contains(&candidate.id))

@@ -42,7 +42,8 @@ pub(crate) struct Budget {
 }
 
 impl Budget {
-    /// Checks the number of partitions before any memory is allocated for them.
+    /// Checks that the request stays within `MAX_PARTITIONS_PER_REQUEST`. Call it before allocating any memory for the
+    /// partitions.
     pub(crate) fn check_partitions(self, partitions: usize) -> Result<(), BudgetError> {
         let total = self.partitions.saturating_add(partitions);
         if total > MAX_PARTITIONS_PER_REQUEST {

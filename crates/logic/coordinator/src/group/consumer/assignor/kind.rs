@@ -49,7 +49,7 @@ impl AssignorKind {
     }
 }
 
-/// A member, as an assignor sees it.
+/// A group member, as input to an assignor.
 #[derive(Debug, Clone)]
 pub(in crate::group::consumer) struct Subscriber<'a> {
     pub(in crate::group::consumer) member_id: &'a str,

@@ -33,7 +33,8 @@ impl CoordinatorResponse for HeartbeatResponse {
 }
 
 impl GroupShard {
-    /// Renews a member's session, and tells the member when it must join again.
+    /// Handles Heartbeat, which renews the member's session. The response is REBALANCE_IN_PROGRESS if the member must
+    /// join again.
     pub fn heartbeat(
         &mut self,
         now: TimestampMs,

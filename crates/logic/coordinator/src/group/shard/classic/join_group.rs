@@ -17,7 +17,8 @@ use crate::{CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
 pub struct JoinProtocol {
     /// The protocol's name, such as `range` or `cooperative-sticky`.
     pub name: String,
-    /// The member's metadata for this protocol. The coordinator only parses it for consumers' subscriptions.
+    /// The member's metadata for this protocol. The coordinator parses it only in groups of consumers, where it holds
+    /// the member's subscription.
     pub metadata: Bytes,
 }
 
@@ -33,7 +34,7 @@ pub struct JoinGroupRequest {
     pub member_id: String,
     /// `group.instance.id` of a static member (KIP-345).
     pub group_instance_id: Option<String>,
-    /// The id for a new member, from [`new_member_id`].
+    /// The id to assign if the member is new. The caller generates it with [`new_member_id`].
     pub fresh_member_id: String,
     /// The client id from the request's header.
     pub client_id: String,
@@ -49,7 +50,7 @@ pub struct JoinGroupRequest {
     pub protocols: Vec<JoinProtocol>,
 }
 
-/// A member, as the group's leader sees it.
+/// An entry in the member list that the group's leader receives in its JoinGroup response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JoinGroupMember {
     /// The member id.
@@ -73,7 +74,8 @@ pub struct JoinGroupResponse {
     pub protocol_name: Option<String>,
     /// The member id of the group's leader. Empty if there is an error.
     pub leader: String,
-    /// Whether the leader must skip computing an assignment, because the existing one stays (KIP-814, v9).
+    /// Whether the leader must skip computing an assignment, because the existing assignment remains valid (KIP-814,
+    /// v9).
     pub skip_assignment: bool,
     /// The member's id. With `MEMBER_ID_REQUIRED`, the id that the client must join with.
     pub member_id: String,
@@ -118,8 +120,8 @@ const MAX_PENDING_MEMBERS: usize = 10_000;
 pub(in crate::group::shard) const FIRST_VERSION_REQUIRING_MEMBER_ID: i16 = 4;
 
 impl GroupShard {
-    /// Handles JoinGroup. The response comes at the end of the join phase, or at once if nothing changed or the request
-    /// is refused.
+    /// Handles JoinGroup. The response is sent at the end of the join phase. It is sent at once if the request needs no
+    /// rebalance or is refused.
     pub fn join_group(
         &mut self,
         now: TimestampMs,
@@ -209,8 +211,8 @@ fn remove_empty_consumer_group(group: &ConsumerGroup, token: ReplyToken, request
     effects
 }
 
-/// Whether the group has room for the member. During the join phase only members that have joined again count. So if
-/// `group.max.size` was lowered, the members that join last are refused.
+/// Whether the group has room for the member. During the join phase, only members that have rejoined count towards
+/// `group.max.size`. So if that limit was lowered, the members that rejoin last are refused.
 fn accepts(group: &ClassicGroup, member_id: &str, max_size: i32) -> bool {
     let max_size = usize::try_from(max_size).unwrap_or(0);
     let member = group.members.get(member_id);

@@ -16,8 +16,8 @@ pub struct LeavingMember {
     pub group_instance_id: Option<String>,
 }
 
-/// LeaveGroup (key 13). Before v3 it names one member, and the broker reports that member's error as the top-level
-/// error.
+/// LeaveGroup (key 13). Before v3, the request contains a single member, and the broker reports that member's error as
+/// the top-level error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeaveGroupRequest {
     /// The group id.
@@ -56,8 +56,8 @@ impl CoordinatorResponse for LeaveGroupResponse {
 }
 
 impl GroupShard {
-    /// Removes members. The response waits for the log only if a record is written. A classic group writes one when
-    /// it has become empty.
+    /// Handles LeaveGroup, which removes members. If that produces a record, the response waits until the record is
+    /// committed. A classic group writes a record when it becomes empty.
     pub fn leave_group(
         &mut self,
         now: TimestampMs,

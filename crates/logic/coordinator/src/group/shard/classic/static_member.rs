@@ -1,4 +1,5 @@
-//! A static member that returns under a new member id (KIP-345). It inherits the assignment of the old id.
+//! Handles a static member that rejoins under a new member id (KIP-345). The new id inherits the assignment of the old
+//! id.
 
 use types::ErrorCode;
 
@@ -6,12 +7,14 @@ use crate::group::classic::{ClassicGroup, Turn};
 use crate::group::undo::Undo;
 use crate::{GroupState, JoinGroupRequest, JoinGroupResponse, ReplyToken, SyncGroupResponse};
 
-/// Since this version the leader can be told to keep the assignment (KIP-814).
+/// Since this version, the JoinGroup response can instruct the group's leader to skip computing an assignment
+/// (KIP-814).
 const FIRST_VERSION_SKIPPING_ASSIGNMENT: i16 = 9;
 
 impl ClassicGroup {
-    /// Replaces `old_member_id` by the request's new id. A Stable group whose protocol stays the same needs no
-    /// rebalance. Then the new id is written to the log, and the response waits until that record is committed.
+    /// Replaces `old_member_id` by the request's new id. A Stable group needs no rebalance if its chosen protocol
+    /// doesn't change. In that case the new id is written to the log, and the response waits until that record is
+    /// committed.
     pub(crate) fn replace_static_member(
         &mut self,
         turn: &mut Turn,
@@ -38,8 +41,8 @@ impl ClassicGroup {
         }
         self.park_join(turn, token, member_id);
         if self.state == GroupState::CompletingRebalance {
-            // Rebalances again, because the leader may already be assigning partitions to the old member id. The new id
-            // would then get none.
+            // Start another rebalance, because the group's leader may already be assigning partitions to the old member
+            // id. The new id would then get no partitions.
             self.prepare_rebalance(turn);
         } else {
             self.maybe_complete_join(turn);
@@ -92,8 +95,8 @@ impl ClassicGroup {
         if request.api_version >= FIRST_VERSION_SKIPPING_ASSIGNMENT {
             response.skip_assignment = self.is_leader(member_id);
         } else {
-            // A client before v9 can't be told to skip the assignment. The response names the old member id as the
-            // leader, so that the client acts as a follower.
+            // Before v9, the response has no `skip_assignment` field. So it reports the old member id as the leader.
+            // The client then acts as a follower and computes no assignment.
             response.members.clear();
             response.leader = old_leader.unwrap_or_default();
         }

@@ -178,7 +178,8 @@ impl GroupShard {
     ) -> Result<(SyncGroupResponse, i32), ErrorCode> {
         let speaker = (request.member_id.as_str(), request.group_instance_id.as_deref());
         let (group, member, classic) = self.classic_in_generation(&request.group_id, speaker, request.generation_id)?;
-        // The JoinGroup response named the member's first protocol, so SyncGroup must name the same.
+        // The JoinGroup response chose the member's first protocol, so the SyncGroup request must carry that protocol's
+        // name.
         let chosen = classic.protocols.first().map(|protocol| &protocol.name);
         if request.protocol_type.as_deref().is_some_and(|kind| kind != CONSUMER)
             || request.protocol_name.as_ref().is_some_and(|name| chosen != Some(name))
@@ -186,8 +187,10 @@ impl GroupShard {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
         // A member must join again if a newer target assignment exists or is due. The exception is a member that must
-        // revoke partitions, because it learns which ones from this response. A new target is due only after
-        // `group.consumer.assignment.interval.ms`, so that members don't rejoin in a loop until then.
+        // revoke partitions, because it learns which ones from this response.
+        //
+        // A new target is due only once `group.consumer.assignment.interval.ms` has passed. An earlier JoinGroup
+        // wouldn't compute the target, so members would rejoin in a loop.
         let overrides = cluster.overrides(&request.group_id);
         let behind = member.current.epoch < group.target_epoch.epoch || self.is_to_be_assigned(group, now, overrides);
         if behind && member.current.state != MemberState::Unrevoked {
@@ -232,7 +235,8 @@ impl GroupShard {
         let speaker = (request.member_id.as_str(), request.group_instance_id.as_deref());
         let (group, member, classic) = self.classic_in_generation(&request.group_id, speaker, request.generation_id)?;
         let session = now.plus_timeout(classic.session_timeout_ms);
-        // If a new target assignment is due, the member must join again, because its JoinGroup computes the target.
+        // If a new target assignment is due, the member must join again, because the coordinator computes the target
+        // while handling JoinGroup.
         let rebalancing = is_rebalancing(group, &request.member_id, member)
             || self.is_to_be_assigned(group, now, cluster.overrides(&request.group_id));
         let id = self.group_id(&request.group_id);
@@ -284,8 +288,8 @@ impl GroupShard {
                 group_instance_id,
             } in request.members
             {
-                // Look up all members before removing any. A member that the request names twice is then found both
-                // times, and gets no error.
+                // Look up all members before removing any. A member that appears twice in the request is then found
+                // both times, and gets no error.
                 let found = leaving(group, &member_id, group_instance_id.as_deref());
                 if let Ok(found) = &found
                     && !gone.contains(found)
@@ -348,7 +352,8 @@ fn classic_member<'a>(
         .ok_or(ErrorCode::UnknownMemberId)
 }
 
-/// Whether the member must join again.
+/// Whether a classic member must join again. It must if its epoch is behind the target assignment's, or if it has
+/// partitions to revoke. It also must once other members have released the partitions that it waits for.
 fn is_rebalancing(group: &ConsumerGroup, member_id: &str, member: &ConsumerMember) -> bool {
     let waits = || {
         group.target_of(member_id).iter().any(|(topic, partitions)| {
@@ -362,8 +367,8 @@ fn is_rebalancing(group: &ConsumerGroup, member_id: &str, member: &ConsumerMembe
         || (member.current.state == MemberState::Unreleased && !waits())
 }
 
-/// Parses the subscription in a classic member's JoinGroup. `None` if it is invalid, or if the member has no protocol
-/// that all other classic members support.
+/// Parses the subscription in a classic member's JoinGroup. Returns `None` if the subscription is invalid, or if the
+/// member has no protocol that all other classic members support.
 fn supported_subscription(
     group: &ConsumerGroup,
     member_id: &str,

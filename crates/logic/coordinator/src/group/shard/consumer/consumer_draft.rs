@@ -1,5 +1,5 @@
-//! A working copy of a consumer group, which an operation changes. Each change also produces a record, and the real
-//! group changes when that record is replayed. The copy is made at the first change.
+//! A working copy of a consumer group, on which a request or timer makes its changes. Each change also produces a
+//! record, and the real group changes when that record is replayed. The group is cloned only at the first change.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -70,8 +70,8 @@ impl<'a> Draft<'a> {
         self.group.to_mut().targets.insert(member_id.to_owned(), target);
     }
 
-    /// Removes a member. The assignment's tombstone comes first, so that a removed member never holds a partition, even
-    /// if only the first tombstones are appended.
+    /// Removes a member. The tombstone of its current assignment is written first. So a removed member never holds a
+    /// partition, even if only some of the tombstones reach the log.
     pub(super) fn remove_member(&mut self, member_id: &str) {
         let id = self.group.id.clone();
         self.put_tombstone(RecordKey::encode_current_assignment(&id, member_id));

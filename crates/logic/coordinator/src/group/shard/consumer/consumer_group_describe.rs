@@ -13,7 +13,7 @@ pub struct ConsumerGroupDescribeRequest {
     pub group_id: String,
 }
 
-/// A member of a consumer group, as administrators see it.
+/// A member of a consumer group in a ConsumerGroupDescribe response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DescribedConsumer {
     /// The member id.
@@ -56,7 +56,7 @@ impl CoordinatorResponse for ConsumerGroupDescribeResponse {
 }
 
 impl GroupShard {
-    /// Describes a group and its members. A classic group counts as not found.
+    /// Describes a consumer group and its members. The id of a classic group gets GROUP_ID_NOT_FOUND.
     pub fn consumer_group_describe(&self, token: ReplyToken, request: ConsumerGroupDescribeRequest) -> GroupEffects {
         let group_id = request.group_id;
         let Some(group) = self.consumer_groups.get(group_id.as_str()) else {

@@ -19,7 +19,7 @@ use crate::group::shard::GroupShard;
 use crate::group::undo::Undo;
 use crate::{CoordinatorRecord, CoordinatorResponse, GroupEffects, GroupState, ReplyToken};
 
-/// ConsumerGroupHeartbeat (key 68). Absent fields stay as in the previous heartbeat.
+/// ConsumerGroupHeartbeat (key 68). Absent fields keep their values from the member's earlier heartbeats.
 #[derive(Debug, Clone)]
 pub struct ConsumerGroupHeartbeatRequest {
     /// The request's version: from v1 the client chooses its member id.
@@ -67,7 +67,8 @@ pub struct ConsumerGroupHeartbeatResponse {
     pub member_epoch: i32,
     /// Milliseconds until the next heartbeat. 0 if none is expected.
     pub heartbeat_interval_ms: i32,
-    /// The member's assignment, if it has changed or the member asked for it.
+    /// The member's assignment. Present if it has changed, or if the heartbeat was a join or a full request with all
+    /// fields set.
     pub assignment: Option<Assignment>,
 }
 
@@ -102,14 +103,16 @@ pub(super) type Refusal = (ErrorCode, String);
 struct Outcome {
     response: ConsumerGroupHeartbeatResponse,
     records: Vec<CoordinatorRecord>,
-    /// The member id of the static member that this member replaces.
+    /// The old member id, if this member replaces a static member with the same instance id.
     replaced: Option<String>,
     /// Whether this heartbeat converted a classic group to a consumer group.
     upgraded: bool,
     /// The request's epoch if the member leaves: -1 or -2.
     leaves: Option<i32>,
-    /// `Some(Some(epoch))` if the member must revoke partitions in that epoch. `Some(None)` if the assignment has
-    /// changed with nothing to revoke, and `None` if it is unchanged.
+    /// What to do with the member's rebalance timer.
+    /// - `Some(Some(epoch))` starts the timer, because the member must revoke partitions in that epoch.
+    /// - `Some(None)` stops the timer, because the assignment has changed with nothing to revoke.
+    /// - `None` leaves the timer as it is, because the assignment is unchanged.
     revokes_in: Option<Option<i32>>,
     rebalance_timeout_ms: i32,
 }
@@ -220,8 +223,8 @@ impl GroupShard {
             .is_some_and(|timers| timers.seen_version == Some(cluster.version()))
     }
 
-    /// Applies a change of the member's subscription or of the cluster. This may raise the group's epoch and compute a
-    /// new target assignment. Then the member takes the next step towards its target.
+    /// Applies a change of the member's subscription or of the cluster's metadata. This may raise the group's epoch and
+    /// compute a new target assignment. Then reconciles the member one step towards its target assignment.
     pub(super) fn advance(
         &self,
         draft: &mut Draft<'_>,
@@ -240,7 +243,8 @@ impl GroupShard {
                 draft.bump_epoch(hash);
             } else if unknown {
                 // The metadata hash is unknown after members were removed, or after a conversion from a classic group.
-                // Both already set the group's epoch, so store the new hash without raising the epoch again.
+                // Both events have already set the group's epoch, so store the new hash without raising the epoch
+                // again.
                 let epoch = draft.group.epoch.epoch;
                 draft.set_epoch(GroupEpoch {
                     epoch,
@@ -255,9 +259,9 @@ impl GroupShard {
         reconcile(draft, member_id, owned, cluster)
     }
 
-    /// Returns a working copy of the group that the request names. A joining member may create the group, replace an
-    /// empty classic group, or convert a classic group with members. The returned `bool` is true after such a
-    /// conversion.
+    /// Returns a working copy of the request's group. A joining member may create the group, replace an empty classic
+    /// group, or convert a classic group with members. The returned `bool` is true if a classic group with members was
+    /// converted.
     fn consumer_draft(
         &self,
         request: &ConsumerGroupHeartbeatRequest,
@@ -401,7 +405,8 @@ impl GroupShard {
     }
 }
 
-/// The result of one reconciliation step: the member's assignment, and the previous one if it has changed.
+/// The result of one reconciliation step: the member's current assignment and, if the step changed it, the previous
+/// assignment.
 pub(super) struct Step {
     pub(super) before: Option<CurrentAssignment>,
     pub(super) current: CurrentAssignment,

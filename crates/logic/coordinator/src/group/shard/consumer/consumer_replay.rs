@@ -1,5 +1,5 @@
-//! Replays records of the consumer protocol. After compaction the keys may come in any order, and only the last record
-//! of each key counts.
+//! Replays records of the consumer protocol. After compaction the keys may come in any order, and the last record of
+//! each key determines its value.
 
 use crate::encoding::RecordError;
 use crate::group::consumer::ConsumerGroup;
@@ -9,7 +9,8 @@ use crate::group::record::{
 use crate::group::shard::GroupShard;
 
 impl GroupShard {
-    /// Applies a record of a consumer group. The caller handles all other kinds.
+    /// Applies a record of a consumer group. Ignores the records of offsets and classic groups, which the caller
+    /// handles.
     pub(in crate::group::shard) fn replay_consumer(
         &mut self,
         key: RecordKey,

@@ -60,7 +60,7 @@ impl GroupShard {
         records
     }
 
-    /// Restores the group's timers after the append of its records was refused.
+    /// Makes the group's timers match its members again, after appending the group's records to the log has failed.
     pub(in crate::group::shard) fn restore_consumer_timers(
         &mut self,
         now: TimestampMs,
@@ -79,8 +79,8 @@ impl GroupShard {
         self.arm(group_id);
     }
 
-    /// Starts the timers after loading. Every member gets a full session timeout, and a full rebalance timeout if it is
-    /// revoking partitions.
+    /// Starts the timers of all consumer groups after the coordinator has loaded its partition. Every member gets a
+    /// full session timeout, and a full rebalance timeout if it is revoking partitions.
     pub(in crate::group::shard) fn start_consumer_timers(&mut self, now: TimestampMs, cluster: &dyn ClusterView) {
         for (group_id, group) in &self.consumer_groups {
             let session_timeout_ms = self.consumer_session_timeout_ms(group_id, cluster);

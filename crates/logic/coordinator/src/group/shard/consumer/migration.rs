@@ -127,8 +127,8 @@ impl GroupShard {
             );
         }
         group.protocol = group.select_protocol();
-        // The record names no leader, because no member computed this assignment. That also makes a coordinator start a
-        // rebalance when it replays the record.
+        // The record has no leader, because no member computed this assignment. A coordinator that loads a record with
+        // members but no leader starts a rebalance.
         group.leader = None;
         let record = group.to_record(|_, member| member.assignment.clone());
         draft.remove_group();

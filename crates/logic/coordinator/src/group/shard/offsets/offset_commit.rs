@@ -59,7 +59,8 @@ pub struct PartitionResult {
 /// The response to OffsetCommit, in the order of the request. The broker's handler groups the partitions by topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OffsetCommitResponse {
-    /// Every requested partition. An error of the whole request is repeated in each.
+    /// The result for every requested partition. An error that applies to the whole request is repeated for each
+    /// partition.
     pub partitions: Vec<PartitionResult>,
 }
 
@@ -77,7 +78,8 @@ impl CoordinatorResponse for OffsetCommitResponse {
 pub(super) enum Committer {
     /// A consumer or an administrator.
     Consumer,
-    /// A producer in a transaction. It needn't name a member (KIP-447), and may commit during a rebalance.
+    /// A producer in a transaction. Its request needn't contain a member id (KIP-447), and it may commit during a
+    /// rebalance.
     Producer,
 }
 
@@ -162,7 +164,8 @@ impl GroupShard {
         (effects, OffsetCommitResponse { partitions })
     }
 
-    /// A commit renews the member's session, because the member may be busy processing records.
+    /// Renews the session of the classic member that commits offsets. The commit shows that the member is alive, even
+    /// if it is busy processing records.
     fn restart_session_of_committer(&mut self, now: TimestampMs, request: &OffsetCommitRequest) {
         let state = self.groups.get(request.group_id.as_str()).map(|group| group.state);
         if matches!(state, Some(GroupState::Stable | GroupState::PreparingRebalance)) {
@@ -233,7 +236,8 @@ impl GroupShard {
         if request.generation_id < 0 && group.members.is_empty() {
             return Ok(());
         }
-        // The instance id needs no check, because the member id of a replaced static member is already unknown.
+        // The instance id needs no check. Replacing a static member removes its old member id, so the lookup below
+        // refuses the old member.
         let member = group.members.get(&request.member_id);
         let member = member.ok_or(ErrorCode::UnknownMemberId)?;
         let is_too_old = committer == Committer::Consumer && request.api_version < FIRST_VERSION_WITH_MEMBER_EPOCHS;

@@ -36,8 +36,8 @@ impl CoordinatorResponse for OffsetDeleteResponse {
 }
 
 impl GroupShard {
-    /// Deletes committed offsets, and those of open transactions. As in Kafka, a partition without an offset gets no
-    /// error.
+    /// Deletes committed offsets, and the pending offsets of open transactions. As in Kafka, a partition without an
+    /// offset gets no error.
     pub fn offset_delete(&self, token: ReplyToken, request: OffsetDeleteRequest) -> GroupEffects {
         let consumers = self.consumer_groups.get(request.group_id.as_str());
         let refusal = match self.groups.get(request.group_id.as_str()) {

@@ -18,12 +18,12 @@ use crate::group::record::{CommittedOffset, RecordKey};
 use crate::group::shard::GroupShard;
 use crate::{CoordinatorRecord, GroupState};
 
-/// The limit for tombstones in one round of expiry, so that each append stays small. If a round reaches it, the next
-/// one follows after 1 ms.
+/// The maximum number of tombstones that one check for expired offsets writes, so that each append stays small. If a
+/// check reaches the limit, the next check follows after 1 ms.
 const MAX_TOMBSTONES: usize = 2_000;
 
 impl GroupShard {
-    /// Writes tombstones for expired offsets, and sets the time of the next round.
+    /// Writes tombstones for expired offsets, and schedules the next check for expired offsets.
     pub(in crate::group::shard) fn expire_offsets(&mut self, now: TimestampMs, records: &mut Vec<CoordinatorRecord>) {
         let limit = records.len() + MAX_TOMBSTONES;
         for group in self.groups.values() {

@@ -16,7 +16,8 @@ pub struct TopicPartitions {
     pub partitions: Vec<PartitionIndex>,
 }
 
-/// OffsetFetch (key 9) for one group. The broker's handler splits a request that names several groups.
+/// OffsetFetch (key 9) for one group. The broker's handler splits a request for several groups into one request per
+/// group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OffsetFetchRequest {
     /// The group.
@@ -36,8 +37,9 @@ pub enum Stability {
     NotRequired,
     /// A partition with an offset in an open transaction gets `UNSTABLE_OFFSET_COMMIT` (KIP-447).
     Required,
-    /// Like `Required`, on a broker that may have lost the leadership without knowing it. The response waits until a
-    /// new record is committed. That proves that no other coordinator has newer offsets.
+    /// Like `Required`, for a broker that may have lost the leadership of the group's `__consumer_offsets` partition
+    /// without noticing. The coordinator appends a record, and the response waits until that record is committed. The
+    /// commit proves that no other coordinator has newer offsets.
     RequiredWithProof,
 }
 
