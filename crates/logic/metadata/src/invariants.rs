@@ -1,4 +1,4 @@
-//! The invariants of an image, and of the step from one image to the next.
+//! The invariants of a `MetadataImage`, and of the change from one image to the next.
 //!
 //! Property tests, the simulator (after every step) and assertions in the I/O crates use the same checks. The checks
 //! read the whole image, so they are too slow for frequent use.
@@ -28,7 +28,7 @@ pub struct Violation {
     pub why: String,
 }
 
-/// Checks META-1, META-3, META-5, META-6 and META-7 for one image.
+/// Checks the invariants that apply to a single metadata image: META-1, META-3, META-5, META-6 and META-7.
 ///
 /// # Errors
 /// The first violation.
@@ -60,8 +60,8 @@ pub fn check_image(image: &MetadataImage) -> Result<(), Violation> {
     check_indexes(image)
 }
 
-/// Checks META-2, META-4, META-6 and META-9 to META-11 for the change from `before` to `after`. That change must be one
-/// decision or one record.
+/// Checks the invariants that apply to a change from `before` to `after`: META-2, META-4, META-6 and META-9 to META-11.
+/// The change must come from a single controller decision or a single record.
 ///
 /// # Errors
 /// The first violation.
@@ -197,8 +197,8 @@ fn check_change(
         }
         let clean = old.isr.contains(&leader) || old.elr.contains(&leader);
         let marked = new.recovery == LeaderRecovery::Recovering || new.isr.len() > 1;
-        // A leader from outside the old ISR is valid in one more case. The old leader added it to the ISR, which
-        // completed a reassignment that removed the old leader.
+        // A new leader from outside the old ISR is also valid at the end of a reassignment. The old leader added that
+        // replica to the ISR, and the same change completed the reassignment and removed the old leader.
         let removed = old.leader.is_some_and(|old| !new.replicas.contains(&old));
         let took_over = old.is_reassigning() && !new.is_reassigning() && removed;
         if new.leader_epoch == old.leader_epoch.next() && !clean && !marked && !took_over {
@@ -211,7 +211,7 @@ fn check_change(
     Ok(())
 }
 
-/// META-7: the indexes match the topics.
+/// Checks that the image's lookup indexes, such as the partitions of each broker, agree with its topics (META-7).
 fn check_indexes(image: &MetadataImage) -> Result<(), Violation> {
     let mut replicas_of: BTreeMap<BrokerId, BTreeSet<TopicIdPartition>> = BTreeMap::new();
     let mut leaderless = BTreeSet::new();

@@ -35,7 +35,8 @@ pub struct Level(pub u32);
 impl Level {
     /// The formats of release 0.1.
     pub const FIRST: Self = Self(1);
-    /// From this level on, the metadata marks replicas in full log directories, and brokers that refuse connections.
+    /// From this level on, the metadata records which replicas are in full log directories and which brokers refuse
+    /// connections.
     pub const BROKER_MARKS: Self = Self(2);
     /// From this level on, logs may hold transactions. Release 0.1 would show aborted records as committed.
     pub const TRANSACTIONS: Self = Self(2);
@@ -96,7 +97,7 @@ pub enum LevelMismatch {
         /// The cluster's format level.
         level: Level,
     },
-    /// The cluster, or another node, is at a lower level than the release supports.
+    /// The node's release no longer supports the cluster's level, or the highest level that a peer node supports.
     #[error(
         "release {release} can't work at level {level}: first upgrade all nodes to {} and run `klamm cluster upgrade finish`",
         level.next().release()
@@ -130,7 +131,7 @@ impl Release {
         }
     }
 
-    /// Reads a release from its protobuf message.
+    /// Reads a release from its protobuf message. `None` means release 0.1, which doesn't send this message.
     #[must_use]
     pub fn from_message(message: Option<&proto::Release>) -> Self {
         message.map_or_else(Self::first, |message| Self {

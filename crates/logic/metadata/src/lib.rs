@@ -1,11 +1,11 @@
-//! Metadata records, the image that they are replayed into, and the decisions of the active controller.
+//! Metadata records, the `MetadataImage` that they are replayed into, and the decisions of the active controller.
 //!
 //! The metadata log stores the results of decisions, not the requests. Only the active controller makes decisions
 //! ([`control`]), based on the committed image and the records of the current batch. All nodes replay the records
 //! ([`MetadataImage::replay`]). The controller's requests and responses are messages of [`proto`], which the transport
 //! sends unchanged.
 //!
-//! The caller passes in time, random numbers and defaults as a context.
+//! This crate does no I/O. The caller passes in the time, random numbers and configuration defaults.
 
 mod advertised;
 pub mod control;

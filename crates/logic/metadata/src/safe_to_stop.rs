@@ -8,8 +8,8 @@
 
 use types::BrokerId;
 
-/// A voter counts as caught up only if it recently responded and had the whole metadata log. This is the maximum age of
-/// both observations.
+/// The maximum age of a voter's last response, and of the last time that it had the whole metadata log. If either is
+/// older, the voter doesn't count as caught up.
 const VOTER_LAG_MAX_MS: i64 = 3_000;
 
 /// The facts about a partition that decide whether a node is safe to stop.

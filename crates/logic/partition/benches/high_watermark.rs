@@ -1,5 +1,5 @@
-//! The cost of advancing the high watermark, by the number of waiting requests. Only released requests are touched. Run
-//! it with `cargo bench -p partition`.
+//! Measures the cost of advancing the high watermark for different numbers of waiting requests. An advance should touch
+//! only the requests that it completes. Run the benchmark with `cargo bench -p partition`.
 #![allow(missing_docs)]
 
 use divan::Bencher;

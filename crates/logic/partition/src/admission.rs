@@ -1,16 +1,17 @@
-//! The leader's decision on a produced batch.
+//! Decides whether the leader appends a produced batch, answers it as a duplicate, or refuses it.
 //!
-//! - ADM-1: if the request names a leader epoch, it must be the current one.
-//! - ADM-2: with `acks=all`, the committed ISR must not be smaller than the effective min ISR.
+//! - ADM-1: if the request carries a leader epoch, it must be the current one.
+//! - ADM-2: with `acks=all`, the committed ISR must have at least `min.insync.replicas` members. That minimum is capped
+//!   at the replication factor.
 //! - ADM-3: a retried batch is answered with the offset that it got when it was first appended.
-//! - ADM-4: an unknown producer's batches are appended in order. As in Kafka, the producer may start with any sequence
-//!   if its state may have expired (PID-5). But its first batch may just have failed with a retriable error while later
-//!   batches were in flight. The later batches must not overtake the retry. So for 5 s after an election, or after the
-//!   partition refused any batch for too few in-sync replicas or a full disk, such a producer's batches with a sequence
-//!   above 0 get a retriable error.
-//! - ADM-5: in the same 5 s, a gap in the sequences gets a retriable error, too. OUT_OF_ORDER_SEQUENCE_NUMBER would
-//!   make librdkafka start a new producer epoch for all its partitions. It would then write the unacknowledged batches
-//!   of other partitions a second time.
+//! - ADM-4: the batches of a producer without state in this partition are appended in order. As in Kafka, the producer
+//!   may start with any sequence if its state may have expired (PID-5). But its first batch may just have failed with a
+//!   retriable error while later batches were in flight. The later batches must not overtake the retry. So during a 5 s
+//!   window, that producer's batches with a sequence above 0 get a retriable error. The window starts at an election,
+//!   or when the partition refuses any batch for too few in-sync replicas or a full disk.
+//! - ADM-5: in the same 5 s window, a batch that leaves a gap in the sequence numbers also gets a retriable error.
+//!   OUT_OF_ORDER_SEQUENCE_NUMBER would make librdkafka start a new producer epoch for all its partitions. librdkafka
+//!   would then write the unacknowledged batches of other partitions a second time.
 
 use records::{BatchHeader, EndTransactionMarker};
 use thiserror::Error;
@@ -52,7 +53,7 @@ pub struct ProduceAttempt<'a> {
     pub header: &'a BatchHeader,
     /// The request's `acks`.
     pub acks: Acks,
-    /// The leader epoch in the client's metadata, if the request names it.
+    /// The leader epoch from the client's metadata, if the request carries one.
     pub leader_epoch: Option<LeaderEpoch>,
     /// The leader's current wall-clock time.
     pub now: TimestampMs,
@@ -66,7 +67,7 @@ pub enum AdmissionRefusal {
     /// The client's leader epoch isn't the current one.
     #[error(transparent)]
     Epoch(#[from] EpochMismatch),
-    /// The committed ISR is below min ISR.
+    /// The request has `acks=all`, and the committed ISR is smaller than `min.insync.replicas`.
     #[error("the in-sync replicas ({isr}) are fewer than min.insync.replicas ({min})")]
     NotEnoughReplicas {
         /// The number of members of the committed ISR.
@@ -85,10 +86,10 @@ pub enum AdmissionRefusal {
     Sequence(#[from] SequenceError),
 }
 
-/// For this long after an election or a refused batch, a producer's batches may arrive out of order (ADM-4). A
-/// connection may stall that long between two batches that were sent together. The window doesn't cover a batch sent to
-/// an unresponsive leader, which clients retry after 30 s or more. A window that long could delay later batches for 30
-/// s.
+/// For this long after an election or a refused batch, the leader assumes that a producer's batches may arrive out of
+/// order (ADM-4). The window allows for a connection that stalls between two batches that were sent together. It
+/// doesn't cover a batch sent to an unresponsive leader, which clients retry after 30 s or more. A window that long
+/// could delay later batches for 30 s.
 const UNSETTLED_MS: i64 = 5_000;
 
 /// Checks the request's leader epoch (ADM-1) and the size of the ISR (ADM-2).
@@ -241,7 +242,8 @@ mod tests {
         assert_eq!(decide(6, refused.plus_ms(UNSETTLED_MS)), Ok(Admission::Append));
     }
 
-    /// The log directory was full for the first of two batches in flight. OUT_OF_ORDER_SEQUENCE_NUMBER for the second would be wrong.
+    /// The first of two in-flight batches was refused because the log directory was full. The second batch must get a
+    /// retriable error instead of OUT_OF_ORDER_SEQUENCE_NUMBER.
     #[test]
     fn a_sequence_gap_is_retriable_only_after_a_refusal_or_an_election() {
         let since = TimestampMs(1_000);
@@ -269,7 +271,8 @@ mod tests {
         assert_eq!(decide(1, refused.plus_ms(20), Some(refused)), Ok(Admission::Append));
         assert_eq!(decide(2, refused.plus_ms(UNSETTLED_MS), Some(refused)), out_of_order);
         assert_eq!(decide(2, refused, None), out_of_order);
-        // The first batch may have arrived before the election.
+        // The gap is also retriable just after an election, because the missing batch may have arrived before this
+        // broker became the leader.
         assert_eq!(decide(2, since.plus_ms(10), None), overtakes);
     }
 }

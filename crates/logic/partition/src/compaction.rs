@@ -1,7 +1,7 @@
 //! Decides which records compaction keeps: the last one of each key (KIP-354, KIP-534).
 //!
-//! A pass first collects the last offset of every key in the records that the previous pass didn't reach. It then
-//! compacts all batches below its end offset.
+//! A compaction pass first collects the last offset of every key in the dirty records, which earlier passes haven't
+//! compacted. It then compacts all batches below its end offset (`CompactionPass::end`).
 //!
 //! - COMPACT-1: each key's last record below the pass's end offset is kept. A tombstone is deleted
 //!   `delete.retention.ms` after the first pass over it.
@@ -42,7 +42,8 @@ impl<S: BuildHasher + Clone> LastOffsets<S> {
         }
     }
 
-    /// Adds a record. Returns false if the table is full. The pass must then end before this record.
+    /// Stores `offset` as the last offset of `key`. Returns false if the key is new and the table is full. The
+    /// compaction pass must then end before this record.
     #[must_use]
     pub fn note(&mut self, key: &[u8], offset: Offset) -> bool {
         let hash = self.hash(key);
@@ -84,9 +85,9 @@ pub struct CompactionPass<S> {
     pub last: LastOffsets<S>,
     /// All records from this offset on are kept.
     pub end: Offset,
-    /// The time of the pass.
+    /// The wall-clock time of this compaction pass, which is compared with each batch's delete horizon.
     pub now: TimestampMs,
-    /// `delete.retention.ms`, counted from the first pass over a tombstone.
+    /// `delete.retention.ms`: how long a tombstone is kept after the first compaction pass that processes it.
     pub delete_retention_ms: i64,
 }
 
@@ -329,7 +330,7 @@ mod tests {
     }
 
     proptest! {
-        /// After each pass, a reader that keeps the last value of each key has the same result as before.
+        /// A reader that keeps the last value of each key gets the same result before and after each compaction pass.
         #[test]
         fn a_reader_of_a_compacted_log_has_the_same_last_values(
             log in prop::collection::vec(prop::collection::vec((0..6_u8, prop::option::weighted(0.7, any::<u8>())), 1..5), 1..20),

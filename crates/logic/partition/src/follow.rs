@@ -24,15 +24,15 @@ pub struct FollowRequest {
     pub replica: BrokerId,
     /// The replica's broker epoch.
     pub broker_epoch: BrokerEpoch,
-    /// The id of this replication session. The leader sends it with its batches, and the follower with its
-    /// acknowledgements.
+    /// The id of the replication session that this request starts. The leader includes the id with its batches, and the
+    /// follower includes it in its acknowledgements.
     pub follow_id: FollowId,
     /// The leader epoch in the replica's metadata.
     pub leader_epoch: LeaderEpoch,
     /// The replica's log end offset.
     pub offset: Offset,
-    /// The end offset that the replica acknowledges: its log end offset. With `flush.messages=1`, it is the end of the
-    /// fsynced records.
+    /// The offset up to which the replica acknowledges records. This is its log end offset, or the end of its fsynced
+    /// records with `flush.messages=1`.
     pub acknowledgeable_end: Offset,
     /// The epoch of the replica's last record; [`LeaderEpoch::NONE`] if its log is empty.
     pub last_epoch: LeaderEpoch,
@@ -58,7 +58,7 @@ pub enum FollowRefusal {
     /// The broker that sent the request has no replica of this partition.
     #[error("broker {0} is not a replica of this partition")]
     NotReplica(BrokerId),
-    /// The leader has already answered a newer request of that broker.
+    /// The leader has already answered a newer request from the same follower.
     #[error("broker {0} has already sent a newer request to replicate this partition")]
     Superseded(BrokerId),
 }
@@ -210,7 +210,8 @@ pub(crate) mod tests {
     }
 
     proptest::proptest! {
-        /// FOL-1, FOL-2: after some requests and truncations the logs agree, and no record is truncated that both have.
+        /// Repeated requests and truncations make the follower's log agree with the leader's. No record that both logs
+        /// contain is truncated (FOL-1, FOL-2).
         #[test]
         fn follow_requests_and_truncations_end_in_equal_logs(
             common in 0_i64..20,

@@ -1,12 +1,13 @@
-//! The in-sync replicas as the leader knows them (KIP-497).
+//! The partition leader's view of the in-sync replicas (KIP-497).
 //!
 //! A *proposal* is an ISR change that the leader has sent to the controller.
 //!
 //! ISR-1: while a proposal is pending, the high watermark waits for both the committed and the proposed members (the
 //! maximal ISR). The controller may have committed the change already, with its response still in flight.
 //!
-//! A proposal stays pending until a new partition epoch is committed, whatever the response says. The leader repeats a
-//! proposal whose response is late, and the controller may accept one copy after it has refused another.
+//! A proposal stays pending until a new partition epoch is committed, even if the controller's response is a refusal.
+//! The reason is that the leader resends a proposal whose response is late. The controller may accept one copy after it
+//! has refused another.
 
 use types::BrokerId;
 

@@ -1,7 +1,7 @@
-//! The last stable offset (LSO), below which every transaction is decided (KIP-98).
+//! The last stable offset (LSO), below which every transaction is committed or aborted (KIP-98).
 //!
-//! LSO-1: a transaction holds the LSO back until the high watermark has passed its marker. Until then a failover may
-//! lose the marker.
+//! LSO-1: the LSO doesn't advance past a transaction's first offset until the high watermark has passed the
+//! transaction's marker. Until then a failover may lose the marker.
 //!
 //! LSO-2: a producer snapshot doesn't list ended transactions, so it can't show which markers are uncommitted. A
 //! snapshot taken at an offset above the high watermark is therefore loaded only if no marker was ever written for any
@@ -26,8 +26,8 @@ pub fn is_snapshot_usable(entries: &[ProducerEntry], offset: Offset, high_waterm
 /// Ended transactions whose markers may not be committed yet. Both the leader and the followers track them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct UnreplicatedTransactions {
-    /// The first offset and the marker offset of each transaction, both ascending. A transaction whose offset range is
-    /// inside that of another one is left out, because it can't affect the LSO.
+    /// The first offset and the marker offset of each transaction. The queue is sorted by both. A transaction whose
+    /// offset range is inside another transaction's range is left out, because it can't affect the LSO.
     spans: VecDeque<(Offset, Offset)>,
 }
 
@@ -47,8 +47,8 @@ impl UnreplicatedTransactions {
         }
     }
 
-    /// The LSO. It is exclusive, like the high watermark. If retention has deleted the start of an open transaction,
-    /// the LSO is the log start offset.
+    /// Computes the LSO, which is an exclusive bound like the high watermark. If retention has deleted the start of an
+    /// open transaction, the LSO is the log start offset.
     #[must_use]
     pub fn last_stable_offset(
         &self,

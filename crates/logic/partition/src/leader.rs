@@ -30,8 +30,8 @@ use crate::isr::Isr;
 #[must_use]
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LeaderEffects {
-    /// The new high watermark, if it advanced. The broker answers the requests that wait for it, and informs the
-    /// followers.
+    /// The new high watermark, if it advanced. The broker completes the requests that wait for this offset, and sends
+    /// the new value to the followers.
     pub high_watermark: Option<Offset>,
     /// An ISR change to send to the controller.
     pub isr_proposal: Option<IsrProposal>,
@@ -69,7 +69,7 @@ pub struct LeadershipStart {
     /// The leader's own end offset for computing the high watermark. It is the log end offset, or the end of the
     /// fsynced records with `flush.messages=1`.
     pub acknowledgeable_end: Offset,
-    /// The high watermark that this replica knows.
+    /// This replica's high watermark just before it became the leader.
     pub high_watermark: Offset,
     /// `min.insync.replicas` of the topic.
     pub min_insync_replicas: usize,
@@ -125,7 +125,8 @@ pub struct LeaderState {
 }
 
 impl LeaderState {
-    /// Starts a leader epoch. No replica counts as lagging before `replica.lag.time.max.ms` has passed from `now`.
+    /// Creates the state for a new leader epoch. No follower is considered lagging until `replica.lag.time.max.ms`
+    /// after `now`.
     pub fn new(start: LeadershipStart, now: TimestampMs) -> (Self, LeaderEffects) {
         let mut state = Self {
             local: start.local,
@@ -291,7 +292,8 @@ impl LeaderState {
         let Some(remote) = self.remotes.get_mut(&ack.replica) else {
             return LeaderEffects::default();
         };
-        // An acknowledgement above the log end is for records that were never sent. The follower is outdated or faulty.
+        // Ignore an acknowledgement from another replication session, or below an earlier acknowledgement. Also ignore
+        // one above the log end offset. The leader never sent those records, so the follower is outdated or faulty.
         let is_current = remote.follow == Some(ack.follow_id);
         #[cfg(feature = "bugs")]
         let is_current = is_current || bugs::is_planted(bugs::Bug::CountOldStreamsAck);
@@ -307,12 +309,12 @@ impl LeaderState {
 
     /// Applies a committed change of replicas or ISR within this leader epoch. An outdated change is ignored.
     ///
-    /// A pending ISR proposal ends only with a new partition epoch (rule ISR-1). So the controller commits a new
-    /// partition epoch even when it refuses a proposal.
+    /// The leader clears a pending ISR proposal only when the partition epoch rises (rule ISR-1). So the controller
+    /// commits a new partition epoch even when it refuses a proposal.
     ///
-    /// Replicas that caught up while the proposal was pending are proposed now. On an idle partition, no later
-    /// acknowledgement would trigger their proposal. A replica that has just left the ISR is not proposed. Either it
-    /// lags, or the next metadata record may fence its broker.
+    /// Replicas that caught up while the proposal was pending are now proposed for the ISR. On an idle partition, no
+    /// later acknowledgement would trigger their proposal. A replica that has just left the ISR is not proposed. That
+    /// replica either lags, or the next metadata record may fence its broker.
     pub fn on_partition_change(
         &mut self,
         partition_epoch: PartitionEpoch,

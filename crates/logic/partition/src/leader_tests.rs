@@ -1,4 +1,4 @@
-//! The leader's rules, and a property test over three replicas.
+//! Unit tests of `LeaderState`, and a property test with three replicas.
 
 use super::*;
 use crate::follow::tests::Epochs;
@@ -147,7 +147,7 @@ fn a_proposed_member_counts_before_the_controller_answers() {
         None,
         "replica 2 may be in the ISR"
     );
-    // After a refusal, the image has the same members with a new partition epoch.
+    // The controller refuses the proposal: it commits the unchanged ISR with a new partition epoch.
     let replicas = [1, 2, 3].map(BrokerId);
     let effects = state.on_partition_change(PartitionEpoch(6), &replicas, &[BrokerId(1)], &nobody, TimestampMs(2));
     assert_eq!(effects.high_watermark, Some(Offset(15)));
@@ -182,7 +182,8 @@ fn a_replica_that_has_just_left_the_isr_is_not_proposed_at_once() {
         let _ = state.on_follow(&follow(replica, 1, 10, 2), &log(10), &everyone, TimestampMs(1));
     }
     let (replicas, isr) = ([1, 2, 3].map(BrokerId), [1, 2].map(BrokerId));
-    // The replica hangs with its stream open, and the next record will fence it.
+    // Replica 3 hangs with its replication stream open. The controller removes it from the ISR now, and will fence its
+    // broker in the next metadata record.
     let effects = state.on_partition_change(PartitionEpoch(6), &replicas, &isr, &everyone, TimestampMs(2));
     assert_eq!(effects.isr_proposal, None);
     let proposal = state.on_tick(&everyone, TimestampMs(3)).isr_proposal.unwrap();
@@ -299,7 +300,8 @@ fn follow_requests_with_other_epochs_are_refused() {
 }
 
 proptest::proptest! {
-    /// HW-1 to HW-3 under any order of appends, acknowledgements, ISR changes and ticks.
+    /// The high watermark invariants HW-1 to HW-3 (see `leader.rs`) hold for any order of appends, acknowledgements,
+    /// ISR changes and periodic ISR checks.
     #[test]
     fn the_high_watermark_keeps_its_rules(steps in proptest::collection::vec((0_u8..7, 1_i32..4, 0_i64..5), 1..80)) {
         let mut state = leader(&[1, 2, 3], 2);

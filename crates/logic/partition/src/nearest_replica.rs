@@ -19,9 +19,11 @@ impl Redirects {
     const KEPT: usize = 32;
     const KEPT_MS: i64 = 30_000;
 
-    /// Picks the in-sync follower with the highest end offset among those that are near and have the fetch offset.
-    /// `is_near` says whether a broker is reachable for consumers and in the consumer's rack. Returns `None` if the
-    /// consumer should read from the leader.
+    /// Picks the follower to redirect a consumer to, or returns `None` if the consumer should read from the leader.
+    ///
+    /// The candidates are the in-sync followers that have replicated up to `fetch_offset` and for which `is_near`
+    /// returns true. The candidate with the highest end offset is chosen. `is_near` says whether a broker is reachable
+    /// for consumers and in the consumer's rack.
     pub fn nearest_replica(
         &mut self,
         leader: &LeaderState,
@@ -41,8 +43,8 @@ impl Redirects {
         self.may_redirect(fetch_offset, now).then_some(nearest)
     }
 
-    /// Whether a consumer at this offset may be redirected. If so, the offset is stored, so that the next fetch at the
-    /// same offset stays on the leader.
+    /// Whether a consumer at this offset may be redirected. If so, the offset is stored, so that the leader itself
+    /// serves the next fetch at the same offset.
     fn may_redirect(&mut self, fetch_offset: Offset, now: TimestampMs) -> bool {
         self.0.retain(|(_, at)| now.since(*at) < Self::KEPT_MS);
         let before = self.0.len();
@@ -76,7 +78,8 @@ mod tests {
         }
     }
 
-    /// Broker 1 leads. Brokers 2, 3 and 4 have the records below 6, 8 and 10. Broker 4 isn't in the ISR.
+    /// Creates the state of broker 1 as the leader. The logs of followers 2, 3 and 4 end at offsets 6, 8 and 10.
+    /// Follower 4 isn't in the ISR.
     fn leader() -> LeaderState {
         let start = LeadershipStart {
             local: BrokerId(1),

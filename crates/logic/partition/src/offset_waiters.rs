@@ -26,7 +26,8 @@ impl<W> Default for OffsetWaiters<W> {
 }
 
 impl<W> OffsetWaiters<W> {
-    /// Adds a waiter for a high watermark of at least `end`. Waiters for which `gave_up` returns true may be removed.
+    /// Adds a request that waits for the high watermark to reach `end`. The call may also remove earlier waiters that
+    /// have timed out, as reported by `gave_up`.
     pub fn insert(&mut self, end: Offset, waiter: W, gave_up: impl Fn(&W) -> bool) {
         if self.by_offset.len() >= SWEEP_AT && self.next.is_multiple_of(SWEEP_AT as u64) {
             // Remove timed-out requests. Otherwise they would accumulate while the high watermark doesn't advance.

@@ -1,7 +1,8 @@
-//! Compaction of transactional batches and markers (KIP-98, KIP-534). A pass ends at or below the last stable offset.
+//! Compaction of transactional batches and markers (KIP-98, KIP-534). A compaction pass ends at or below the last
+//! stable offset.
 //!
-//! - COMPACT-4: the records of an aborted transaction are removed at once. They never supersede an earlier record with
-//!   the same key.
+//! - COMPACT-4: the records of an aborted transaction are removed by the first pass that reaches them. They never
+//!   supersede an earlier record with the same key.
 //! - COMPACT-5: a marker's delete horizon is set only when a pass finds no batch of its transaction left, not even an
 //!   empty one.
 //! - COMPACT-6: after its delete horizon, a marker is removed only while all replicas are in sync. Otherwise a lagging
@@ -24,8 +25,8 @@ use crate::producer_state::ProducerStates;
 pub struct TransactionCompaction {
     /// The first offset of each aborted transaction, by its producer and the offset of its marker.
     aborted: BTreeMap<(ProducerId, Offset), Offset>,
-    /// Identifies the last batch or marker of each transactional producer by its timestamp. The producer state doesn't
-    /// have the offsets of markers.
+    /// The id, epoch and last write timestamp of each transactional producer. They identify the producer's last batch
+    /// or marker, because the producer state doesn't store the offsets of markers.
     last_written: BTreeSet<(ProducerId, ProducerEpoch, TimestampMs)>,
     /// The producers for which this pass has read a transactional batch, but not yet the marker that follows it.
     with_batches: BTreeSet<ProducerId>,
@@ -63,7 +64,8 @@ impl TransactionCompaction {
         !header.is_control() && !self.is_aborted(header)
     }
 
-    /// Whether the pass has read a batch of the producer since its last marker.
+    /// Whether this compaction pass has read a transactional batch of the producer, but not yet the marker that follows
+    /// it.
     #[must_use]
     pub fn has_batches(&self, producer_id: ProducerId) -> bool {
         self.with_batches.contains(&producer_id)

@@ -16,8 +16,8 @@ use types::{ProducerIdAndEpoch, TimestampMs, TransactionMarker, TransactionVersi
 
 use crate::producer_state::{MAX_PRODUCERS, ProducerStates, SequenceError, check_producer_epoch};
 
-/// A token that proves that a producer's transaction hasn't ended in this partition since the leader asked the
-/// coordinator.
+/// A token that the leader creates before it asks the coordinator to verify a transaction. While the token is valid, no
+/// marker has ended that transaction in this partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct VerificationGuard(u64);
 
@@ -40,8 +40,8 @@ pub struct TransactionGuards {
 }
 
 impl TransactionGuards {
-    /// Starts a verification with the coordinator, and returns its guard. `None` if no verification is needed, because
-    /// the transaction is already open here or the batch is a retry.
+    /// Starts a transaction's verification with the coordinator, and returns the guard for it. Returns `None` if the
+    /// transaction is already open in this partition or the batch is a retry. Neither case needs a verification.
     ///
     /// # Errors
     /// The producer epoch is fenced.
@@ -132,8 +132,8 @@ impl TransactionGuards {
         self.waiting.remove(&producer_of(header));
     }
 
-    /// Revokes the producer's guards after a marker. With transaction version 2, a guard of the marker's epoch stays,
-    /// because it belongs to the next transaction (KAFKA-18654).
+    /// Revokes the producer's guards after a marker. With transaction version 2, a guard with the marker's producer
+    /// epoch remains valid, because it belongs to the next transaction (KAFKA-18654).
     pub fn on_marker(&mut self, marker: &TransactionMarker) {
         let oldest = ProducerIdAndEpoch::new(marker.producer.id.0, i16::MIN);
         while let Some((&older, _)) = self.waiting.range(oldest..marker.producer).next() {

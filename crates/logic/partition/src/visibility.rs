@@ -1,4 +1,4 @@
-//! What clients may learn of a partition's log: the rules of Fetch, ListOffsets and OffsetForLeaderEpoch.
+//! Decides which records and offsets clients may see in Fetch, ListOffsets and OffsetForLeaderEpoch responses.
 //!
 //! ```text
 //!   log start offset        high watermark        log end offset
@@ -6,7 +6,7 @@
 //! ```
 //!
 //! - No read returns a record at or above the high watermark (VIS-3).
-//! - Besides the leader, only followers in the ISR answer (KIP-392). Other followers may lag without limit.
+//! - Besides the leader, only followers in the ISR serve reads (KIP-392). Other followers may lag without limit.
 //! - A leader's lease is the time for which it may trust that it isn't fenced. Once the lease has expired, the leader
 //!   doesn't answer that an offset or epoch doesn't exist (LEASE-1). A new leader may have that offset, and the client
 //!   would needlessly reset to the start or the end of the log.
@@ -25,8 +25,8 @@ use crate::follow::EpochLookup;
 use crate::follower::FollowerState;
 use crate::leader::LeaderState;
 
-/// What the broker's metadata says about this replica. Most reads don't need these facts, so they are looked up only on
-/// demand.
+/// Tells a read whether this replica may have been fenced, and whether it is in sync. Most reads need neither fact, so
+/// both are looked up only on demand.
 pub trait ReplicaStanding {
     /// Whether the controller may have fenced this broker and elected another leader by now (LEASE-1).
     fn is_lease_over(&self) -> bool;
@@ -55,7 +55,7 @@ impl IsolationLevel {
     }
 }
 
-/// The role of the replica that answers.
+/// The role of the replica that serves a read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReadRole {
     /// The leader.
@@ -119,13 +119,14 @@ pub enum ReadRefusal {
     /// The offset is below the log start offset or above the log end offset.
     #[error("offset {0} is out of range")]
     OutOfRange(Offset),
-    /// A new leader doesn't know the newest committed offset yet (KIP-207).
+    /// The leader is new, and its high watermark hasn't reached the start of its epoch yet. The latest offset could
+    /// therefore be lower than one that the previous leader returned (KIP-207).
     #[error("the new leader doesn't know the latest committed offset yet")]
     OffsetNotAvailable,
 }
 
 impl ReadView {
-    /// Takes the current offsets and leader epoch of a leader replica.
+    /// Captures the current offsets and leader epoch of a leader replica.
     #[must_use]
     pub fn of_leader(leader: &LeaderState, log: &dyn EpochLookup) -> Self {
         Self {
@@ -140,7 +141,7 @@ impl ReadView {
         }
     }
 
-    /// Takes the current offsets and leader epoch of a follower replica.
+    /// Captures the current offsets and leader epoch of a follower replica.
     #[must_use]
     pub fn of_follower(follower: &FollowerState, log: &dyn EpochLookup) -> Self {
         Self {
@@ -188,7 +189,8 @@ impl ReadView {
             }
         };
         check_epoch(self.leader_epoch, position.leader_epoch)?;
-        // Only the leader checks for divergence: a follower's log may lack the end of an epoch.
+        // Only the leader checks for divergence. A follower may not have replicated up to the end of the client's last
+        // epoch yet.
         if let Some(epoch) = position.last_fetched_epoch.filter(|_| leads)
             && let Some(end) = log.end_offset_for_epoch(epoch)
             && (end.epoch < epoch || end.end_offset < position.offset)
@@ -202,7 +204,8 @@ impl ReadView {
         if !self.contains(position.offset) {
             return Err(ReadRefusal::OutOfRange(position.offset));
         }
-        // An offset between high watermark and log end is valid: a new leader's high watermark may lag.
+        // A fetch offset between the high watermark and the log end offset is valid, and returns no records. The client
+        // may have read that far from the previous leader, because a new leader's high watermark can lag.
         Ok(Readable::Records(
             position.offset..self.high_watermark.max(position.offset),
         ))
@@ -223,7 +226,7 @@ impl ReadView {
     /// The latest offset for ListOffsets.
     ///
     /// # Errors
-    /// A new leader doesn't know the latest committed offset yet (KIP-207).
+    /// The leader is new, and its high watermark hasn't reached the start of its epoch yet (KIP-207).
     pub fn latest_offset(&self) -> Result<Offset, ReadRefusal> {
         if self.is_end_known() {
             Ok(self.high_watermark)
@@ -232,11 +235,11 @@ impl ReadView {
         }
     }
 
-    /// The offset that ListOffsets returns for a timestamp, given the record that the look-up found. `None` if no
-    /// visible record matches.
+    /// The offset that ListOffsets returns for a timestamp. `found` is the offset that the timestamp lookup found, if
+    /// any. Returns `None` if no visible record matches.
     ///
     /// # Errors
-    /// A new leader doesn't know yet whether a matching record is committed (KIP-207).
+    /// No visible record matches, but the leader is new, so its high watermark may still be too low (KIP-207).
     pub fn offset_for_time(&self, found: Option<Offset>) -> Result<Option<Offset>, ReadRefusal> {
         match found {
             Some(offset) if offset < self.high_watermark => Ok(Some(offset)),
@@ -245,10 +248,11 @@ impl ReadView {
         }
     }
 
-    /// The end of an epoch for OffsetForLeaderEpoch. `None` if this log doesn't know the epoch.
+    /// The end offset of `epoch`, for OffsetForLeaderEpoch. `None` if `epoch` is newer than the leader's epoch, or
+    /// older than every epoch in the log.
     ///
     /// # Errors
-    /// The epoch is newer than the leader's, and the leader may have been replaced (LEASE-1).
+    /// `epoch` is newer than the leader's epoch, and the controller may have elected another leader by now (LEASE-1).
     pub fn epoch_end(
         &self,
         epoch: LeaderEpoch,

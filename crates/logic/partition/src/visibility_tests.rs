@@ -1,7 +1,8 @@
 use super::*;
 use crate::follow::tests::Epochs;
 
-/// A stub that says whether the replica's lease is over, and whether the replica is in sync.
+/// A `ReplicaStanding` stub with fixed answers: whether the broker may have been fenced, and whether the replica is in
+/// sync.
 struct Standing {
     lease_over: bool,
     in_sync: bool,
@@ -25,7 +26,7 @@ const LEASE_OVER: Standing = Standing {
     in_sync: true,
 };
 
-/// Records 3 to 9 in epochs 1 and 2. The leader of epoch 4 has appended 10 and 11.
+/// A log with offsets 3 to 9 in leader epochs 1 and 2, and offsets 10 and 11 in epoch 4.
 fn log() -> Epochs {
     Epochs {
         start: 3,
@@ -107,7 +108,8 @@ fn a_leader_without_a_lease_serves_records_and_denies_none() {
     assert_eq!(fetch(&view, at(3), &LEASE_OVER), records(3, 8));
     assert_eq!(fetch(&view, at(12), &LEASE_OVER), records(12, 12));
     assert_eq!(fetch(&view, at(13), &LEASE_OVER), Err(ReadRefusal::NotLeader));
-    // Records below the log start offset are deleted on every later leader, too.
+    // OFFSET_OUT_OF_RANGE is safe below the log start offset even if this leader was replaced, because later leaders
+    // have deleted those records too.
     assert_eq!(
         fetch(&view, at(2), &LEASE_OVER),
         Err(ReadRefusal::OutOfRange(Offset(2)))
@@ -174,7 +176,7 @@ fn a_diverged_client_learns_where_its_last_epoch_ends() {
     assert_eq!(fetch(&view, after(2, 11), &GOOD), ends(2, 10));
     // This log has no record of epoch 3.
     assert_eq!(fetch(&view, after(3, 10), &GOOD), ends(2, 10));
-    // Every epoch here is newer than the client's, so there is nothing to compare.
+    // Every epoch in this log is newer than the client's last fetched epoch, so the leader can't check for divergence.
     assert_eq!(fetch(&view, after(0, 3), &GOOD), records(3, 12));
     assert_eq!(fetch(&follower(12), after(2, 11), &GOOD), records(11, 12));
 }

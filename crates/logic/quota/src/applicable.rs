@@ -7,7 +7,8 @@ use metadata::{EntityName, MetadataImage, QuotaEntity};
 pub struct Applicable {
     /// The limit. Its unit depends on the quota key, such as bytes per second for `producer_byte_rate`.
     pub limit: f64,
-    /// The user, the client id, or both, from the quota's entity. All clients with the same pair share the limit.
+    /// The user and the client id whose usage is measured together. A part is `None` if the quota's entity doesn't have
+    /// that part. All clients with the same pair share the limit.
     pub shared_by: (Option<String>, Option<String>),
 }
 

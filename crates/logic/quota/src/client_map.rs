@@ -1,4 +1,4 @@
-//! A map of clients that drops idle entries as it grows.
+//! A map of per-client state that drops idle entries as it grows.
 
 use std::collections::HashMap;
 use std::hash::Hash;

@@ -48,7 +48,8 @@ impl Rate {
         }
     }
 
-    /// Subtracts an amount that was recorded but not used after all. No window's sum goes below 0.
+    /// Subtracts an amount that was recorded but not used after all from the latest window. The window's sum doesn't go
+    /// below 0.
     pub fn take_back(&mut self, used: f64) {
         if let Some((_, sum)) = self.samples.back_mut() {
             *sum = (*sum - used).max(0.0);
@@ -136,9 +137,9 @@ mod tests {
         // 20,000 units in 10 s are 2,000 per second, which is exactly the limit.
         assert_eq!(rate.throttle_ms(WINDOWS, at(0), 2_000.0), 0);
         assert_eq!(rate.throttle_ms(WINDOWS, at(0), 1_000.0), 10_000);
-        // Windows before the first use count with their full length.
+        // The 10 empty windows before the first use are added in full, so the measured period is now 10.9 s.
         assert_eq!(rate.throttle_ms(WINDOWS, at(900), 1_000.0), 9_100);
-        // Time without use lowers the rate.
+        // The measured rate falls while the client is idle.
         assert_eq!(rate.throttle_ms(WINDOWS, at(10_500), 1_000.0), 9_500);
         assert_eq!(rate.throttle_ms(WINDOWS, at(11_000), 1_000.0), 0);
     }

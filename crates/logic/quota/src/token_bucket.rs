@@ -5,7 +5,7 @@ use types::TimestampMs;
 
 use crate::Windows;
 
-/// A bucket that is unused for this time is forgotten, even if its tokens are negative. Kafka also uses an hour.
+/// A bucket that is unused for this long may be dropped, even if its token count is negative. Kafka also uses an hour.
 const REMEMBERED_MS: i64 = 3_600_000;
 
 /// A bucket that fills at the quota's rate. Its capacity is that rate times the total length of all quota windows. A
@@ -48,7 +48,7 @@ impl TokenBucket {
         wait_ms.max(1)
     }
 
-    /// Whether the bucket can be forgotten, because it is full or hasn't been used for an hour.
+    /// Whether the bucket can be dropped, because it is full or hasn't been used for an hour.
     #[must_use]
     pub fn is_idle(&self, now: TimestampMs) -> bool {
         now >= self.full_at
@@ -90,7 +90,7 @@ mod tests {
         assert_eq!(bucket.debt_ms(WINDOWS, at(0), 2.0), 1_500);
         assert_eq!(bucket.debt_ms(WINDOWS, at(1_000), 2.0), 500);
         assert_eq!(bucket.debt_ms(WINDOWS, at(1_500), 2.0), 0);
-        // A long idle time doesn't fill the bucket above its burst.
+        // A long idle time doesn't fill the bucket beyond its capacity.
         bucket.take(WINDOWS, at(1_000_000), 2.0, 24.0);
         assert_eq!(bucket.debt_ms(WINDOWS, at(1_000_000), 2.0), 1_000);
         bucket.give_back(24.0);

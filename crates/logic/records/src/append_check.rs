@@ -57,7 +57,8 @@ impl AppendRules {
 }
 
 impl Batch {
-    /// The batch of one partition in a produce request. Since Produce v3 there must be exactly one.
+    /// Parses the batch in one partition's `records` field of a Produce request. Since Produce v3 the field must hold
+    /// exactly one batch.
     ///
     /// # Errors
     /// `records` holds no batch or more than one, or the batch is truncated or has an invalid header.

@@ -26,7 +26,7 @@ pub enum Compression {
     None,
     /// Gzip (RFC 1952).
     Gzip,
-    /// Snappy in xerial's framing (Java) or raw (some clients).
+    /// Snappy, either in the xerial framing that the Java client uses, or as a raw block from some other clients.
     Snappy,
     /// The LZ4 frame format.
     Lz4,
@@ -40,7 +40,7 @@ pub enum TimestampType {
     /// The producer set the timestamps when it created the records.
     #[default]
     CreateTime,
-    /// The time when the leader appended the batch. All its records have the same one.
+    /// The leader set the timestamp when it appended the batch. All records in the batch have that timestamp.
     LogAppendTime,
 }
 
@@ -72,7 +72,7 @@ impl Compression {
         }
     }
 
-    /// Kafka's name, as in `compression.type`.
+    /// The codec's name in Kafka's `compression.type` setting.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {

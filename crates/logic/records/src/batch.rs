@@ -35,7 +35,7 @@ impl Batch {
         })
     }
 
-    /// Checks the CRC. It doesn't cover the base offset and the leader epoch.
+    /// Checks the batch's CRC. The CRC doesn't cover the base offset and the leader epoch.
     ///
     /// # Errors
     /// [`BatchError::CrcMismatch`] if the stored CRC differs from the computed one.
@@ -81,8 +81,8 @@ impl Batch {
         Self::parse(&bytes.freeze())
     }
 
-    /// Returns the batch with a new MaxTimestamp and a new CRC. Check the old CRC first, because the new one would hide
-    /// a corruption.
+    /// Returns the batch with a new MaxTimestamp and a new CRC. Check the old CRC first, because a recomputed CRC would
+    /// hide any corruption.
     ///
     /// # Errors
     /// As [`stamp_max_timestamp`].

@@ -7,9 +7,10 @@ use crate::{BATCH_HEADER_BYTES, Batch, BatchError};
 /// Whether the last batch may be incomplete.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tail {
-    /// The last batch may be truncated, as in a fetch response. The iteration ends before it.
+    /// The last batch may be truncated, as in a fetch response. The iteration then ends before that batch, without an
+    /// error.
     MayBeTruncated,
-    /// All batches are complete, as in a produce request. A truncated one is [`BatchError::Truncated`].
+    /// All batches must be complete, as in a produce request. A truncated batch yields [`BatchError::Truncated`].
     Whole,
 }
 

@@ -44,12 +44,14 @@ pub struct BatchBuilder {
     /// The timestamp of the first record, or the delete horizon (KIP-534). Once set, it doesn't change.
     base_timestamp: Option<TimestampMs>,
     max_timestamp: TimestampMs,
-    /// The original last offset delta, if an existing batch is rebuilt. In a new batch, the last record sets the delta.
+    /// The original batch's last offset delta, when compaction rebuilds a batch. `None` for a new batch, whose last
+    /// record determines the delta.
     fixed_last_offset_delta: Option<i32>,
     next_offset_delta: i64,
     payload: Vec<u8>,
     records: usize,
-    /// The first error. `finish` returns it, so that calls of `append` can be chained.
+    /// The first error that occurred while building. It is deferred until `finish`, so that `append` needn't return a
+    /// `Result`.
     failure: Option<&'static str>,
 }
 
@@ -167,7 +169,7 @@ impl BatchBuilder {
         self
     }
 
-    /// Gives all records the timestamp `now`.
+    /// Sets the timestamp type to `LogAppendTime`, which gives all records the timestamp `now`.
     #[must_use]
     pub fn log_append_time(mut self, now: TimestampMs) -> Self {
         self.header.attributes = self.header.attributes.with_timestamp_type(TimestampType::LogAppendTime);
@@ -287,7 +289,7 @@ impl BatchBuilder {
             ));
         }
         header.base_timestamp = self.base_timestamp.unwrap_or(NO_TIMESTAMP);
-        // As in Kafka, a batch without records keeps its maximum timestamp.
+        // As in Kafka, a batch that compaction has emptied keeps its original maximum timestamp.
         let emptied = self.records == 0 && self.fixed_last_offset_delta.is_some();
         if header.timestamp_type() == TimestampType::CreateTime && !emptied {
             header.max_timestamp = self.max_timestamp;

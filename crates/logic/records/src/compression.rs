@@ -14,12 +14,12 @@ use crate::{BatchError, Compression, snappy};
 /// limit.
 pub const MAX_DECOMPRESSED_BYTES: usize = 128 << 20;
 
-/// The initial buffer is this multiple of the compressed size, which is the usual compression ratio of text. The size
-/// that a payload declares isn't trusted.
+/// The decompression buffer starts at this multiple of the compressed size, which is the usual compression ratio of
+/// text. The uncompressed size that a payload declares isn't trusted.
 const EXPECTED_RATIO: usize = 4;
 
-/// The largest accepted zstd window, as a binary logarithm: 128 MiB, which level 22 uses. It limits the decoder's own
-/// memory.
+/// The base 2 logarithm of the largest accepted zstd window: 128 MiB, which compression level 22 uses. This limit
+/// bounds the decoder's own memory.
 const ZSTD_MAX_WINDOW_LOG: u32 = 27;
 
 /// Decompresses the payload of a batch. An uncompressed payload is returned without a copy.

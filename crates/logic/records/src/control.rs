@@ -1,7 +1,7 @@
 //! Control records, which brokers write for their own use (KIP-98, KIP-595).
 //!
-//! The key has a version and a type, both i16. Later versions can append fields, which are ignored here. A control
-//! batch has one record.
+//! A control record's key has a version and a type, both i16. Later versions can append fields, which the parser
+//! ignores. A control batch has one record.
 
 use bytes::Bytes;
 
@@ -36,7 +36,8 @@ pub enum ControlRecordType {
 pub struct EndTransactionMarker {
     /// True for a commit, false for an abort.
     pub committed: bool,
-    /// The leader epoch of the coordinator's partition. It fences former coordinators.
+    /// The leader epoch of the coordinator's `__transaction_state` partition. Partition leaders use it to reject
+    /// markers from former coordinators.
     pub coordinator_epoch: i32,
 }
 

@@ -10,10 +10,10 @@ use crate::Compression;
 /// A batch is invalid or can't be appended.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum BatchError {
-    /// The bytes end within the batch. `CORRUPT_MESSAGE`.
+    /// The buffer ends before the end of the batch. `CORRUPT_MESSAGE`.
     #[error("the batch is truncated: {needed} bytes needed, {available} available")]
     Truncated {
-        /// The size of the batch, or of its header.
+        /// The number of bytes needed: the size of the batch, or of a batch header if even the header is incomplete.
         needed: usize,
         /// The number of bytes that are present.
         available: usize,
@@ -35,7 +35,8 @@ pub enum BatchError {
         /// The last offset minus the first.
         last_offset_delta: i32,
     },
-    /// The bytes have changed since the producer sent them. `CORRUPT_MESSAGE`.
+    /// The stored CRC doesn't match the batch's content, so the batch was corrupted after it was built.
+    /// `CORRUPT_MESSAGE`.
     #[error("the batch is corrupt: stored crc {stored:08x}, computed crc {computed:08x}")]
     CrcMismatch {
         /// The CRC-32C in the header.
@@ -84,7 +85,8 @@ pub enum BatchError {
     /// `INVALID_TIMESTAMP`.
     #[error("timestamp {timestamp} is out of range: it should be within [{earliest}, {latest}]")]
     TimestampOutOfRange {
-        /// The timestamp of the record, or the largest of the batch.
+        /// The timestamp that is out of range: a record's timestamp, or the base or maximum timestamp in the batch
+        /// header.
         timestamp: i64,
         /// The oldest timestamp that the topic accepts.
         earliest: i64,
@@ -130,7 +132,8 @@ pub enum BatchError {
         /// The topic's `segment.bytes`.
         segment_bytes: u32,
     },
-    /// A new batch doesn't fit into the fields of v2, or its codec failed. `RECORD_LIST_TOO_LARGE`.
+    /// `BatchBuilder` can't encode a batch, for example because it exceeds the limits of format v2 or the codec failed.
+    /// `RECORD_LIST_TOO_LARGE`.
     #[error("the batch can't be built: {0}")]
     Unbuildable(String),
 }

@@ -15,9 +15,9 @@ use crate::{Attributes, BatchError, Compression, TimestampType};
 
 /// The size of the header.
 pub const BATCH_HEADER_BYTES: usize = 61;
-/// The size of base offset and length, which `batch_length` doesn't include.
+/// The size of the base offset and batch length fields. `batch_length` doesn't include these bytes.
 pub const LOG_OVERHEAD_BYTES: usize = 12;
-/// The only format version of Kafka 4.
+/// The magic byte of record batch format v2, the only format that Kafka 4 supports.
 pub const MAGIC_V2: i8 = 2;
 /// The sequence of a batch without a producer id.
 pub const NO_SEQUENCE: i32 = -1;
@@ -77,8 +77,8 @@ impl BatchHeader {
     /// `0..i64::MAX`.
     pub fn parse(bytes: &[u8]) -> Result<Self, BatchError> {
         let Some(raw) = bytes.first_chunk::<BATCH_HEADER_BYTES>() else {
-            // A batch of an older format may be shorter than this header. The error should still name the format, and
-            // not report a truncated batch.
+            // A batch in an older format may be shorter than a v2 header. Report its unsupported magic byte instead of
+            // a truncated batch.
             if let Some(&magic) = bytes.get(MAGIC_AT)
                 && magic as i8 != MAGIC_V2
             {
@@ -161,7 +161,7 @@ impl BatchHeader {
             .saturating_add(LOG_OVERHEAD_BYTES)
     }
 
-    /// The offset of the last record that was written. Compaction may have removed it.
+    /// The offset of the last record that the batch originally had. Compaction may have removed that record.
     #[must_use]
     pub fn last_offset(&self) -> Offset {
         self.base_offset.plus(i64::from(self.last_offset_delta))
@@ -208,8 +208,8 @@ impl BatchHeader {
         self.attributes.timestamp_type()
     }
 
-    /// The largest timestamp known from the header alone. The first record's timestamp counts too, because MaxTimestamp
-    /// may be unset. A record can have a later timestamp only if the header
+    /// The largest timestamp known from the header alone. The first record's timestamp is also considered, because
+    /// MaxTimestamp may be unset. A record can have a later timestamp only if the header
     /// [understates](BatchHeader::understates_timestamps) the timestamps.
     #[must_use]
     pub fn largest_timestamp(&self) -> TimestampMs {

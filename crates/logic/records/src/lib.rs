@@ -5,8 +5,9 @@
 //! cover ([`stamp()`]). Payloads are only decoded for control records, compaction, some checks, and tools.
 //!
 //! Invariants:
-//! - RECORD-1: no input causes a panic, an overflow, or an allocation beyond its own size or a named limit.
-//! - RECORD-2: a change of bytes that the CRC covers always comes with a new CRC.
+//! - RECORD-1: no input causes a panic, an overflow, or an allocation larger than the input itself or an explicit
+//!   limit.
+//! - RECORD-2: whenever bytes that the CRC covers are changed, the CRC is recomputed.
 //! - RECORD-3: slices share the buffer of the input. An uncompressed payload is never copied.
 //! - RECORD-4: an iterator ends after its first error.
 

@@ -28,8 +28,9 @@ pub struct Record {
     pub headers: EncodedHeaders,
 }
 
-/// The headers of a record, still encoded as in the batch, with their count first. They are validated, but stay
-/// encoded. Decoding can take thirty times the memory, so a small compressed batch could use gigabytes (RECORD-1).
+/// The headers of a record, as they are encoded in the batch: their count, followed by the headers. They are validated
+/// but not decoded, because decoded headers can take thirty times the memory. A small compressed batch could then use
+/// gigabytes (RECORD-1).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EncodedHeaders(pub(crate) Bytes);
 

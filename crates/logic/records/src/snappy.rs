@@ -14,8 +14,8 @@ const MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
 const HEADER_BYTES: usize = 16;
 /// The block size of snappy-java.
 const BLOCK_BYTES: usize = 32 * 1024;
-/// An upper bound for snappy's compression ratio: 3 compressed bytes produce at most 64. With this bound, a block that
-/// declares a false length can't cause a large allocation.
+/// An upper bound for snappy's compression ratio: 3 compressed bytes produce at most 64. A block that declares a higher
+/// ratio is rejected, so that a false length can't cause a large allocation.
 const MAX_RATIO: usize = 64;
 
 fn corrupt(reason: impl ToString) -> BatchError {

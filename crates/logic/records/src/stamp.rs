@@ -32,7 +32,7 @@ pub fn stamp(batch: &mut [u8], base_offset: Offset, leader_epoch: LeaderEpoch) -
 }
 
 /// Sets the timestamp of all records to `now` (`message.timestamp.type=LogAppendTime`), and updates the CRC. Check the
-/// old CRC first, because the new one would hide a corruption.
+/// old CRC first, because a recomputed CRC would hide any corruption.
 ///
 /// # Errors
 /// As [`BatchHeader::parse`], and [`BatchError::Truncated`] if the batch isn't complete. In both cases nothing is
@@ -41,7 +41,7 @@ pub fn stamp_log_append_time(batch: &mut [u8], now: TimestampMs) -> Result<(), B
     stamp_timestamps(batch, TimestampType::LogAppendTime, now)
 }
 
-/// Sets MaxTimestamp and updates the CRC. Check the old CRC first, because the new one would hide a corruption.
+/// Sets MaxTimestamp and updates the CRC. Check the old CRC first, because a recomputed CRC would hide any corruption.
 ///
 /// # Errors
 /// As [`stamp_log_append_time`].

@@ -1,5 +1,5 @@
-//! Kafka's variable-length integers: zigzag, seven bits per byte, lowest first. The reader checks every length against
-//! the remaining bytes.
+//! Kafka's variable-length integers: zigzag encoded, with seven bits per byte and the least significant bits first. The
+//! reader checks every length against the remaining bytes.
 
 use bytes::Bytes;
 

@@ -8,10 +8,10 @@ pub enum SaslError {
     /// The message doesn't follow the mechanism's grammar.
     #[error("malformed message: {0}")]
     Malformed(&'static str),
-    /// The client wants to act as another user.
+    /// The message's authorization id differs from its user name. Acting as another user isn't supported.
     #[error("the authorization id differs from the user name")]
     AuthorizationId,
-    /// The client doesn't know the password.
+    /// The client's password or SCRAM proof is wrong.
     #[error("wrong password")]
     WrongPassword,
     /// The server's SCRAM signature is wrong, so it hasn't proved that it has the user's credential.

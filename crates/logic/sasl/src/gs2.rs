@@ -1,4 +1,5 @@
-//! The header of the first message in SCRAM and OAUTHBEARER (RFC 5801), and the escapes in names.
+//! The GS2 header that starts the first message in SCRAM and OAUTHBEARER (RFC 5801), and the escaping of `,` and `=` in
+//! names.
 
 use crate::SaslError;
 

@@ -9,7 +9,7 @@ pub enum Mechanism {
     Plain,
     /// SCRAM: the client proves that it knows the password, without sending it.
     Scram(ScramMechanism),
-    /// A token of an identity provider.
+    /// The client presents a bearer token that an identity provider has issued.
     OAuthBearer,
 }
 

@@ -4,7 +4,7 @@
 use crate::error::utf8;
 use crate::{SaslError, Secret, gs2};
 
-/// The client's answer to an error.
+/// The message with which the client acknowledges the server's error, as RFC 7628 requires.
 pub const ACKNOWLEDGEMENT: &[u8] = b"\x01";
 /// The server's error for any token that it refuses.
 pub const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;

@@ -9,16 +9,17 @@ use types::{ClientInstanceId, ErrorCode, TimestampMs};
 use crate::samples::Sample;
 use crate::subscription::{ClientDescription, Subscription};
 
-/// The most clients that a broker tracks, as in Kafka. The least recently seen clients are removed first.
+/// The maximum number of clients that a broker tracks, as in Kafka. At the limit, the least recently seen clients are
+/// removed first.
 const INSTANCES_MAX: usize = 16_384;
 /// The limit on the estimated memory of all clients' metrics, in bytes.
 pub const KEPT_BYTES_MAX: usize = 32 << 20;
-/// When a limit is reached, clients are removed until only 7/8 of the limit is in use. Without this margin, every
-/// further push would have to search for the oldest client.
+/// When the limit on clients or on memory is reached, clients are removed until only 7/8 of that limit is in use.
+/// Without this margin, every further push would have to search for the oldest client.
 const EIGHTHS_KEPT: usize = 7;
 /// The estimated memory of one metric sample, not counting its name and labels.
 const SAMPLE_BYTES: usize = 128;
-/// A client is removed after three push intervals without a request, but is kept for at least this time.
+/// A client is removed after three push intervals without a request, or after this time if that is longer.
 const REMOVED_AFTER_MS: i64 = 60_000;
 /// The highest valid compression id (zstd). Telemetry uses the same ids as record batches.
 const LAST_CODEC: i8 = 4;
@@ -42,7 +43,8 @@ pub struct Push {
 struct Instance {
     client: ClientDescription,
     subscription: Subscription,
-    /// The change counter of [`ClientInstances::subscriptions`] when this client's `subscription` was computed.
+    /// The value of `ClientInstances::version` when this client's `subscription` was computed. That counter rises
+    /// whenever [`ClientInstances::subscriptions`] is replaced.
     version: u64,
     last_seen: TimestampMs,
     last_request: Option<TimestampMs>,
@@ -416,7 +418,7 @@ mod tests {
             instances.get_subscription(now, id(number), &java()).unwrap();
             instances.keep(id(number), vec![sample(); half]);
         }
-        // Two clients together use more than 7/8 of the memory limit, so only one stays.
+        // Two clients together use more than 7/8 of the memory limit, so eviction leaves only the newest client.
         let shown: Vec<ClientInstanceId> = instances
             .client_samples(TimestampMs(3))
             .iter()

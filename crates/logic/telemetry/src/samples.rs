@@ -7,10 +7,12 @@ use prost::{DecodeError, Message};
 
 use crate::otlp::{Data, KeyValue, MetricsData, Number, Value};
 
-/// The most data points in one PushTelemetry request. A Java client with a hundred partitions sends a few hundred.
+/// The maximum number of data points that are read from one PushTelemetry request. A Java client with a hundred
+/// partitions sends a few hundred.
 const POINTS_MAX: usize = 5_000;
 const LABELS_MAX: usize = 16;
-/// The most attributes of one data point, or of the OpenTelemetry resource that describes the client.
+/// The maximum number of attributes that are read from one data point, or from the OpenTelemetry resource that
+/// describes the client.
 const ATTRIBUTES_MAX: usize = 32;
 /// Metric names, label names and label values from a client are truncated to this many bytes.
 const TEXT_BYTES: usize = 200;
@@ -156,7 +158,8 @@ fn labels(attributes: &[KeyValue]) -> Labels {
             Value::Double(value) => value.to_string(),
         };
         let mut name = word(&attribute.key);
-        // In Prometheus a label can't begin with a digit, and `__` is reserved.
+        // Prefix the name if it doesn't start with a letter. A Prometheus label name can't start with a digit, and the
+        // prefix `__` is reserved.
         if !name.starts_with(|first: char| first.is_ascii_alphabetic()) {
             name.insert(0, 'a');
         }

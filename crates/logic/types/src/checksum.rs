@@ -11,7 +11,7 @@ pub fn crc32c(bytes: &[u8]) -> u32 {
 /// Continues the checksum `crc` with `bytes`. The checksum of no bytes is 0.
 #[must_use]
 pub fn crc32c_append(crc: u32, bytes: &[u8]) -> u32 {
-    // The algorithm's state is the inverted checksum.
+    // The digest's internal state is the bitwise inverse of the checksum so far.
     let mut digest = Digest::new_with_init_state(CrcAlgorithm::Crc32Iscsi, u64::from(!crc));
     digest.update(bytes);
     digest.finalize() as u32
@@ -21,7 +21,7 @@ pub fn crc32c_append(crc: u32, bytes: &[u8]) -> u32 {
 mod tests {
     use super::*;
 
-    /// The definition, bit by bit.
+    /// A reference implementation that computes the CRC-32C one bit at a time.
     fn by_definition(bytes: &[u8]) -> u32 {
         let step = |crc: u32, _| (crc >> 1) ^ ((crc & 1) * 0x82f6_3b78);
         !bytes

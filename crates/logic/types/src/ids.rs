@@ -39,8 +39,8 @@ number! {
     MetadataOffset(i64)
 }
 number! {
-    /// Identifies one request of a follower to replicate a partition from its leader (a *follow*). The id is unique
-    /// until the follower's broker restarts.
+    /// Identifies a replication session, which starts with a follower's request to replicate a partition from its
+    /// leader (a *follow*). The id is unique until the follower's broker restarts.
     FollowId(u64)
 }
 number! {

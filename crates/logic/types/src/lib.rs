@@ -1,7 +1,7 @@
 //! Ids, offsets, epochs, error codes and the checksum that every crate uses.
 //!
-//! Each kind of number has a type of its own, so the compiler refuses an offset in place of an epoch. The inner values
-//! are public because the types check nothing.
+//! Each kind of number has a type of its own, so passing an offset in place of an epoch doesn't compile. The inner
+//! values are public because the types enforce no invariants.
 
 mod checksum;
 mod clock;

@@ -2,8 +2,8 @@
 
 use crate::LeaderEpoch;
 
-/// The offset of a record in its partition. `high_watermark`, `last_stable_offset` and `log_end_offset` are exclusive
-/// ends.
+/// The offset of a record in its partition. The high watermark, the last stable offset and the log end offset are
+/// exclusive upper bounds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, derive_more::Display)]
 pub struct Offset(pub i64);
 
@@ -29,7 +29,8 @@ impl Offset {
 pub struct TimestampMs(pub i64);
 
 impl TimestampMs {
-    /// Milliseconds since `earlier`, 0 when the clock went back.
+    /// The milliseconds elapsed since `earlier`. Returns 0 if `earlier` is in the future, as happens after the clock
+    /// was set back.
     #[must_use]
     pub fn since(self, earlier: Self) -> i64 {
         self.0.saturating_sub(earlier.0).max(0)

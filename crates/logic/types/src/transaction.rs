@@ -46,11 +46,12 @@ impl TransactionVersion {
 /// The commit or abort marker that the coordinator sends to end a transaction in one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct TransactionMarker {
-    /// The producer. With [`TransactionVersion::V2`], the epoch is the new one that the commit or abort has raised.
+    /// The producer's id and epoch. With [`TransactionVersion::V2`], the epoch has already been bumped by this commit
+    /// or abort.
     pub producer: ProducerIdAndEpoch,
     /// True for a commit, false for an abort.
     pub committed: bool,
-    /// The leader epoch of the coordinator's partition.
+    /// The leader epoch of the coordinator's `__transaction_state` partition.
     pub coordinator_epoch: i32,
     /// The version of the transaction protocol that ended the transaction.
     pub version: TransactionVersion,

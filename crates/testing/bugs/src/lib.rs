@@ -1,7 +1,7 @@
 //! Deliberate bugs. The tests of `sim` and `model` must find each of them, which proves that their checks work.
 //!
-//! Each bug is one branch in a crate of the product. The branch is compiled only with the feature `bugs`, which only
-//! `sim` and `model` enable. No configuration key, environment variable or request can plant a bug. A planted bug
+//! Each bug is one branch in the production code. The branch is compiled only with the feature `bugs`, which only `sim`
+//! and `model` enable. No configuration key, environment variable or request can plant (enable) a bug. A planted bug
 //! affects only the thread that planted it.
 
 use std::cell::Cell;
@@ -31,13 +31,14 @@ pub enum Bug {
     TwoVotersOfOneId,
     /// The last stable offset ignores open transactions, and always equals the high watermark.
     StableAtHighWatermark,
-    /// A verified batch is appended although its transaction has ended meanwhile.
+    /// The leader appends a batch that the coordinator has verified, even if a marker has ended the transaction since
+    /// then.
     NoVerificationGuard,
     /// A late KIP-890 marker of the previous transaction ends the open transaction, which has the same producer epoch.
     EqualEpochMarker,
-    /// The coordinator aborts a transaction without raising the epoch.
+    /// The coordinator aborts a transaction without bumping the producer epoch.
     NoRaiseAtAbort,
-    /// Markers are sent before the transaction's result is committed.
+    /// The coordinator sends markers before its PrepareCommit or PrepareAbort record is committed.
     MarkersBeforeCommit,
     /// A transaction is completed although one partition lacks its marker.
     CompleteWithoutMarker,
@@ -75,12 +76,12 @@ thread_local! {
     static PLANTED: Cell<Option<Bug>> = const { Cell::new(None) };
 }
 
-/// Plants a bug in this thread, or removes it.
+/// Enables `bug` on this thread. `None` disables the current bug.
 pub fn plant(bug: Option<Bug>) {
     PLANTED.set(bug);
 }
 
-/// Whether this thread has the bug.
+/// Whether `bug` is enabled on this thread.
 #[must_use]
 pub fn is_planted(bug: Bug) -> bool {
     PLANTED.get() == Some(bug)

@@ -1,8 +1,9 @@
-//! A cluster on a machine with busy cores and a busy disk must not fence a broker or elect another controller.
+//! Checks that a cluster neither fences a broker nor elects another controller while the machine's cores and disk are
+//! busy.
 //!
 //! `cargo run --release -p cluster --example calm -- [SECONDS]` runs three nodes under load, two busy loops per core,
-//! and a program that writes and syncs. The exit code is 0 if the Raft term is unchanged and no broker was fenced. It
-//! isn't part of the test suite, because it needs the whole machine.
+//! and a program that writes and syncs. The exit code is 0 if the Raft term is unchanged and no broker was fenced. This
+//! example isn't part of the test suite, because it needs the whole machine.
 
 use std::fs::File;
 use std::io::Write as _;
@@ -17,11 +18,11 @@ use cluster::{Cluster, ClusterBuilder, Node, TopicSpec, Workload, WorkloadSpec, 
 
 const TOPIC: &str = "load";
 const PARTITIONS: i32 = 6;
-/// The number of bytes between two syncs.
+/// The background disk load syncs its file after writing this many bytes.
 const SYNC_BYTES: usize = 4 << 20;
-/// The size at which the file that keeps the disk busy is started again.
+/// The background disk load truncates its file at this size, and writes it again.
 const FILE_BYTES: usize = 256 << 20;
-/// Log lines about a lost session or an election.
+/// Parts of log lines that report a lost broker session or a controller election.
 const ALARMS: [&str; 5] = [
     "session timed out",
     "its port refuses connections",

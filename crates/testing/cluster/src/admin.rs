@@ -102,10 +102,10 @@ impl Cluster {
         Ok(partitions)
     }
 
-    /// Waits until the partition has a leader.
+    /// Waits until the partition has a leader, and returns the leader's node id.
     ///
     /// # Errors
-    /// It has none after 30 s.
+    /// The partition still has no leader after 30 s.
     pub fn leader(&self, topic: &str, partition: i32) -> anyhow::Result<i32> {
         wait_until(&format!("a leader of {topic}-{partition}"), 30, || {
             let partitions = self.partitions(topic)?;
@@ -114,18 +114,18 @@ impl Cluster {
         })
     }
 
-    /// Waits until there is an active controller.
+    /// Waits until there is an active controller, and returns its node id.
     ///
     /// # Errors
-    /// There is none after 30 s.
+    /// There is still no active controller after 30 s.
     pub fn active_controller(&self) -> anyhow::Result<i32> {
         wait_until("an active controller", 30, || {
             controller_of(&self.describe()?).map(Some)
         })
     }
 
-    /// The output of `klamm cluster describe --output json`. Its exit code isn't checked, because it is also 1 if the
-    /// cluster has a problem.
+    /// Runs `klamm cluster describe --output json` and returns its output. The exit code isn't checked, because the
+    /// command also exits with 1 when it successfully describes an unhealthy cluster.
     ///
     /// # Errors
     /// The command printed no description.

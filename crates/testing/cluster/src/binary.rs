@@ -17,8 +17,8 @@ pub fn klamm_binary() -> anyhow::Result<PathBuf> {
             bail!("KLAMM_BIN={} is not a file", path.display())
         };
     }
-    // A test's path is `<target>/<profile>/deps/<name>-<hash>`. Cargo sets `CARGO_BIN_EXE` only for binaries of the
-    // same package.
+    // Look for the binary relative to the test executable, which is `<target>/<profile>/deps/<name>-<hash>`.
+    // `CARGO_BIN_EXE` can't be used, because Cargo sets it only for binaries of the same package.
     let test = std::env::current_exe().context("can't find the path of the test")?;
     let candidates = test.ancestors().skip(1).take(2).map(|folder| folder.join("klamm"));
     match candidates.into_iter().find(|path| path.is_file()) {

@@ -84,7 +84,8 @@ impl BrokenFile {
 
 impl Drop for BrokenFile {
     fn drop(&mut self) {
-        // strace detaches at SIGINT, unless it is delaying a call. Then only SIGKILL releases the node.
+        // strace detaches on SIGINT, unless it is delaying a system call. In that case strace must get SIGKILL before
+        // the node can continue.
         let signal = match self.breakage {
             Breakage::WritesFail | Breakage::SyncsFail => Signal::INT,
             Breakage::WritesHang => Signal::KILL,

@@ -1,4 +1,4 @@
-//! The settings of a test cluster, and its start.
+//! Configures and starts a test cluster.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -50,7 +50,7 @@ struct Place {
 }
 
 impl ClusterBuilder {
-    /// `brokers` nodes with ids from 1. The first three are also controllers.
+    /// Configures a cluster of `brokers` nodes, with ids from 1. The first three are also controllers.
     pub fn new(brokers: usize) -> Self {
         Self {
             brokers,
@@ -62,8 +62,8 @@ impl ClusterBuilder {
         }
     }
 
-    /// `brokers` nodes with ids from 1 and the broker role only, and `controllers` nodes with ids from 101 and the
-    /// controller role only.
+    /// Configures a cluster with separate roles. It has `brokers` broker-only nodes with ids from 1, and `controllers`
+    /// controller-only nodes with ids from 101.
     pub fn separate(controllers: usize, brokers: usize) -> Self {
         Self {
             controllers,
@@ -86,7 +86,7 @@ impl ClusterBuilder {
         self
     }
 
-    /// Sets a property on every node. The last value of a property counts.
+    /// Sets a property on every node. If a key is set more than once, the last value wins.
     #[must_use]
     pub fn property(mut self, key: &str, value: &str) -> Self {
         self.properties.push((key.to_owned(), value.to_owned()));

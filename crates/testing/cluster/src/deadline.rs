@@ -7,7 +7,7 @@ use anyhow::bail;
 /// The pause between two checks.
 const PAUSE: Duration = Duration::from_millis(50);
 
-/// The end of a wait.
+/// The instant at which a wait times out.
 #[derive(Debug, Clone, Copy)]
 pub struct Deadline(Instant);
 

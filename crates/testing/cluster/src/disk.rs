@@ -10,15 +10,16 @@ use anyhow::{Context, bail, ensure};
 /// The write sizes used to fill a disk. Each smaller size fills the space that the larger one has left.
 const PIECES: [usize; 3] = [1 << 20, 4096, 1];
 
-/// Whether this machine can break a node's disk, which needs root and strace. If it can't, a message on stderr says
-/// that `test` is skipped. If `KLAMM_REQUIRE_FAULTS` is set, as in CI, the test fails instead.
+/// Whether this machine can inject disk faults into a node, which needs root and strace. If it can't, a message on
+/// stderr says that `test` is skipped. If `KLAMM_REQUIRE_FAULTS` is set, as in CI, the test fails instead of being
+/// skipped.
 #[must_use]
 pub fn can_break_disks(test: &str) -> bool {
     can_do_with("strace", test)
 }
 
-/// Whether this machine can cut the power of nodes, which needs root and xfsprogs. A test is skipped as in
-/// [`can_break_disks`].
+/// Whether this machine can simulate a power cut for nodes, which needs root and xfsprogs. If it can't, `test` is
+/// skipped as in [`can_break_disks`].
 #[must_use]
 pub fn can_cut_power(test: &str) -> bool {
     can_do_with("xfs_io", test)

@@ -70,7 +70,7 @@ impl Group {
     /// Waits for `more` new successful commits, which prove that the group has a coordinator.
     ///
     /// # Errors
-    /// Some are missing after `seconds`.
+    /// Fewer than `more` commits succeeded within `seconds`.
     pub fn wait_for_commits(&self, more: usize, seconds: u64) -> anyhow::Result<()> {
         let goal = self.lock().commits + more;
         wait_until(&format!("{more} more commits of {}", self.name), seconds, || {
@@ -81,7 +81,7 @@ impl Group {
     /// Waits until the members have read all these records, given as partition and offset (GRP-2).
     ///
     /// # Errors
-    /// Some are missing after `seconds`.
+    /// Some records are still unread after `seconds`.
     pub fn wait_for_records(&self, records: &BTreeSet<(i32, i64)>, seconds: u64) -> anyhow::Result<()> {
         wait_until(
             &format!("GRP-2: {} records read by {}", records.len(), self.name),
@@ -98,7 +98,8 @@ impl Group {
         )
     }
 
-    /// Reads the committed offsets from the coordinator and checks GRP-1.
+    /// Fetches the group's committed offsets, and checks that none is below a commit that the coordinator acknowledged
+    /// earlier (GRP-1).
     ///
     /// # Errors
     /// There is no response within 30 s, or an offset has decreased.
@@ -173,7 +174,7 @@ fn consume(consumer: &BaseConsumer<Member>, progress: &Mutex<Progress>, stop: &R
     let mut uncommitted: BTreeMap<i32, (String, i64)> = BTreeMap::new();
     let mut count = 0;
     while matches!(stop.recv_timeout(Duration::ZERO), Err(RecvTimeoutError::Timeout)) {
-        // After an error, librdkafka connects to another broker by itself.
+        // Poll errors are ignored, because librdkafka connects to another broker by itself.
         let polled = consumer.poll(Duration::from_millis(100));
         if consumer.context().rebalanced.swap(false, Ordering::Relaxed) {
             uncommitted.clear();

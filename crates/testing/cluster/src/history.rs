@@ -11,11 +11,11 @@ use crate::reader::ReadRecord;
 /// The outcome of a record for its producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
-    /// Acknowledged. The offset is missing if the broker recognised a duplicate.
+    /// The broker acknowledged the record at this offset. The offset is `None` if the broker recognised a duplicate.
     Acked(Option<i64>),
     /// Refused by the broker. The record isn't in the log.
     Refused(RDKafkaErrorCode),
-    /// Unknown. The record may be in the log.
+    /// The send failed with an error that leaves open whether the record is in the log.
     Unknown(RDKafkaErrorCode),
 }
 
@@ -56,7 +56,8 @@ impl History {
             .collect()
     }
 
-    /// Checks ACK-1 to ACK-4 against all records in the log.
+    /// Checks that every acknowledged record is in `read` once, at its offset and in order. Also checks that `read` has
+    /// no refused or unsent record (ACK-1 to ACK-4). `read` must hold all records of the log.
     ///
     /// # Errors
     /// A guarantee is violated. The message has the number of violations of each guarantee, and the first examples.

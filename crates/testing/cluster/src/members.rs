@@ -39,8 +39,9 @@ impl ClusterLock {
     }
 }
 
-/// A cluster of nodes on loopback. When this is dropped, the nodes are killed and their files are deleted. After a
-/// failed test, the ends of their logs are printed first. With `KLAMM_KEEP`, the files are kept.
+/// A cluster of nodes on loopback. When this value is dropped, the nodes are killed and their files are deleted. After
+/// a failed test, the last lines of their logs are printed first. If the environment variable `KLAMM_KEEP` is set, the
+/// files are kept.
 #[derive(Debug)]
 pub struct Cluster {
     nodes: Vec<Node>,
@@ -116,7 +117,7 @@ impl Cluster {
     /// The node with this id.
     ///
     /// # Errors
-    /// There is none.
+    /// The cluster has no node with this id.
     pub fn node(&mut self, id: i32) -> anyhow::Result<&mut Node> {
         self.nodes
             .iter_mut()
@@ -124,10 +125,10 @@ impl Cluster {
             .with_context(|| format!("there is no node {id}"))
     }
 
-    /// A disk from [`ClusterBuilder::disk`].
+    /// The disk that [`ClusterBuilder::disk`] configured for this node and log directory.
     ///
     /// # Errors
-    /// There is none.
+    /// No disk was configured for them.
     pub fn disk(&self, node: i32, directory: &str) -> anyhow::Result<&Disk> {
         self.disks
             .get(&(node, directory.to_owned()))
@@ -237,8 +238,7 @@ impl Cluster {
         )
     }
 
-    /// The properties of librdkafka for this cluster. The client detects changes of the metadata quickly, and doesn't
-    /// log.
+    /// A librdkafka configuration for this cluster. The client refreshes its metadata often, and doesn't log.
     pub fn client(&self) -> ClientConfig {
         let mut config = ClientConfig::new();
         config.set("bootstrap.servers", self.bootstrap());

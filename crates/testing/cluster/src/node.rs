@@ -20,7 +20,7 @@ pub struct Ports {
     pub client: u16,
     /// The port of the controller listener, to which controllers and brokers connect.
     pub controller: u16,
-    /// For metrics and health checks.
+    /// The port of the HTTP listener, which serves metrics and health checks.
     pub http: u16,
 }
 
@@ -68,7 +68,7 @@ impl Node {
         Ok(fs::write(self.properties_path(), text)?)
     }
 
-    /// The path of its `server.properties`.
+    /// The path of the node's `server.properties`.
     pub fn properties_path(&self) -> PathBuf {
         self.folder.join("server.properties")
     }
@@ -120,7 +120,7 @@ impl Node {
         Ok(())
     }
 
-    /// Replaces the node's data by the copy.
+    /// Replaces the node's data with the copy that `Node::copy` saved.
     ///
     /// # Errors
     /// There is no copy, or its files can't be moved.
@@ -134,32 +134,32 @@ impl Node {
         self.id
     }
 
-    /// Whether it has the broker role.
+    /// Whether the node has the broker role.
     pub fn is_broker(&self) -> bool {
         self.is_broker
     }
 
-    /// Whether it has the controller role.
+    /// Whether the node has the controller role.
     pub fn is_controller(&self) -> bool {
         self.is_controller
     }
 
-    /// Its ports.
+    /// The node's client, controller and HTTP ports.
     pub fn ports(&self) -> Ports {
         self.ports
     }
 
-    /// The address of its client listener, as `127.0.0.1:port`.
+    /// The address of the node's client listener, as `127.0.0.1:port`.
     pub fn address(&self) -> String {
         format!("127.0.0.1:{}", self.ports.client)
     }
 
-    /// The URL of a path on its HTTP listener, which serves metrics and health checks.
+    /// The URL of a path on the node's HTTP listener, which serves metrics and health checks.
     pub fn url(&self, path: &str) -> String {
         format!("http://127.0.0.1:{}/{path}", self.ports.http)
     }
 
-    /// Sends a GET request to its HTTP listener. Returns the status and the body.
+    /// Sends a GET request to the node's HTTP listener. Returns the status and the body.
     ///
     /// # Errors
     /// The connection was refused, or the response wasn't complete within 5 s.
@@ -195,10 +195,10 @@ impl Node {
         wait_until(&format!("node {} to exit", self.id), seconds, || self.exited())
     }
 
-    /// Waits until the node's log contains `text`. The log covers all its starts.
+    /// Waits until the node's log output contains `text`. The output from before a restart is searched too.
     ///
     /// # Errors
-    /// The text isn't there after `seconds`.
+    /// The text hasn't appeared after `seconds`.
     pub fn wait_for_log(&self, text: &str, seconds: u64) -> anyhow::Result<()> {
         let what = format!("{text:?} in the log of node {}", self.id);
         wait_until(&what, seconds, || Ok(self.log().contains(text).then_some(())))
@@ -228,7 +228,7 @@ impl Node {
         self.process.pid()
     }
 
-    /// Whether the process was started, and no call has returned its exit status or killed it since.
+    /// Whether the process was started, and the test has neither killed it nor collected its exit status since.
     pub fn is_started(&self) -> bool {
         self.process.is_started()
     }
@@ -287,7 +287,7 @@ impl Node {
         self.process.exited()
     }
 
-    /// The node's output (stdout and stderr) over all its starts.
+    /// The node's output (stdout and stderr), including the output from before any restart.
     pub fn log(&self) -> String {
         fs::read(self.log_path())
             .map(|bytes| String::from_utf8_lossy(&bytes).into_owned())

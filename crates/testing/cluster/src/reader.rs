@@ -92,8 +92,8 @@ pub(crate) fn high_watermarks(
     let mut ends = BTreeMap::new();
     for partition in cluster.partitions(topic)? {
         let end = loop {
-            // Right after a failover, the leader doesn't know its high watermark yet (KIP-207), so the request is
-            // repeated.
+            // Retry on errors. Right after a failover, the leader refuses the request until its high watermark has
+            // caught up (KIP-207).
             match consumer.fetch_watermarks(topic, partition.partition, Duration::from_secs(2)) {
                 Ok((_, end)) => break end,
                 Err(error) => ensure!(

@@ -21,7 +21,7 @@ use crate::reader::high_watermarks;
 
 /// The size of a batch's base offset and length fields, which the length doesn't include.
 const LOG_OVERHEAD: usize = 12;
-/// The size of the header up to the last offset delta.
+/// The size of a batch header up to and including the last offset delta, the last field that this check reads.
 const HEADER_BYTES: usize = 27;
 
 /// A batch in a segment file.
@@ -105,7 +105,7 @@ fn replica_folders(cluster: &Cluster, replicas: &[i32], partition: &str) -> Vec<
     nodes.map(|node| node.replica_directory(partition)).collect()
 }
 
-/// Parses the batches of a segment. An incomplete batch or preallocated zeros end it.
+/// Parses the batches of a segment. Parsing stops at an incomplete batch or at preallocated zeros.
 fn parse(bytes: &[u8], batches: &mut Vec<Batch>) -> anyhow::Result<()> {
     let mut at = 0;
     while let Some(header) = bytes.get(at..at + HEADER_BYTES) {
@@ -137,7 +137,8 @@ fn parse(bytes: &[u8], batches: &mut Vec<Batch>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Describes the first difference between two replicas' batches. Missing batches at the end only mean that one lags.
+/// Describes the first difference between two replicas' batches. Missing batches at the end aren't a difference,
+/// because they only mean that a replica lags.
 fn first_difference(one: &[Batch], other: &[Batch]) -> Option<String> {
     let (a, b) = one.iter().zip(other).find(|(a, b)| a != b)?;
     let byte = a.bytes.iter().zip(&b.bytes).position(|(x, y)| x != y);

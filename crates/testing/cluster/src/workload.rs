@@ -25,7 +25,7 @@ use crate::members::Cluster;
 
 /// A producer pauses while this many records are unacknowledged.
 const IN_FLIGHT: usize = 2_000;
-/// The pause between two bursts.
+/// A producer's pause between two bursts of records.
 const BURST_PAUSE: Duration = Duration::from_millis(5);
 
 /// The settings of a workload.
@@ -129,7 +129,7 @@ impl Workload {
     /// Waits for `more` new acknowledgements, which prove that the cluster accepts writes.
     ///
     /// # Errors
-    /// Some are missing after `seconds`.
+    /// Fewer than `more` acknowledgements arrived within `seconds`.
     pub fn wait_for_acks(&self, more: usize, seconds: u64) -> anyhow::Result<()> {
         let goal = self.acked() + more;
         wait_until(&format!("{more} more acknowledgements"), seconds, || {
@@ -140,7 +140,7 @@ impl Workload {
     /// Waits until `count` records in total are acknowledged or have failed.
     ///
     /// # Errors
-    /// Some are still waiting after `seconds`.
+    /// Fewer than `count` records have a delivery report after `seconds`.
     pub fn wait_for_answers(&self, count: usize, seconds: u64) -> anyhow::Result<()> {
         wait_until(&format!("{count} answers"), seconds, || {
             let answers = self.answers.sent.lock().unwrap_or_else(PoisonError::into_inner).len();
@@ -205,9 +205,9 @@ impl ProducerContext for Context {
     }
 }
 
-/// Classifies a failed delivery. Only an error before the append proves that a record isn't in the log.
-/// NOT_ENOUGH_REPLICAS counts as such an error. librdkafka reports it only if retries are off, so no earlier attempt
-/// can have written the record.
+/// Classifies a failed delivery. Only an error that the broker returns before the append proves that a record isn't in
+/// the log. NOT_ENOUGH_REPLICAS is one of these errors. librdkafka reports it only if retries are off, so no earlier
+/// attempt can have written the record.
 fn failure(error: &KafkaError) -> Outcome {
     let code = error.rdkafka_error_code().unwrap_or(RDKafkaErrorCode::Unknown);
     match code {

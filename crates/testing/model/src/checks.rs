@@ -5,14 +5,15 @@
 //! - VIS-1 to VIS-4 of docs/reliability.md. Below its high watermark, each replica's log matches the visible records.
 //!   Every replica returns only visible records to consumers. The current leader's latest offset isn't below a visible
 //!   record (KIP-207).
-//! - ACK: every member of the committed ISR and of the ELR has all visible records, because each may be elected.
-//!   A replica whose host lost power is exempt until it registers again. It serves no client before that, and the
-//!   controller judges its log at the registration.
+//! - ACK: every member of the committed ISR and of the ELR has all visible records, because each may be elected. A
+//!   replica whose host lost power is exempt until it registers again. It serves no client before that, and at the
+//!   registration the controller decides whether the replica may still be elected.
 //! - LEAD: an epoch has one leader. A deposed leader can't make records visible. The check of ACK covers this, because
 //!   the new leader would lack those records.
 //! - META: the invariants of the cluster's metadata hold after every metadata record.
 //!
-//! `lookup_checks` has the properties of the offset for a time, the end of an epoch and the nearest replica.
+//! `lookup_checks` checks the offset lookup by timestamp, OffsetForLeaderEpoch, and the choice of a follower to fetch
+//! from.
 
 use partition::{FetchPosition, Readable};
 use types::Offset;

@@ -24,7 +24,7 @@ use crate::fingerprint::Fingerprint;
 
 const TOPIC: &str = "t";
 
-/// The metadata after a record.
+/// The cluster's metadata as it is after one metadata record.
 #[derive(Debug)]
 pub(crate) struct View {
     pub(crate) image: MetadataImage,
@@ -57,14 +57,15 @@ impl View {
         self.image.eligible_for_isr(self.id?, broker)
     }
 
-    /// The state of a broker's replica in this view of the metadata.
+    /// The `ReplicaStanding` of a broker's replica in this view of the metadata, for the read checks.
     pub(crate) fn standing_of(&self, broker: BrokerId) -> Standing<'_> {
         Standing { view: self, broker }
     }
 }
 
-/// The state of a replica in the metadata that its broker has applied. A real broker trusts that it isn't fenced only
-/// for a limited time (its lease). In the model, a broker keeps answering until it learns that it is fenced.
+/// Reports whether a replica is in sync, according to the metadata that its broker has applied. A real broker trusts
+/// that it isn't fenced only for a limited time (its lease). In the model the lease never expires, so a broker keeps
+/// serving reads until it learns that it is fenced.
 pub(crate) struct Standing<'a> {
     view: &'a View,
     broker: BrokerId,

@@ -1,14 +1,16 @@
-//! Checks every order of events for a few steps on three replicas of one partition. The rules are the real ones: `partition`
-//! (leader, follower, ISR, high watermark, truncation) and `metadata::control` (fence, register, alter partition, elect).
+//! A model checker for replication. It checks every order of a few events on three replicas of one partition. It runs
+//! the production rules: `partition` (leader, follower, ISR, high watermark, truncation) and `metadata::control`
+//! (fence, register, alter partition, elect).
 //!
 //! The simulation (`sim`) tries some orders of many events. This model tries all orders of a few events. A [`Scenario`]
 //! reaches a state by a script and then allows a number of appends, crashes, fencings and broken replication
-//! connections. [`explore`] takes every order of these steps, breadth first, so the first violation is one with the
-//! fewest steps. A message may arrive at any time, or never. `checks` lists what must hold in every state.
-//! `lookup_checks` adds the offset for a time, the end of an epoch and the nearest replica.
+//! connections. [`explore`] tries every order of these steps breadth first, so the first violation that it finds has
+//! the fewest steps. A message may arrive at any time, or never. `checks` lists what must hold in every state.
+//! `lookup_checks` adds checks of the offset lookup by timestamp, OffsetForLeaderEpoch, and the choice of a follower to
+//! fetch from.
 //!
-//! The model uses no clock, no randomness and no tasks. It has only a simplified form of the broker's and controller's
-//! code around the rules. The simulation tests the real code.
+//! The model uses no clock, no randomness and no tasks. The broker and controller code that calls the rules is replaced
+//! by a simplified version. The simulation tests the real code.
 //!
 //! [`transactions`] is a second model, which tries random orders of events.
 

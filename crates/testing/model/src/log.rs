@@ -1,9 +1,10 @@
-//! A simplified log of a replica: batches of one record, leader epochs, and the synced part.
+//! A simplified replica log. Each batch has one record, and the log tracks its leader epochs and how many records are
+//! synced.
 
 use partition::EpochLookup;
 use types::{EpochEnd, LeaderEpoch, Offset};
 
-/// A record, distinct from all others of the run.
+/// A record in the model's log. Each appended record has a unique `value`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Record {
     pub(crate) epoch: LeaderEpoch,

@@ -1,5 +1,5 @@
-//! Properties of the answers that position a consumer: the offset for a time, the end of an epoch, the nearest replica.
-//! A record is *visible* once a replica's high watermark has passed it.
+//! Checks three kinds of lookups by consumers: the offset for a timestamp, the end offset of an epoch, and the
+//! preferred read replica. A record is *visible* once a replica's high watermark has passed it.
 //!
 //! - The offset for a time belongs to the first visible record at or after that time (VIS-3).
 //! - If such a record exists, the current leader never answers that there is none. Otherwise the consumer would skip to
@@ -12,8 +12,8 @@
 //! - When the current leader redirects a consumer, the chosen replica has the fetch offset, and won't refuse it as out
 //!   of range (VIS-4).
 //!
-//! A deposed leader can't know about later records and truncations. It must refuse a consumer that names the newest
-//! leader epoch. So every leader that accepts this epoch must pass the checks for the current leader.
+//! A deposed leader can't know about later records and truncations. It must refuse a request that carries the newest
+//! leader epoch. So every leader that accepts the newest epoch must pass the checks for the current leader.
 
 use partition::{FetchPosition, ReadView, Readable, Redirects};
 
@@ -77,7 +77,7 @@ impl World {
                 last_fetched_epoch: Some(record.epoch),
                 from_follower: false,
             };
-            // The last visible epoch may end later, because it may also have uncommitted records.
+            // The last visible epoch may end above the visible records, because it may also have uncommitted records.
             let highest = next.map_or(node.log.end(), |_| position.offset);
             let end = view.epoch_end(record.epoch, &node.log, &standing);
             let fetched = view.fetch(&position, &node.log, &standing);

@@ -27,8 +27,8 @@ pub(crate) struct Alter {
     pub(crate) from: usize,
     pub(crate) broker_epoch: BrokerEpoch,
     pub(crate) proposal: IsrProposal,
-    /// Whether the leader still waits for the response. The leader has given up on its earlier requests, but the
-    /// controller may still accept them.
+    /// Whether the leader still waits for the response to this request. It is false once the leader has sent a newer
+    /// request, but the controller may still accept this one.
     pub(crate) awaited: bool,
 }
 

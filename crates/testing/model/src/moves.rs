@@ -17,7 +17,8 @@ use crate::messages::Ack;
 use crate::node::{NOW, Node, Slot};
 use crate::world::World;
 
-/// One step. Nodes are 0 to 2. A message is named by its index among those in flight.
+/// One event in the model. For `Follow`, `Ack` and `Alter`, the number is the message's index among the in-flight
+/// messages of its kind. All other numbers are node indexes, from 0 to 2.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step {
     /// A leader appends a record.
@@ -35,7 +36,8 @@ pub enum Step {
     Alter(usize),
     /// A leader sends its ISR proposal to the controller again.
     AlterAgain(usize),
-    /// Time passes for a leader: followers that lag leave the ISR.
+    /// A leader runs its periodic ISR check after the lag limit has passed, and proposes to remove lagging followers
+    /// from the ISR.
     Tick(usize),
     /// A node applies all committed metadata.
     Learn(usize),
@@ -237,8 +239,8 @@ impl World {
         self.flight_mut().ack(ack);
     }
 
-    /// Replicates from leader to follower in one step. A network delay needn't be modelled, because it equals taking
-    /// this step later. A follower ignores late messages from an earlier replication connection.
+    /// Replicates from leader to follower in one step. A network delay needn't be modelled, because it is equivalent to
+    /// taking this step later. A follower ignores late messages from an earlier replication connection.
     fn push(&mut self, from: usize, to: usize) -> bool {
         let leader = Arc::clone(&self.nodes[from]);
         let Some(at) = leader.slots.iter().position(|slot| slot.replica == to) else {
@@ -407,8 +409,8 @@ impl World {
         if code == 0 || !alter.awaited || !sender.alive || sender.epoch != alter.broker_epoch {
             return Ok(true);
         }
-        // The controller refused the ISR change. The leader drops its proposal, as the broker's `isr_reporter`
-        // does.
+        // The controller refused the ISR change, so the node stops resending the proposal, as the broker's
+        // `isr_reporter` does.
         let refused = alter.proposal.partition_epoch;
         let node = self.node_mut(alter.from);
         node.proposal = node.proposal.take().filter(|made| made.partition_epoch != refused);

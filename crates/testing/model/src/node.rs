@@ -193,7 +193,8 @@ impl Node {
         registration.leader
     }
 
-    /// Begins to follow the leader that the node knows.
+    /// Starts a replication session with the leader in this node's metadata, and returns the request to send. `None` if
+    /// this node is the leader, or if there is no leader.
     pub(crate) fn begin_follow(&mut self, settings: Settings) -> Option<FollowRequest> {
         let acknowledgeable_end = self.acknowledgeable_end(settings);
         let last_epoch = self.log.records.last().map_or(LeaderEpoch::NONE, |last| last.epoch);

@@ -18,7 +18,7 @@ pub struct Scenario {
     pub script: Vec<Step>,
     /// The steps that the search allows.
     pub budget: Budget,
-    /// The most steps that the tests' search takes from the initial state.
+    /// The maximum number of steps that the tests' search takes from the initial state.
     pub depth: usize,
 }
 
@@ -73,7 +73,7 @@ fn steady() -> Vec<Step> {
     script
 }
 
-/// The steps of [`steady`], and then a second record that node 2 misses, so that it leaves the ISR.
+/// The steps of [`steady`], and then a second record that node 2 misses, so that node 2 leaves the ISR.
 fn one_out() -> Vec<Step> {
     let mut script = steady();
     script.extend([

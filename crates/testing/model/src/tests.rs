@@ -1,4 +1,4 @@
-//! Every order of events keeps the promises, and each planted bug breaks one.
+//! Checks that no order of events violates a property of the model, and that each planted bug causes a violation.
 //!
 //! `KLAMM_MODEL_DEPTH=2 cargo test --release -p model -- --nocapture` searches two steps deeper than the default.
 
@@ -6,7 +6,7 @@ use bugs::Bug;
 
 use crate::{Outcome, Scenario, Step, World, explore, scenarios};
 
-/// The limit of states in a search. They take about four gigabytes.
+/// The maximum number of states in a search. That many states take about 4 GB of memory.
 const MAX_STATES: usize = 8_000_000;
 
 fn run(scenario: &Scenario, depth: usize) -> Outcome {
@@ -83,7 +83,8 @@ fn a_look_up_that_misleads_a_consumer_is_found() {
     assert_eq!(fenced.check_lookups().unwrap_err().id, "NEAR");
 }
 
-/// Each bug is found in some scenario within its usual depth, and breaks the expected promise.
+/// The search finds each planted bug in at least one scenario at the default depth, as a violation of the expected
+/// property.
 #[test]
 fn every_planted_bug_is_found() {
     for (bug, promises) in [

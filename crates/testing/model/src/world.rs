@@ -1,4 +1,5 @@
-//! A state: three replicas, the committed metadata, the messages in flight, and the steps that are still allowed.
+//! The state of the replication model: three replicas, the committed metadata, the messages in flight, and the steps
+//! that are still allowed.
 
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -97,7 +98,7 @@ impl World {
         Arc::make_mut(&mut self.flight)
     }
 
-    /// The node applies this view of the metadata.
+    /// Makes node `at` apply the metadata in `views[view]`.
     pub(crate) fn learn(&mut self, at: usize, view: usize) -> Result<(), Violation> {
         self.learned[at] = view;
         let view = Arc::clone(&self.views[view]);
@@ -137,7 +138,8 @@ impl World {
         Ok(())
     }
 
-    /// Sends the leader's ISR proposal. The leader waits only for this request, but earlier requests may still arrive.
+    /// Sends the leader's ISR proposal. The leader waits only for the response to this request, but its earlier
+    /// requests may still reach the controller.
     pub(crate) fn send_proposal(&mut self, at: usize) {
         let broker_epoch = self.nodes[at].epoch;
         let Some(proposal) = self.nodes[at].proposal.clone() else {
@@ -155,8 +157,8 @@ impl World {
         });
     }
 
-    /// Removes the messages that can no longer have an effect. States that differ only in such messages then count as
-    /// one.
+    /// Removes the messages that can no longer have an effect. The search then treats states that differ only in those
+    /// messages as equal.
     pub(crate) fn tidy(&mut self) {
         let nodes = &self.nodes;
         let views = &self.views;

@@ -1,5 +1,5 @@
-//! A wall clock for a node. libfaketime reads an offset from a file, and adds it to the machine's time. The monotonic
-//! clock isn't affected, as when an administrator changes a machine's time.
+//! A wall clock for a node, which a test can shift. libfaketime reads an offset from a file, and adds it to the
+//! machine's time. The monotonic clock isn't affected, as when an administrator changes a machine's time.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,5 +1,5 @@
-//! A separate file system for each node, stored in a file. After a simulated power cut, it has lost all unsynced
-//! data. It is also small enough to be filled.
+//! A separate file system for each node, stored in an image file. A simulated power cut discards all its unsynced data.
+//! The file system is also small enough for a test to fill it.
 //!
 //! ```text
 //! node2.ext4 ── loop device ── node2/ ── log/  the node's log.dirs
@@ -9,8 +9,8 @@
 //! `xfs_io -x -c shutdown` simulates the power cut: from then on, the file system writes nothing to its device, so
 //! dirty pages are lost. This needs root, loop devices, `mkfs.ext4` and `xfs_io`.
 //!
-//! The files are in memory (`/dev/shm`) if there is enough space. On a busy disk, a sync could take longer than 10 s,
-//! and all nodes would take their directories offline at the same time.
+//! The image files are kept in memory (`/dev/shm`) if there is enough space. On a busy host disk, a sync could take
+//! longer than 10 s, and all nodes would take their directories offline at the same time.
 
 use std::fs::{self, OpenOptions};
 use std::io::{ErrorKind, Write as _};
@@ -25,7 +25,7 @@ use super::trail::{Resource, Trail};
 
 /// The size of each file system. The files are sparse, so they only need space for written blocks.
 const BYTES: u64 = 4 << 30;
-/// The number of bytes per inode. It is higher than usual, because the inode table takes space.
+/// The bytes-per-inode ratio for `mkfs.ext4`. It is higher than the default, so that the inode table takes less space.
 const BYTES_PER_INODE: &str = "65536";
 /// The sizes of the last writes that fill a disk.
 const PIECES: [usize; 2] = [4096, 1];
@@ -34,7 +34,7 @@ const MEMORY: &str = "/dev/shm";
 const FREE_MEMORY: u64 = 4 << 30;
 /// The time limit for a killed process to close its files.
 const RELEASED_WITHIN: Duration = Duration::from_secs(10);
-/// The pause between two attempts.
+/// The pause between two attempts to unmount or mount a disk.
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// A disk of a node.
@@ -46,7 +46,8 @@ pub enum DiskRole {
     Metadata,
 }
 
-/// A file system. When this is dropped, it is unmounted. Its file is deleted if it is in memory.
+/// A node's file system in an image file. When this value is dropped, the file system is unmounted. The image file is
+/// deleted if it is in `/dev/shm`.
 #[derive(Debug)]
 pub struct Disk {
     image: PathBuf,
@@ -112,8 +113,8 @@ impl Disk {
                 &["-o", "loop,noatime,discard", &text(&self.image), &text(&self.place)],
             )?;
             self.mounted = true;
-            // Test with a write that the mount works. If another process still uses the old mount, for example in a
-            // mount namespace, the kernel reuses the shut-down file system.
+            // Create a file to check that the mount accepts writes. If another process still uses the old mount, for
+            // example in a mount namespace, the kernel reuses the shut-down file system.
             let probe = self.place.join("probe");
             let Err(error) = fs::File::create(&probe).and_then(|_| fs::remove_file(&probe)) else {
                 return Ok(());
@@ -235,7 +236,7 @@ impl NodeDisks {
         Ok(())
     }
 
-    /// A made-up kernel boot id, so that the node sees each power cut as a reboot. `None` before the first power cut,
+    /// A made-up kernel boot id, so that the node treats each power cut as a reboot. `None` before the first power cut,
     /// when the node uses the machine's real boot id.
     pub fn boot_id(&self) -> Option<String> {
         (self.cuts > 0).then(|| format!("power-cut-{}", self.cuts))
@@ -288,7 +289,7 @@ impl Directories {
         Ok(())
     }
 
-    /// Replaces the content of each directory by its copy.
+    /// Replaces the content of each directory with the copy that `Directories::copy` made.
     pub fn restore(&self) -> Result<()> {
         self.wipe()?;
         for directory in self.all() {

@@ -40,12 +40,13 @@ fn loopback() -> Ipv4Addr {
     Ipv4Addr::LOCALHOST
 }
 
-/// The ports of a new cluster.
+/// How to choose the ports of a new cluster.
 #[derive(Debug, Clone, Copy)]
 pub enum PortChoice {
-    /// This port and the following ones.
+    /// Consecutive client ports from this port on. The controller ports are 1,000 higher, and the HTTP ports 2,000
+    /// higher. The start fails if any of them is in use.
     From(u16),
-    /// This port and the following ones if they are free. Otherwise any free ports.
+    /// The same ports as `From` if they are all free. Otherwise any free ports.
     Preferred(u16),
     /// Any free ports.
     Free,

@@ -18,7 +18,8 @@ use super::layout::{Layout, NodePlace};
 use super::server_process::ServerProcess;
 use super::trail::Trail;
 
-/// The environment variable that replaces the machine's boot id.
+/// The environment variable that overrides the kernel's boot id for a node. It makes a simulated power cut look like a
+/// reboot.
 const BOOT_ID: &str = "KLAMM_BOOT_ID";
 /// The time limit for a readiness check.
 const READY_ANSWER_WITHIN: Duration = Duration::from_secs(1);
@@ -36,11 +37,12 @@ pub struct NodeOptions {
     pub other_binary: Option<PathBuf>,
     /// A file of properties that secure the listeners `SASL_SSL` and `CONTROLLER`. Without it, the nodes use PLAINTEXT.
     pub security: Option<PathBuf>,
-    /// The list of these nodes' mounts, processes and networks. If this run crashes, a later run removes them.
+    /// Records the mounts, processes and networks that are created for these nodes. If this process crashes, a later
+    /// run uses the record to remove them.
     pub trail: Trail,
 }
 
-/// A node. Its process is killed when this is dropped. Its files stay.
+/// A node of a `LocalCluster`. Dropping this value kills the node's process, but doesn't delete its files.
 #[derive(Debug)]
 pub struct NodeProcess {
     id: usize,
@@ -55,7 +57,8 @@ pub struct NodeProcess {
     /// The binary for the node's first start. With `None`, the node runs the current process's executable.
     other_binary: Option<PathBuf>,
     swaps: u32,
-    /// The list to which each started process is added. If this run crashes, a later run kills the listed processes.
+    /// Records each process that is started for this node. If the parent process crashes, a later run kills the
+    /// recorded processes.
     trail: Trail,
 }
 
@@ -129,8 +132,9 @@ impl NodeProcess {
             Some(_) | None => std::env::current_exe()?,
         };
         let mut command = match &self.place.namespace {
-            // `nsenter` replaces itself by the node, so signals reach the node. `ip netns exec` isn't used, because it
-            // copies all mounts into a new namespace. That would prevent unmounting other nodes' disks.
+            // `nsenter` execs the node's binary, so signals to the child process reach the node. `ip netns exec` isn't
+            // used, because it copies all mounts into a new mount namespace. Those copies would prevent unmounting
+            // other nodes' disks.
             Some(namespace) => {
                 let mut command = Command::new("nsenter");
                 command.arg(format!("--net=/run/netns/{namespace}")).arg(binary);
@@ -158,7 +162,8 @@ impl NodeProcess {
         self.process.kill()
     }
 
-    /// Cuts the power: kills the process, also a frozen one, and drops the unsynced data on its disks.
+    /// Simulates a power cut: kills the process, even if it is paused with SIGSTOP, and discards the unsynced data on
+    /// its disks.
     pub fn cut_power(&mut self) -> anyhow::Result<()> {
         self.kill()?;
         self.disks_mut()?.cut_power()
@@ -167,7 +172,8 @@ impl NodeProcess {
     /// Restores the power: mounts the disks and starts the process with a new boot id.
     pub fn restore_power(&mut self) -> anyhow::Result<()> {
         if self.process.is_started() {
-            // The process was frozen for a power cut that didn't happen, so it only needs to resume.
+            // The process was paused with SIGSTOP in preparation for a power cut that didn't happen, so it only needs
+            // to resume.
             return self.signal(Signal::CONT);
         }
         self.disks_mut()?.restore_power()?;
@@ -200,7 +206,7 @@ impl NodeProcess {
         self.directories.copy()
     }
 
-    /// Restores the node's directories from the copy. The node must be stopped.
+    /// Restores the node's directories from the copy that `NodeProcess::copy` made. The node must be stopped.
     pub fn restore(&self) -> anyhow::Result<()> {
         self.process.ensure_stopped()?;
         self.directories.restore()
@@ -249,7 +255,7 @@ impl NodeProcess {
         self.process.exited()
     }
 
-    /// Whether the process was started, and no call has returned its exit status or killed it since.
+    /// Whether the process was started, and the caller has neither killed it nor collected its exit status since.
     pub fn is_started(&self) -> bool {
         self.process.is_started()
     }

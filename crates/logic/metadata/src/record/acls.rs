@@ -1,4 +1,4 @@
-//! Converts ACLs and filters from and to Kafka's codes.
+//! Converts ACLs and ACL filters to and from their protobuf messages, which use Kafka's numeric codes.
 
 use access::{Acl, AclFilter, InvalidAcl, Operation, PatternFilter, PatternType, Permission, ResourceType};
 

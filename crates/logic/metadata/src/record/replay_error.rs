@@ -7,7 +7,8 @@ use types::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, TopicId, TopicId
 /// node.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ReplayError {
-    /// A record without content. It is damaged, or its kind is from a newer version.
+    /// A record whose `record` field isn't set. Either the record is damaged, or a newer release wrote a kind of record
+    /// that this release can't decode.
     #[error("a metadata record of an unknown kind")]
     UnknownRecord,
     /// An id that isn't a UUID.
@@ -27,7 +28,7 @@ pub enum ReplayError {
         /// The cluster id in the record.
         record: String,
     },
-    /// A change of a broker that isn't registered.
+    /// The record changes a broker that isn't registered.
     #[error("broker {0} isn't registered")]
     UnknownBroker(BrokerId),
     /// The record's broker epoch doesn't match the registered one.
@@ -46,7 +47,7 @@ pub enum ReplayError {
     /// A record for a topic that doesn't exist.
     #[error("topic {0} doesn't exist")]
     UnknownTopic(TopicId),
-    /// A change of a partition that doesn't exist.
+    /// The record changes a partition that doesn't exist.
     #[error("partition {0} doesn't exist")]
     UnknownPartition(TopicIdPartition),
     /// A new partition whose index isn't the next one.

@@ -17,9 +17,9 @@ const RELEASED: &str = include_str!("../../../../../proto/released.txt");
 /// A field, a value of an enum, or a call.
 struct Item {
     parent: String,
-    /// The parts of the definition that affect the encoded bytes.
+    /// The parts of the item's protobuf definition that affect the wire format.
     shape: String,
-    /// Its comments, and those of its parent.
+    /// The comments on the item and on its parent in the `.proto` file.
     comments: String,
 }
 
@@ -137,7 +137,8 @@ fn each_record_and_field_is_allowed_from_its_level_on() {
     }
 }
 
-/// Messages in which exactly one field is set, at any depth, each with the level that it needs.
+/// Builds sample messages that each set exactly one field, which may be nested. Returns each sample with the format
+/// level that the field requires.
 fn samples(message: &MessageDescriptor) -> Vec<(DynamicMessage, Level)> {
     let mut samples = Vec::new();
     for field in message.fields() {

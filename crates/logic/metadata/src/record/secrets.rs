@@ -1,4 +1,4 @@
-//! `Debug` of the messages that can hold secrets.
+//! `Debug` implementations that hide the secrets in protobuf messages.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! Converts the message of each kind of record to [`MetadataRecord`].
+//! `From` implementations that wrap each kind of record message in a [`MetadataRecord`].
 
 use crate::proto::metadata_record::Record;
 use crate::proto::{self, MetadataRecord};

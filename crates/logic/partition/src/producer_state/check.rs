@@ -19,7 +19,8 @@ use types::{Offset, ProducerEpoch, ProducerId, TimestampMs};
 
 use super::{ProducerEntry, ProducerStates};
 
-/// The first transaction version whose coordinator raises the epoch with every transaction (KIP-890).
+/// The first transaction version in which the coordinator bumps the producer epoch at the end of every transaction
+/// (KIP-890).
 const EPOCH_BUMP_TRANSACTION_VERSION: i16 = 2;
 
 /// What the leader does with a produced batch that it doesn't refuse.
@@ -41,7 +42,8 @@ pub enum Admission {
 /// The reason for refusing a batch or marker.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum SequenceError {
-    /// An earlier batch is missing, or this one is older than the last five. `OUT_OF_ORDER_SEQUENCE_NUMBER`.
+    /// The batch leaves a gap in the sequence numbers, or is older than the producer's last five batches.
+    /// `OUT_OF_ORDER_SEQUENCE_NUMBER`.
     #[error("out of order sequence number for producer {producer_id}: {sequence} (incoming), {last_sequence} (last)")]
     OutOfOrderSequence {
         /// The producer.
@@ -74,7 +76,8 @@ pub enum SequenceError {
         /// The producer.
         producer_id: ProducerId,
     },
-    /// The leader epoch changed while the batch waited for the coordinator. The producer retries.
+    /// The leader epoch or the producer's state changed while the broker was checking the transaction with its
+    /// coordinator. The client retries.
     #[error(
         "the transaction of producer {producer_id} has to be verified again, because the leader epoch or the \
          producer's state has changed"
@@ -219,7 +222,8 @@ fn check_sequence(entry: &ProducerEntry, header: &BatchHeader) -> Result<(), Seq
     })
 }
 
-/// Whether `sequence` directly follows `last_sequence`. 0 follows both `i32::MAX` and -1, which means no batch yet.
+/// Whether `sequence` directly follows `last_sequence`. Sequence 0 follows both `i32::MAX` and -1. A `last_sequence` of
+/// -1 means that the producer has no batch yet.
 fn follows(last_sequence: i32, sequence: i32) -> bool {
     sequence
         == if last_sequence == i32::MAX {

@@ -20,7 +20,7 @@ pub struct BatchMetadata {
     pub timestamp: TimestampMs,
 }
 
-/// A placeholder for a missing batch. An `Option` would need more memory.
+/// The placeholder for an empty batch slot in a producer's state. An `Option` would need more memory.
 const NO_BATCH: BatchMetadata = BatchMetadata {
     last_sequence: NO_SEQUENCE,
     last_offset: Offset(-1),
@@ -140,7 +140,8 @@ impl ProducerEntry {
         }
     }
 
-    /// Adds the batch in `row`, a later snapshot entry of the same producer. A snapshot has one entry for each batch.
+    /// Adds the batch from `row`, a later entry of the same producer in a snapshot file. The file has one entry for
+    /// each retained batch.
     pub(super) fn push_row(&mut self, row: &Self) {
         if let Some(batch) = row.last_batch() {
             self.push(*batch);

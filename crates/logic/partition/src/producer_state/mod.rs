@@ -1,23 +1,23 @@
 //! The state of a partition's idempotent and transactional producers (KIP-98), like Kafka's `ProducerStateManager`.
 //!
-//! - PID-1: a batch is never appended twice, as long as its producer is known and the batch is one of the producer's
-//!   last five.
+//! - PID-1: a batch is never appended twice, as long as the partition has its producer's state and the batch is among
+//!   the producer's last five.
 //! - PID-2: a producer's batches are appended in the order of their sequences.
 //! - PID-3: once a producer id has written with a newer epoch, its older epochs can't write.
-//! - PID-4: the number of producers is bounded. The one that has been idle for longest is removed first. One with an
-//!   open transaction is never removed, because the last stable offset depends on it.
+//! - PID-4: the number of producers is bounded. The producer that has been idle for longest is removed first. A
+//!   producer with an open transaction is never removed, because the last stable offset depends on that transaction.
 //! - PID-5: an unknown producer must start at sequence 0, unless its state may have been removed. Removal is ruled out
-//!   if the producer id was allocated after this replica opened its log, and is higher than every id that the replica
-//!   has removed.
+//!   if two conditions hold. The producer id was allocated after this replica opened its log, and it is higher than
+//!   every id that the replica has removed.
 //!
 //! PID-5 is stricter than Kafka, which accepts any sequence from an unknown producer. In Kafka, a new leader may accept
-//! a producer's second batch while the first is still in flight to the unresponsive old leader. librdkafka then counts
-//! both as acknowledged.
+//! a producer's second batch while the first is still in flight to the unresponsive old leader. librdkafka then treats
+//! both batches as acknowledged.
 //!
 //! The leader calls [`ProducerStates::check`] before it appends a client's batch. Leader, followers and recovery call
-//! [`ProducerStates::on_append`] or [`ProducerStates::on_marker`] for every batch in the log. These can't fail, because
-//! the leader has checked the batch. After a truncation, `storage` loads the last snapshot and replays the batches
-//! after it.
+//! [`ProducerStates::on_append`] or [`ProducerStates::on_marker`] for every batch in the log. These two methods can't
+//! fail, because the leader has checked the batch. After a truncation, `storage` loads the last snapshot and replays
+//! the batches after it.
 
 mod check;
 mod entry;

@@ -51,7 +51,8 @@ pub fn encode_snapshot(states: &ProducerStates) -> Vec<u8> {
     out.extend(VERSION.to_be_bytes());
     out.extend([0; 4]);
     out.extend([0; 4]);
-    // The count can't overflow. Only producers with open transactions can exceed `MAX_PRODUCERS`.
+    // The count stays far below `i32::MAX`. Each producer has at most five entries, and only producers with open
+    // transactions are kept beyond `MAX_PRODUCERS`.
     let mut count = 0_i32;
     for entry in states.entries() {
         let mut rows = 0;

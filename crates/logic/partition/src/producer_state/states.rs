@@ -7,9 +7,10 @@ use types::{Offset, ProducerId, TimestampMs};
 
 use super::{BatchMetadata, ProducerEntry};
 
-/// The default limit on producers per partition. Their state then takes about 20 MB. Without a limit, clients that
-/// create a producer for every message would fill the broker's memory. Above the limit, the producer that has been idle
-/// for longest is removed. It can still write, but a retry of one of its last batches would be appended twice.
+/// The default limit on producers per partition. The state of that many producers takes about 20 MB. Without a limit,
+/// clients that create a producer for every message would fill the broker's memory. Above the limit, the producer that
+/// has been idle for longest is removed. That producer can still write, but a retry of one of its last batches would be
+/// appended twice.
 pub const MAX_PRODUCERS: usize = 100_000;
 
 /// A transaction that a marker has ended, for the transaction index and the last stable offset.
@@ -60,8 +61,8 @@ impl ProducerStates {
         Self::with_max_producers(MAX_PRODUCERS)
     }
 
-    /// Creates an empty state that holds at most `max_producers` producers. Those with open transactions may exceed the
-    /// limit.
+    /// Creates an empty state that holds at most `max_producers` producers. Producers with open transactions are never
+    /// removed, so they can push the count above this limit.
     #[must_use]
     pub fn with_max_producers(max_producers: usize) -> Self {
         Self {
@@ -104,7 +105,8 @@ impl ProducerStates {
         self.open.first_key_value().map(|(&offset, _)| offset)
     }
 
-    /// First offset of the earliest open transaction, and the time of its last batch by this replica's clock.
+    /// The first offset of the earliest open transaction, and the time of that transaction's last batch by this
+    /// replica's clock.
     #[must_use]
     pub fn oldest_transaction(&self) -> Option<(Offset, TimestampMs)> {
         let (first_offset, producer_id) = self.open.first_key_value()?;
@@ -162,8 +164,9 @@ impl ProducerStates {
         })
     }
 
-    /// Whether the state of an unknown producer may have been removed (PID-5). Producer ids increase. So an id that was
-    /// allocated after the last removal belongs to a producer that hasn't written to this partition.
+    /// Whether a producer without state may have had state in this partition that was removed (PID-5). Producer ids are
+    /// allocated in increasing order. So a producer whose id was allocated after the last removal has no state only if
+    /// it never wrote to this partition.
     #[must_use]
     pub fn may_have_forgotten(&self, producer_id: ProducerId) -> bool {
         producer_id < self.forgotten_below
@@ -182,8 +185,8 @@ impl ProducerStates {
         self.open.clear();
     }
 
-    /// Adds the entries of a snapshot, and replaces those of the same producers. Their expiration counts from `now`, so
-    /// that no producer expires because the broker was down.
+    /// Adds the entries of a snapshot, replacing any existing state of the same producers. The expiration timers of
+    /// these producers start at `now`, so that no producer expires because the broker was down.
     pub fn load(&mut self, entries: Vec<ProducerEntry>, now: TimestampMs) {
         for loaded in entries {
             if loaded.producer_id.0 >= 0 {

@@ -1,4 +1,4 @@
-//! Sequences, epochs, transactions, eviction and Kafka's snapshot bytes.
+//! Tests of the producer state: sequences, epochs, transactions, eviction and Kafka's snapshot format.
 
 use proptest::prelude::*;
 use records::{Batch, BatchBuilder, BatchHeader, EndTransactionMarker, NewRecord};
@@ -60,8 +60,8 @@ fn batches_without_a_producer_id_are_not_tracked() {
     assert_eq!(states.check(&plain), Ok(Admission::Append));
 }
 
-/// A producer's first batch is in flight to a hanging leader. If the new leader accepted the second one, librdkafka would count both as
-/// acknowledged.
+/// A producer's first batch may still be in flight to an unresponsive old leader. If the new leader accepted the second
+/// batch, librdkafka would treat both batches as acknowledged.
 #[test]
 fn an_unknown_producer_starts_at_sequence_0_unless_its_state_may_have_been_removed() {
     let mut states = ProducerStates::new();
@@ -88,7 +88,7 @@ fn a_gap_is_refused_and_the_next_sequence_is_accepted() {
     let states = with(&[batch(PID, 0, 0, 3, 10)]);
     assert_eq!(states.check(&batch(PID, 0, 3, 1, 0)), Ok(Admission::Append));
     assert_eq!(states.check(&batch(PID, 0, 4, 1, 0)), out_of_order(4, 2));
-    // Clients repeat whole batches, so a part of a known batch is no retry.
+    // Clients retry whole batches, so a batch that covers only part of an earlier batch isn't a duplicate.
     assert_eq!(states.check(&batch(PID, 0, 1, 2, 0)), out_of_order(1, 2));
 }
 
@@ -237,7 +237,8 @@ fn above_the_limit_the_producer_that_was_idle_for_longest_is_removed() {
     );
 }
 
-/// Made by hand from Kafka's schema: one producer with a batch and an open transaction.
+/// The body of a snapshot file, written by hand from Kafka's schema. It has one producer with a batch and an open
+/// transaction.
 const KAFKA_ENTRY: [u8; 50] = [
     0, 0, 0, 1, // count
     0, 0, 0, 0, 0, 0, 0, 7, // producer id
@@ -322,10 +323,11 @@ fn a_damaged_snapshot_is_refused() {
     assert_eq!(decode_snapshot(&lying), Err(SnapshotError::Length(10)));
 }
 
-/// A partition's leader and the clients of two producers. The network reorders and repeats requests, and loses responses.
+/// A model of a partition leader and two producers. The modelled network reorders and duplicates requests, and loses
+/// responses.
 struct World {
     states: ProducerStates,
-    /// Producer and batch number, in the log's order.
+    /// The producer index and batch number of each appended batch, in log order.
     log: Vec<(usize, usize)>,
     log_end: i64,
     /// The number of acknowledged batches of each client.

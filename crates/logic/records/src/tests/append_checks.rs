@@ -67,7 +67,7 @@ fn timestamps_out_of_range_are_refused_unless_the_topic_has_log_append_time() {
     assert_eq!(none.check_for_append(&young_only), Ok(()));
 }
 
-/// The batch of a client that sets MaxTimestamp wrongly or not at all.
+/// Copies `batch` with `max_timestamp` in its header, to imitate a client that sets MaxTimestamp wrongly or not at all.
 fn with_header_maximum(batch: &Batch, max_timestamp: i64) -> Batch {
     let mut bytes = batch.bytes.to_vec();
     bytes[35..43].copy_from_slice(&max_timestamp.to_be_bytes());

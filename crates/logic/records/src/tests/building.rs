@@ -1,4 +1,5 @@
-//! A built batch keeps its buffer, offsets and sequences, also after stamping and compaction.
+//! Tests of building, stamping and compacting batches: buffers aren't copied needlessly, and offsets and sequences are
+//! preserved.
 
 use types::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TimestampMs};
 

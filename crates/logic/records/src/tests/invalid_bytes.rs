@@ -51,7 +51,7 @@ fn invalid_headers_are_refused() {
             available: 16
         })
     ));
-    // The error for a short batch of an older format names the format, not a truncated batch.
+    // A short batch in an older format is reported as `UnsupportedMagic` instead of `Truncated`.
     let mut old = vec![0; 34];
     old[16] = 1;
     assert_eq!(BatchHeader::parse(&old), Err(BatchError::UnsupportedMagic(1)));

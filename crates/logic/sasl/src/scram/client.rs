@@ -1,4 +1,4 @@
-//! The client's half of SCRAM.
+//! The client side of a SCRAM exchange.
 
 use std::fmt;
 
@@ -9,7 +9,7 @@ use super::{ITERATIONS, ScramCredential, ScramMechanism};
 use crate::error::utf8;
 use crate::{SaslError, Secret, gs2};
 
-/// A client at the start of its login.
+/// The client's state at the start of a SCRAM exchange.
 #[derive(Debug)]
 pub struct ScramClient {
     mechanism: ScramMechanism,

@@ -90,8 +90,8 @@ impl ScramMechanism {
         self.hmac(salted_password, b"Client Key")
     }
 
-    /// XORs `bytes` with the HMAC of the `signed` messages. This turns the client key into the client proof, or the
-    /// proof into the key.
+    /// XORs `bytes` with the HMAC of `signed`, which is the `AuthMessage` of RFC 5802. This turns the client key into
+    /// the client proof, or the proof into the key.
     pub(super) fn mask(self, stored_key: &[u8], signed: &str, bytes: &[u8]) -> Vec<u8> {
         let signature = self.hmac(stored_key, signed.as_bytes());
         bytes

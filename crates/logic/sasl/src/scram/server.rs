@@ -1,4 +1,4 @@
-//! The server's half of SCRAM.
+//! The server side of a SCRAM exchange.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use subtle::ConstantTimeEq as _;
@@ -20,7 +20,7 @@ pub struct ClientFirst<'a> {
     bare: &'a str,
 }
 
-/// A server that waits for the client's proof.
+/// The server's state after it has built its first message, while it waits for the client's proof.
 #[derive(Debug)]
 pub struct Challenge<'a> {
     /// The server's first message.

@@ -13,7 +13,8 @@ fn both_halves_send_the_messages_of_rfc_7677() {
     let message = client.first();
     let first = ClientFirst::parse(message.as_bytes()).unwrap();
     let challenge = first.challenge(Sha256, &credential, "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0");
-    // The password was last used with another salt.
+    // Use the password with a different salt first. The next proof must not reuse the salted password that this call
+    // caches.
     let mut password = ScramPassword::new(password);
     client
         .prove(&mut password, b"r=rOprNGfwEbeRWgbNEkqO,s=AAAA,i=4096")

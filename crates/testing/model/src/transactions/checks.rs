@@ -17,7 +17,7 @@ pub(super) enum Stage {
     Uncommitted,
     /// The commit was requested after a newer instance had received its epoch from InitProducerId.
     Fenced,
-    /// The commit was requested, and may have either result.
+    /// The commit was requested but isn't confirmed, so the transaction may end up committed or aborted.
     Committing,
     /// The commit was confirmed.
     Committed,
@@ -33,7 +33,8 @@ pub(super) struct Transaction {
 #[derive(Debug, Default)]
 pub(super) struct History {
     pub(super) transactions: Vec<Transaction>,
-    /// The highest producer id and epoch that InitProducerId has returned. Producer ids increase.
+    /// The highest producer id and epoch that InitProducerId has returned. Producer ids increase, so the highest pair
+    /// is also the newest.
     pub(super) newest: Option<ProducerIdAndEpoch>,
 }
 

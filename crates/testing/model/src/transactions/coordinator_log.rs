@@ -46,7 +46,8 @@ pub(super) struct CoordinatorLog {
 }
 
 impl CoordinatorLog {
-    /// Creates a coordinator whose log gives the transactional id the producer id 0 and the epoch `producer_epoch`.
+    /// Creates a coordinator whose log already maps the transactional id to producer id 0 with the epoch
+    /// `producer_epoch`.
     pub(super) fn new(level: u16, producer_epoch: i16) -> Result<Self, Violation> {
         let (level, epoch) = (Level(level), LeaderEpoch(0));
         let init = ProducerOperation::Init(InitProducerId {
@@ -131,7 +132,8 @@ impl CoordinatorLog {
         describe(&mut self.shard, &self.level)
     }
 
-    /// The state of the transactional id in a new coordinator that has loaded the compacted log.
+    /// The state of the transactional id in a new coordinator that has loaded only the log's last record, as after
+    /// compaction.
     pub(super) fn replayed(&self) -> Result<TransactionMetadata, Violation> {
         describe(
             &mut load(&self.records[self.records.len() - 1..], self.epoch)?,

@@ -57,9 +57,9 @@ pub(super) enum Event {
     MarkerWritten(Arc<MarkerJob>, TopicPartition),
     /// The next record of the coordinator's log is committed.
     Replicated,
-    /// The coordinator's deadline has come.
+    /// The coordinator's next timer fires, for example for a transaction timeout.
     Timer,
-    /// A new coordinator takes over. It may lack uncommitted records.
+    /// A new coordinator takes over. Its log may lack the old coordinator's uncommitted records.
     Failover,
     /// The partitions get new leaders.
     Election,
@@ -67,7 +67,7 @@ pub(super) enum Event {
     Start,
 }
 
-/// The future events.
+/// The queue of scheduled events, with the model's clock and random number generator.
 #[derive(Debug)]
 pub(super) struct Events {
     pub(super) dice: StdRng,
@@ -108,7 +108,8 @@ impl Events {
         self.due.insert((at, self.serial), event);
     }
 
-    /// Advances to the next event, or to the coordinator's deadline.
+    /// Advances the clock to the next event and returns that event. Returns `Event::Timer` instead if the coordinator's
+    /// `deadline` is earlier.
     pub(super) fn advance(&mut self, deadline: Option<TimestampMs>) -> Option<Event> {
         let first = self.due.first_key_value().map(|((at, _), _)| *at);
         if let Some(deadline) = deadline.filter(|deadline| first.is_none_or(|first| *deadline < first)) {

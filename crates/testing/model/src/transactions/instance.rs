@@ -1,4 +1,5 @@
-//! One instance of the producer. It has one request under way, and runs transactions until it is fenced.
+//! One instance of the transactional producer. It has one request in flight at a time, and runs transactions until it
+//! is fenced.
 
 use std::collections::VecDeque;
 

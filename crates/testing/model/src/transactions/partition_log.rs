@@ -83,7 +83,8 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Handles a transaction marker. Returns whether the coordinator counts the marker as written.
+    /// Handles a transaction marker. Returns whether the coordinator treats the marker as written, which includes a
+    /// marker refused for its outdated producer epoch.
     pub(super) fn on_marker(&mut self, marker: &TransactionMarker) -> bool {
         let header = self.next_header(marker.producer, NO_SEQUENCE);
         let control = EndTransactionMarker {

@@ -1,5 +1,5 @@
-//! Tests both transaction protocols (KIP-98, KIP-890) over many seeds, the known fault of KIP-98, and the deliberate
-//! bugs.
+//! Tests both transaction protocols (KIP-98, KIP-890) over many seeds. Also checks that the model finds the deliberate
+//! bugs, and that a late EndTxn breaks atomicity under KIP-98.
 
 use bugs::Bug;
 use types::TransactionVersion::{V1, V2};
@@ -26,7 +26,7 @@ fn assert_kept(plan: Plan) {
     assert!(runs.iter().any(|totals| totals.fenced_commits > 0));
 }
 
-/// Asserts that three seeds break `promise`. A single seed could be luck.
+/// Asserts that three different seeds violate the property `promise`. A violation with a single seed could be luck.
 fn assert_broken(plan: Plan, bug: Option<Bug>, promise: &str) {
     bugs::plant(bug);
     let breaks = |seed: &u64| run(plan, *seed).is_err_and(|broken| broken.id == promise);

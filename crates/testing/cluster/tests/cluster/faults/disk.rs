@@ -17,7 +17,8 @@ const MIB: u64 = 1 << 20;
 /// The time limit for the first acknowledgement after space was freed.
 const RESUMED: Duration = Duration::from_secs(5);
 
-/// Sends records until `answers` of them are acknowledged or have failed. Retries are off, so errors are the broker's.
+/// Sends records until `answers` of them are acknowledged or have failed. Retries are off, so each failure shows the
+/// error code that the broker returned.
 fn answers_of(cluster: &Cluster, topic: &str, answers: usize) -> History {
     let spec = WorkloadSpec::new(topic, 1).producers(1);
     let spec = spec.setting("enable.idempotence", "false").setting("retries", "0");
@@ -108,7 +109,7 @@ fn a_node_with_a_full_disk_hands_over_at_once_and_leads_again_when_it_has_room()
     if !can_break_disks("a_node_with_a_full_disk_hands_over_at_once_and_leads_again_when_it_has_room") {
         return;
     }
-    // With this limit, no replica leaves an ISR because of its lag.
+    // The lag limit is 10 minutes, so that only the full disk can remove a replica from an ISR during this test.
     let mut cluster = ClusterBuilder::new(3)
         .property("replica.lag.time.max.ms", "600000")
         .property("leader.imbalance.check.interval.seconds", "2")
@@ -145,7 +146,7 @@ fn a_node_with_a_full_disk_hands_over_at_once_and_leads_again_when_it_has_room()
     cluster.terminate(3).unwrap();
 }
 
-/// Three nodes and a workload for six partitions. Node 2 has two data directories.
+/// Starts three nodes and a workload on six partitions. Node 2 has two data directories.
 fn two_directories() -> (Cluster, Workload) {
     let cluster = ClusterBuilder::new(3).disk(2, "extra", 256 * MIB).start().unwrap();
     cluster.create_topic(&TopicSpec::new(TOPIC, 6, 3)).unwrap();
@@ -154,7 +155,7 @@ fn two_directories() -> (Cluster, Workload) {
     (cluster, load)
 }
 
-/// The partitions whose replica on node 2 is in its second directory.
+/// The partitions whose replica on node 2 is in that node's second data directory, `extra`.
 fn in_extra(cluster: &mut Cluster) -> Vec<i32> {
     let extra = cluster.node(2).unwrap().directory("extra");
     let names = fs::read_dir(extra).unwrap().map(|entry| entry.unwrap().file_name());
@@ -173,7 +174,8 @@ fn log_file(cluster: &mut Cluster, partition: i32) -> PathBuf {
     extra.join(format!("load-{partition}/00000000000000000000.log"))
 }
 
-/// Waits until node 2 has left the ISRs of the `lost` partitions and is in all others. The node must keep running.
+/// Waits until node 2 has left the ISRs of the `lost` partitions and is in the ISRs of all other partitions. The node
+/// must keep running.
 fn wait_until_moved(cluster: &mut Cluster, lost: &[i32], seconds: u64) {
     wait_until("the lost replicas out of their ISRs, the others in", seconds, || {
         let partitions = cluster.partitions(TOPIC)?;

@@ -6,8 +6,8 @@ use crate::{PARTITIONS, TOPIC, three_nodes, verify};
 
 /// This number of acknowledgements proves that the cluster accepts writes.
 const PROGRESS: usize = 1_000;
-/// The time limit for these acknowledgements after a kill. A failover takes less than a second, but the machine may
-/// be busy.
+/// The time limit for `PROGRESS` acknowledgements after a kill. A failover takes less than a second, but the machine
+/// may be busy.
 const RECOVERY_SECONDS: u64 = 30;
 
 /// Kills the node that `victim` chooses while clients write, and restarts it. Does so twice, then kills all three

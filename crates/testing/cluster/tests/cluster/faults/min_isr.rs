@@ -6,7 +6,8 @@ use rdkafka::types::RDKafkaErrorCode;
 const STRICT: &str = "all-three";
 const USUAL: &str = "two-of-three";
 
-/// Sends records until `answers` of them are acknowledged or have failed. Retries are off, so errors are the broker's.
+/// Sends records until `answers` of them are acknowledged or have failed. Retries are off, so each failure shows the
+/// error code that the broker returned.
 fn send(cluster: &Cluster, topic: &str, answers: usize) -> History {
     let spec = WorkloadSpec::new(topic, 1).producers(1);
     let spec = spec.setting("enable.idempotence", "false").setting("retries", "0");

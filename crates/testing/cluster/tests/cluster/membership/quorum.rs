@@ -92,7 +92,7 @@ fn the_quorum_is_described_with_voters_observers_and_their_lag() {
         assert!(meta.contains(&format!("directory.id={directory}")), "{meta}");
         assert!(meta.contains(&format!("node.id={}", node.id())), "{meta}");
     }
-    // A frozen voter lags, and the output must show it.
+    // A voter that is paused with SIGSTOP falls behind, and `klamm quorum describe` must show its lag.
     let active = cluster.active_controller().unwrap();
     let frozen = [101, 102, 103].into_iter().find(|id| *id != active).unwrap();
     cluster.pause(frozen).unwrap();
@@ -160,11 +160,11 @@ fn voters_are_removed_and_added_one_by_one_and_the_majority_is_never_given_away(
     add(&cluster, active);
     wait_for_voters(&cluster, &[1, 2, 3]);
 
-    // With one of three voters down, no other voter may stop, because the majority needs both.
+    // With one of three voters down, no other voter may be removed, because the majority needs both live voters.
     let active = cluster.active_controller().unwrap();
     let others: Vec<i32> = (1..=3).filter(|id| *id != active).collect();
     cluster.kill9(others[0]).unwrap();
-    // The check comes right after the kill. The dead voter must not count as alive.
+    // Run the command right after the kill. The controller must not mistake the dead voter for a live one.
     let dead = format!("node {}", others[0]);
     let second = others[1].to_string();
     let words = ["would then need 2 of 2 voters", dead.as_str()];
@@ -244,7 +244,7 @@ fn adding_a_dead_controller_times_out_and_leaves_the_voters_as_they_were() {
     let mut unknown = arguments;
     unknown[4] = stranger;
     refused(&cluster, &unknown, &["can't become a voter"]);
-    // The other two voters continue.
+    // The refused commands haven't changed the quorum, and the other two voters can still commit.
     let rest: Vec<i64> = before
         .iter()
         .map(|(node, _)| *node)
@@ -272,7 +272,7 @@ fn a_quorum_whose_majority_is_lost_for_good_is_recovered_from_one_survivor() {
     // Recovery must refuse to change a running node.
     refused(&cluster, &accept, &["in use by another process"]);
     cluster.kill9_all().unwrap();
-    // Two nodes lose their disks. Node 3's disk is only hidden, so that it can come back later.
+    // Nodes 1 and 3 lose their disks. Node 3's data directory is only renamed, so that the test can restore it later.
     let old_disk = cluster.node(3).unwrap().log_dir();
     let hidden = old_disk.with_extension("hidden");
     std::fs::rename(&old_disk, &hidden).unwrap();
@@ -312,7 +312,7 @@ fn a_quorum_whose_majority_is_lost_for_good_is_recovered_from_one_survivor() {
     })
     .unwrap();
 
-    // A former voter with its old disk is refused.
+    // Node 3 was a voter before the recovery. With its old disk, it must be refused.
     std::fs::rename(&hidden, &old_disk).unwrap();
     cluster.restart(3).unwrap();
     let node = cluster.node(3).unwrap();
@@ -335,7 +335,7 @@ fn a_quorum_whose_majority_is_lost_for_good_is_recovered_from_one_survivor() {
     cluster.create_topic(&TopicSpec::new("second", 1, 3)).unwrap();
     let load = Workload::start(&cluster, &WorkloadSpec::new("second", 1)).unwrap();
     load.wait_for_acks(PROGRESS, 60).unwrap();
-    // The new voters must keep the quorum working without the node from which it was recovered.
+    // The quorum must keep working without `survivor`, the node from which it was recovered.
     cluster.kill9(survivor).unwrap();
     load.wait_for_acks(PROGRESS, 60).unwrap();
     cluster.restart(survivor).unwrap();

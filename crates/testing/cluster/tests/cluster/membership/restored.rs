@@ -7,7 +7,7 @@ use crate::{PARTITIONS, TOPIC, three_nodes, verify};
 const PROGRESS: usize = 1_000;
 const RECOVERY_SECONDS: u64 = 60;
 
-/// Stops and copies a node, runs it for a while, and restarts it from the copy.
+/// Stops a node, copies its data, and runs the node for a while. Then restarts the node from the outdated copy.
 fn restore_an_older_copy(cluster: &mut Cluster, id: i32, load: &Workload) {
     cluster.terminate(id).unwrap();
     cluster.node(id).unwrap().copy().unwrap();
@@ -55,7 +55,7 @@ fn a_node_restored_from_an_older_copy_catches_up_by_itself_and_nothing_is_lost()
     }
     let logs: String = cluster.nodes().iter().map(cluster::Node::log).collect();
     assert!(logs.contains("restored from a copy"), "{logs}");
-    // With another voter stopped, the restored one must be part of the majority.
+    // Stop another voter, so that the quorum needs the restored voter for its majority.
     let other = (1..=3).find(|id| *id != follower).unwrap();
     cluster.terminate(other).unwrap();
     cluster.create_topic(&TopicSpec::new("with-two", 1, 2)).unwrap();

@@ -90,7 +90,7 @@ fn health_of_a_broker_and_of_a_controller_of_its_own_tells_the_truth() {
         String::from_utf8_lossy(&check.stderr).contains("not registered"),
         "{check:?}"
     );
-    // A single controller of three has no leader. The response lists the missing voters.
+    // A single controller of three can't elect a leader, and its `/readyz` response says so.
     cluster.restart(101).unwrap();
     wait_until("the health check of a single controller", 30, || {
         let (status, why) = cluster.nodes()[3].http_get("readyz")?;

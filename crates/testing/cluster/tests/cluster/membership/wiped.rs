@@ -109,7 +109,7 @@ fn give_foreign_directory(cluster: &mut Cluster, victim: i32) -> String {
     let alone = if node.is_controller() {
         format!("{victim}@127.0.0.1:{}", ports.controller)
     } else {
-        // A node without the controller role can't create a cluster.
+        // Give the node the controller role for this start, because a broker alone can't create a cluster.
         node.set_property("process.roles", "broker,controller").unwrap();
         let listeners = format!(
             "PLAINTEXT://127.0.0.1:{},CONTROLLER://127.0.0.1:{}",
@@ -156,9 +156,9 @@ fn a_voter_with_a_directory_of_another_cluster_is_refused_with_both_ids_and_the_
     let theirs = give_foreign_directory(&mut cluster, 3);
     assert_ne!(ours, theirs);
     is_refused(&mut cluster, 3, &[&ours, &theirs, "empty"]);
-    // The other nodes continue.
+    // The other nodes keep accepting writes.
     load.wait_for_acks(PROGRESS, RECOVERY_SECONDS).unwrap();
-    // Following the advice in the error message must solve the problem.
+    // The error message advises emptying the directory. Doing so must let the node rejoin.
     cluster.node(3).unwrap().wipe().unwrap();
     cluster.restart(3).unwrap();
     cluster.wait_for_isr(TOPIC, 3, 60).unwrap();
@@ -190,7 +190,8 @@ fn a_broker_of_its_own_with_a_directory_of_another_cluster_is_refused() {
     let ours = cluster_id(&cluster);
     let theirs = give_foreign_directory(&mut cluster, 2);
     is_refused(&mut cluster, 2, &[&ours, &theirs, "empty"]);
-    // If the directory contradicts the configuration, the node needs no network to refuse it.
+    // If `meta.properties` contradicts the configured `cluster.id`, the node refuses to start without contacting a
+    // controller.
     cluster.node(2).unwrap().set_property("cluster.id", &ours).unwrap();
     is_refused(&mut cluster, 2, &[&ours, &theirs, "meta.properties", "empty"]);
 }
@@ -262,7 +263,8 @@ fn replace_property(text: &str, key: &str, value: &str) -> String {
         .collect()
 }
 
-/// Replaces the ports by 0, so that the system chooses them.
+/// Changes the listeners in the properties `text`, so that a second process doesn't clash with the original node's
+/// ports.
 fn elsewhere(text: &str, listeners: &str) -> String {
     let text = replace_property(text, "listeners", listeners);
     let text = replace_property(&text, "advertised.listeners", "PLAINTEXT://127.0.0.1:19");
@@ -353,7 +355,8 @@ fn a_controller_that_was_away_while_the_log_was_purged_gets_a_snapshot() {
     })
     .unwrap();
     cluster.node(away).unwrap().wait_until_ready(30).unwrap();
-    // The node must be able to lead with the data from the snapshot.
+    // Restart the other controllers one by one. The controller that installed the snapshot must be able to lead with
+    // that data.
     for id in [101, 102, 103].into_iter().filter(|id| *id != away) {
         cluster.terminate(id).unwrap();
         cluster.restart(id).unwrap();

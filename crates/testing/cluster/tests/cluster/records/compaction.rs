@@ -15,7 +15,7 @@ const TOPIC: &str = "kept";
 const MIB: u64 = 1 << 20;
 const KEYS: usize = 50;
 
-/// Starts a cluster with the smallest segment size that Kafka allows, and a log cleaner that doesn't pause.
+/// Starts a cluster with the smallest segment size that Kafka allows, and a log cleaner with a backoff of only 50 ms.
 fn busy_cleaner() -> Cluster {
     ClusterBuilder::new(3)
         .property("log.cleaner.backoff.ms", "50")
@@ -144,7 +144,8 @@ fn the_last_record_of_each_key_survives_kills_and_the_rest_goes() {
     let acknowledged = Acknowledged::default();
     let mut value = 0;
     for round in 0..3 {
-        // There are several segments. The leader is killed during compaction.
+        // Write several segments, so that compaction is running when the leader is killed. The last round kills all
+        // nodes.
         value = write(&cluster, value, 100, &acknowledged);
         let victim = if round == 2 {
             None
@@ -165,7 +166,8 @@ fn the_last_record_of_each_key_survives_kills_and_the_rest_goes() {
         }
         cluster.wait_for_isr(TOPIC, 3, 60).unwrap();
     }
-    // The log consists of the active segment, a segment that isn't compacted yet, and the last record of each key.
+    // The size limit allows for the active segment, one segment that isn't compacted yet, and the last record of each
+    // key.
     wait_for_small_logs(&cluster, "kept-0", 4 * MIB);
     let (table, count) = table(&cluster);
     assert_eq!(table, *acknowledged.0.lock().unwrap());
@@ -197,7 +199,7 @@ fn committed_offsets_are_kept_in_little_room() {
     let mut offset = 0;
     for _ in 0..3 {
         let consumer = member(&cluster);
-        // This fills about two segments.
+        // These commits fill about two segments of the group's `__consumer_offsets` partition.
         for _ in 0..250 {
             offset += 1;
             commit(&consumer, offset);

@@ -1,4 +1,4 @@
-//! Records are written, read, compacted, deleted and copied to new replicas.
+//! Tests that write, read, compact and delete records, and copy them to new replicas.
 
 mod compaction;
 mod delete_records;

@@ -3,7 +3,8 @@
 use cluster::{Cluster, TopicSpec, Workload, WorkloadSpec};
 
 const PROGRESS: usize = 1_000;
-/// The size of the topic before it gets another replica. At [`RATE`], copying it takes two hours.
+/// The command options that fill the topic with 7 MB before it gets another replica. At [`RATE`] bytes per second,
+/// copying this data takes two hours.
 const FILL: &[&str] = &["--count", "7000", "--size", "1000"];
 const RATE: &str = "1000";
 

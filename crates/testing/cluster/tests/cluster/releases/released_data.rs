@@ -1,5 +1,5 @@
-//! The data directories of earlier releases open without any loss (UPGRADE). `tests/upgrade/record_release.py` wrote
-//! the archives of these directories.
+//! Checks that this build opens the data directories of earlier releases without losing data (promise UPGRADE).
+//! `tests/upgrade/record_release.py` wrote the archives of these directories.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -67,7 +67,7 @@ fn unpack(archive: &str) -> (Cluster, Answers) {
         .output()
         .unwrap();
     assert!(output.status.success(), "{output:?}");
-    // Changes the stored boot id, so that the node sees a reboot even on the machine that wrote the archive.
+    // Change the stored boot id, so that the node detects a reboot even on the machine that wrote the archive.
     let incarnation = folder.join("data/klamm.incarnation");
     if let Ok(text) = fs::read_to_string(&incarnation) {
         fs::write(incarnation, text.replace("boot.id=", "boot.id=0")).unwrap();
@@ -142,7 +142,8 @@ fn write_on(cluster: &Cluster, name: &str, offset: i64) {
     cluster.create_topic(&TopicSpec::new(name, 1, 1)).unwrap();
 }
 
-/// Sends the archive's last batch again, like a producer that has missed the response. The leader must recognise it.
+/// Sends the archive's last batch again, like a producer that has missed the response. The leader must recognise the
+/// batch as a duplicate.
 fn repeat_last_batch(cluster: &Cluster) {
     let folder = cluster.nodes()[0].replica_directory("events-0");
     let mut batch = replicas::batches_below(&folder, EVENTS_END).unwrap().pop().unwrap();

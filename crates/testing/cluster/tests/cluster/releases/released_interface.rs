@@ -1,5 +1,5 @@
-//! No command, option, API version, metric or setting of an earlier release is gone (UPGRADE).
-//! `tests/upgrade/record_release.py` wrote the list.
+//! Checks that this build still has every command, option, API version, metric and setting of earlier releases (promise
+//! UPGRADE). `tests/upgrade/record_release.py` wrote the list of each release.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -8,7 +8,7 @@ use std::process::Command;
 
 use cluster::{Cluster, TopicSpec, wait_until};
 
-/// The tests in `metrics` compare this list with the metrics that nodes serve.
+/// The metrics of the current build. The tests in `metrics` check this list against the metrics that nodes serve.
 const METRICS: &str = include_str!("../../../../../klamm/src/metrics/names.txt");
 
 #[test]
@@ -46,7 +46,7 @@ struct Build {
 impl Build {
     fn start() -> Self {
         let cluster = Cluster::start(1).unwrap();
-        // The topic is named `1`, so that the same name is valid for every type of config resource.
+        // The topic is named `1`, like the broker, so that one name works for describing every type of config resource.
         cluster.create_topic(&TopicSpec::new("1", 1, 1)).unwrap();
         // A broker offers the telemetry APIs only while a subscription exists.
         ask(&cluster, "config alter client-metrics 1 -c interval.ms=70000");

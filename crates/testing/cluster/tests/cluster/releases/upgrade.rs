@@ -49,7 +49,7 @@ fn upgrade(builder: ClusterBuilder, returning: &[i32]) {
     wait_for_versions(&cluster, "no broker reports releases");
     cluster.wait_for_isr("by-new", 3, SECONDS).unwrap();
 
-    // Now the controllers go first.
+    // Upgrade again in the reverse order, so that separate controllers are restarted before the brokers.
     ids.reverse();
     roll_up(&mut cluster, &load, &ids, &new);
     finish(&cluster, "yes").unwrap();
@@ -124,7 +124,8 @@ fn assert_refused(cluster: &mut Cluster, id: i32, old: &Path) {
     let node = cluster.node(id).unwrap();
     assert!(!node.wait_for_exit(SECONDS).unwrap().success());
     let log = node.log().split_off(before);
-    // A controller learns from its own metadata log that the upgrade is finished, before it contacts another node.
+    // A controller of the old release fails on an unknown record in its own metadata log, before it contacts another
+    // node.
     let reason = if node.is_controller() {
         "unknown kind"
     } else {
@@ -144,7 +145,8 @@ fn wait_for_versions(cluster: &Cluster, words: &str) -> String {
     .unwrap()
 }
 
-/// Runs `klamm cluster upgrade finish` with this answer to its question. The error is its stderr.
+/// Runs `klamm cluster upgrade finish`, and types `answer` at its confirmation prompt. If the command fails, returns
+/// its stderr as the error.
 fn finish(cluster: &Cluster, answer: &str) -> Result<(), String> {
     let (input, mut typed) = std::io::pipe().unwrap();
     writeln!(typed, "{answer}").unwrap();

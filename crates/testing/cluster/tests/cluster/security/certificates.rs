@@ -8,7 +8,7 @@ use tls::Authority;
 
 use super::secured::{NODE_JAAS, SCRAM, Secured, keystore};
 
-/// The number of records that the open connection sends between two checks.
+/// The number of records that the long-running producer sends in each call of `send`.
 const BURST: usize = 1_000;
 
 #[test]
@@ -18,7 +18,7 @@ fn authority_key_password_and_user_change_without_a_failed_send() {
     secured.run("topic create load --partitions 3").unwrap();
     let mut producer = secured.command("produce load").stdin(Stdio::piped()).spawn().unwrap();
     let mut sent = 0;
-    // Sends on an old and a new connection.
+    // Sends records through the long-running producer's existing connection, and one record through a new connection.
     let mut send = |secured: &Secured| {
         let burst = format!("{}\n", "open".repeat(50)).repeat(BURST);
         producer.stdin.as_mut().unwrap().write_all(burst.as_bytes()).unwrap();
@@ -26,8 +26,8 @@ fn authority_key_password_and_user_change_without_a_failed_send() {
         sent += BURST + 1;
     };
 
-    // The nodes move to a second user in a roll. This comes first, because the open producer reconnects with the
-    // truststore and the password that it read at its start.
+    // Switch the nodes to a second SCRAM user with a rolling restart. This must happen before the CA and the password
+    // change. The long-running producer reconnects with the truststore and password that it read at its start.
     secured
         .run("kafka-configs --alter --user node2 --add-config SCRAM-SHA-256=[password=third]")
         .unwrap();
@@ -71,7 +71,7 @@ fn authority_key_password_and_user_change_without_a_failed_send() {
     send_until(&secured, "reloaded the keystore", 2);
     assert!(producer.wait().unwrap().success());
 
-    // A restarted node needs new connections to the others.
+    // Restart a node, so that it has to open new connections to the other nodes.
     secured.cluster.kill9(1).unwrap();
     secured.cluster.node(1).unwrap().start().unwrap();
     secured.cluster.nodes()[0].wait_until_ready(60).unwrap();

@@ -17,7 +17,7 @@ const PLAIN: &[u8] = b"\0\x05PLAIN";
 const GRPC: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 /// The header of a TLS record of 200 bytes, and the start of a ClientHello up to its version.
 const PARTIAL_CLIENT_HELLO: &[u8] = &[22, 3, 1, 0, 200, 1, 0, 0, 196, 3, 3];
-/// A listener runs this many logins of one address at a time.
+/// The maximum number of unfinished logins that a listener allows for one client address.
 const LOGINS_PER_ADDRESS: usize = 256;
 const TOO_MANY_LOGINS: usize = LOGINS_PER_ADDRESS + 14;
 const JAAS: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required \
@@ -185,8 +185,9 @@ fn unfinished_tls_handshakes_are_bounded_and_a_client_is_served() {
     let port = node.ports().client;
     let serve_client = || secured.run("topic list --timeout 20s").unwrap();
 
-    // A silent connection doesn't count as a login, so the node ends none of them to make room for the client.
-    // Each batch fits into the listen backlog, so a served client proves that the node has accepted the batch.
+    // A connection that sends nothing doesn't count as a login, so the node closes none of these to make room for the
+    // client. Each group of 30 connections fits into the listen backlog. So a served client proves that the node has
+    // accepted the whole group.
     let mut silent = Vec::new();
     while silent.len() < TOO_MANY_LOGINS {
         silent.extend((0..30).map(|_| Peer::to(port)));
@@ -201,7 +202,8 @@ fn unfinished_tls_handshakes_are_bounded_and_a_client_is_served() {
     };
     let stalled: Vec<Peer> = (0..TOO_MANY_LOGINS).map(stall).collect();
     serve_client();
-    // Every login ends after 30 s. This wait is shorter, so that only the limit can end it.
+    // The node closes any unfinished login after 30 s. This wait is shorter, so only the per-address limit can have
+    // closed the connections.
     wait_until("fewer unfinished handshakes than the limit", 20, || {
         let waiting = stalled.iter().filter(|peer| peer.is_waiting()).count();
         Ok((waiting < LOGINS_PER_ADDRESS).then_some(()))

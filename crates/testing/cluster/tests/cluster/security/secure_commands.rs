@@ -23,7 +23,7 @@ struct Dev<'a> {
     http: String,
 }
 
-/// A command with its output. It is killed when this is dropped.
+/// A running command, with the files that capture its output. The process is killed when this value is dropped.
 struct Running {
     process: Child,
     files: [tempfile::NamedTempFile; 2],
@@ -134,7 +134,8 @@ impl Running {
         self.files.each_ref().map(|file| fs::read_to_string(file).unwrap())
     }
 
-    /// Expects this exit code and this text. Returns the standard output.
+    /// Closes the command's stdin and waits for its exit. Asserts that the exit code is `code`, and that the output
+    /// contains `text` and no password. Returns the standard output.
     #[track_caller]
     fn end(mut self, code: i32, text: &str) -> String {
         drop(self.process.stdin.take());
@@ -270,7 +271,7 @@ fn wrong_logins(dev: &Dev<'_>) {
     }
 }
 
-/// Tests re-authentication after the restart. The user, the ACLs and the certificates are those from before the
+/// Tests re-authentication on a restarted `klamm dev`. The user, the ACLs and the certificates were created before the
 /// restart.
 fn reauthentication(dev: &Dev<'_>) {
     let consumer = dev.spawn("consume orders --from-beginning --command-config alice");

@@ -8,7 +8,7 @@ use tempfile::TempDir;
 use tls::Authority;
 
 pub(super) const SCRAM: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required";
-/// The key with the user that the nodes log in as.
+/// The configuration key for the JAAS entry with which the nodes log in to each other.
 pub(super) const NODE_JAAS: &str = "listener.name.plaintext.scram-sha-256.sasl.jaas.config";
 
 /// Nodes with SASL_SSL for clients and brokers, and SSL without client certificates for controllers.

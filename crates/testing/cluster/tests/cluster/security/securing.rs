@@ -74,12 +74,12 @@ fn secure(builder: ClusterBuilder, by_bootstrap_servers: bool) {
     roll(&mut cluster, &load, || ());
     layout.wait_until_described(&cluster, &[OLD, NEW]);
 
-    // Step 2: let the nodes use them.
+    // Step 2: switch the connections between nodes to the new listeners.
     layout.configure(&cluster, &[NEW, OLD]);
     roll(&mut cluster, &load, || ());
     layout.wait_until_described(&cluster, &[NEW, OLD]);
 
-    // Step 3: move the clients.
+    // Step 3: move the clients to the new client listener.
     let users = Users::create(&cluster, &layout, &authority);
     users
         .run("admin", "topic create orders --partitions 1 --replication-factor 3")
@@ -112,7 +112,7 @@ fn secure(builder: ClusterBuilder, by_bootstrap_servers: bool) {
     tool(&cluster, "kafka-topics", "--create --topic open").unwrap();
     users.run("app", "produce open allowed").unwrap();
 
-    // Step 6: close the resources without an ACL.
+    // Step 6: deny access to resources that have no ACL.
     set(&cluster, "allow.everyone.if.no.acl.found", "false");
     roll(&mut cluster, &load, || application.send());
     for refused in [
@@ -158,7 +158,8 @@ impl Layout {
         format!("{name}://{}", self.address(node, name))
     }
 
-    /// Gives the nodes the `open` listeners from their next start on. Nodes connect to each other through `open[0]`.
+    /// Configures the nodes with the `open` listeners, effective at their next start. Nodes connect to each other
+    /// through `open[0]`.
     fn configure(&self, cluster: &Cluster, open: &[Names]) {
         for node in cluster.nodes() {
             let mut listeners = Vec::new();
@@ -204,7 +205,7 @@ impl Layout {
     }
 }
 
-/// The SCRAM users `admin` and `app`. Each has a file of its name with its client properties.
+/// The SCRAM users `admin` and `app`. Each user's client properties are in a file named after the user.
 struct Users {
     /// The addresses of the new listener.
     bootstrap: String,
@@ -212,7 +213,7 @@ struct Users {
 }
 
 impl Users {
-    /// Creates the users through the old listener, and points them at the new one.
+    /// Creates the users through the old listener, and writes client properties that use the new listener.
     fn create(cluster: &Cluster, layout: &Layout, authority: &Authority) -> Self {
         let files = tempfile::tempdir().unwrap();
         fs::write(files.path().join("authority.pem"), authority.certificate_pem()).unwrap();
@@ -254,7 +255,8 @@ impl Users {
     }
 }
 
-/// A producer of the user `app` that keeps running during the rolls. It ends when its standard input closes.
+/// A producer of the user `app` that keeps running during the rolling restarts. It exits when its standard input
+/// closes.
 struct Application<'a> {
     users: &'a Users,
     producer: Child,
@@ -309,8 +311,8 @@ fn issue_certificates(cluster: &Cluster, authority: &Authority) {
     set(cluster, "ssl.client.auth", "required");
 }
 
-/// Restarts one node after the other. Nodes with a single role alternate between brokers and controllers, so that each
-/// role meets both the old and the new settings of the other role.
+/// Restarts the nodes one by one. With separate roles, the order alternates between brokers and controllers. That way
+/// each role has to work with both the old and the new settings of the other role.
 fn roll(cluster: &mut Cluster, load: &Workload, mut after_each_restart: impl FnMut()) {
     let mut ids: Vec<i32> = cluster.nodes().iter().map(Node::id).collect();
     ids.sort_by_key(|id| id % 100);

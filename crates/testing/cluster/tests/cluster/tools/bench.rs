@@ -124,7 +124,7 @@ fn transactions_of_both_protocols_commit_the_records_that_they_count() {
         );
         check_percentiles(&result["commitMs"]);
     }
-    // Each producer commits an additional transaction before the measurement.
+    // Expect 60 records, because each producer commits one additional transaction before the measurement starts.
     wait_until("60 committed records", 60, || {
         let read = cluster.klamm(&["consume", "mine", "--from-beginning", "--exit-at-end"])?;
         Ok((String::from_utf8(read.stdout)?.lines().count() == 60).then_some(()))
@@ -170,7 +170,7 @@ fn an_interrupted_benchmark_prints_its_result_and_deletes_its_topic() {
     let written = wait_until("records in the topic", 30, || {
         let own = own_topics(&cluster);
         let Some(topic) = own.first() else { return Ok(None) };
-        // The first record is written before the measurement.
+        // Wait for a second record, because the benchmark writes the first one before it starts to measure.
         let (_, end) = reader.fetch_watermarks(topic, 0, Duration::from_secs(2))?;
         Ok((end > 1).then_some(()))
     });

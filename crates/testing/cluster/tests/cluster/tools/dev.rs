@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use cluster::{ClusterLock, klamm_binary, wait_until};
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 
-/// Waits for the `count`th line with this text, and returns the rest of it.
+/// Waits for the `count`th line of `output` that has this text, and returns the rest of that line.
 fn printed(output: &Path, text: &str, count: usize) -> String {
     let found = wait_until(text, 90, || {
         let all = fs::read_to_string(output)?;

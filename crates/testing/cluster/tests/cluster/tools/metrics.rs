@@ -25,7 +25,8 @@ fn samples(cluster: &Cluster, path: &str) -> anyhow::Result<Vec<(String, f64)>> 
     Ok(samples)
 }
 
-/// Waits until, for each text in `expected`, the series containing it add up to its number. `None` expects no series.
+/// Waits until the metrics match each `(text, sum)` pair in `expected`. The values of all series whose name or labels
+/// contain `text` must add up to `sum`. A sum of `None` means that no series may match.
 fn wait_for_sums(cluster: &Cluster, path: &str, expected: &[(&str, Option<u32>)]) {
     wait_until("the metrics", SECONDS, || {
         let samples = samples(cluster, path)?;
@@ -45,8 +46,8 @@ fn wait_for_sums(cluster: &Cluster, path: &str, expected: &[(&str, Option<u32>)]
 #[test]
 fn sums_over_all_nodes_are_true_and_deleted_series_disappear() {
     let mut cluster = Cluster::start(3).unwrap();
-    // `one` has a single replica, so the group coordinator must ask other brokers for the end offsets of two
-    // partitions.
+    // The topic `one` has replication factor 1. So the group coordinator must ask other brokers for the end offsets of
+    // two of its three partitions.
     for (topic, replicas) in [("one", 1), ("all", 3)] {
         cluster.create_topic(&TopicSpec::new(topic, 3, replicas)).unwrap();
         let produce = |records| (0..3).for_each(|at| run(&cluster, &format!("produce {topic} -p {at} {records}")));

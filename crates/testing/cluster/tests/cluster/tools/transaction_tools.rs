@@ -164,7 +164,8 @@ fn a_transaction_whose_marker_an_unclean_election_has_lost_does_not_hang() {
 fn a_log_from_another_cluster_is_read_right_and_its_producers_fence_no_new_ones() {
     let directory = |cluster: &Cluster| cluster.nodes()[0].replica_directory("held-0");
     let mut old = one_node();
-    // The second instance aborts the first one's transaction, and raises the epoch of the cluster's first producer id.
+    // Start the same transactional producer twice. The second instance aborts the first instance's transaction, which
+    // bumps the epoch of the cluster's first producer id.
     drop(open_transaction(&old, "old"));
     commit(&old, "old");
     old.terminate(1).unwrap();

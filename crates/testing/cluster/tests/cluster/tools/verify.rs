@@ -85,7 +85,7 @@ fn verify_passes_through_kills_pauses_and_stops_and_sees_what_is_falsified() {
             text(&output)
         );
     };
-    // A record was acknowledged at a wrong offset.
+    // Falsify the history so that a record was acknowledged at a wrong offset.
     let elsewhere = falsify(&history, |event| match event {
         Event::Acked {
             records,
@@ -97,7 +97,7 @@ fn verify_passes_through_kills_pauses_and_stops_and_sees_what_is_falsified() {
         _ => false,
     });
     check(elsewhere, "ACK-2");
-    // A log ends before its last acknowledged record.
+    // Falsify the history so that a log ends before its last acknowledged record.
     let shorter = falsify(&history, |event| match event {
         Event::End { offset, .. } if *offset > 10 => {
             *offset -= 1;
@@ -106,7 +106,7 @@ fn verify_passes_through_kills_pauses_and_stops_and_sees_what_is_falsified() {
         _ => false,
     });
     check(shorter, "VIS-3");
-    // A committed offset is lost, so the group gets a lower one.
+    // Falsify the history so that the group has lost a committed offset.
     let forgotten = falsify(&history, |event| match event {
         Event::Committed { offset, .. } if offset.is_some_and(|offset| offset > 0) => {
             *offset = None;
@@ -115,7 +115,8 @@ fn verify_passes_through_kills_pauses_and_stops_and_sees_what_is_falsified() {
         _ => false,
     });
     check(forgotten, "GRP-1");
-    // The records of a copy job's transaction were committed without its offsets.
+    // Falsify the history so that a consume-transform-produce transaction committed its records, but not its consumer
+    // offsets.
     let torn = falsify(&history, |event| match event {
         Event::Transaction(TransactionEvent::OffsetsFetched(_, offsets)) => {
             offsets.fill(0);
