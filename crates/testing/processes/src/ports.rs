@@ -12,11 +12,11 @@ const FIRST: u32 = 15_000;
 const COUNT: u32 = 17_000;
 static NEXT: AtomicU32 = AtomicU32::new(0);
 
-/// Finds `count` free ports of 127.0.0.1. They are all different, because each stays bound until the last one is
-/// found. Another process may take one of them before the node binds it.
+/// Finds `count` free ports on 127.0.0.1. The ports are all different, because each stays bound until the last one is
+/// found. Another process may bind one of them before the node does.
 ///
 /// # Errors
-/// There are too few.
+/// Fewer than `count` ports are free.
 pub fn free_ports(count: usize) -> anyhow::Result<Vec<u16>> {
     // Parallel processes start their search at different ports.
     let own = std::process::id().wrapping_mul(7919);

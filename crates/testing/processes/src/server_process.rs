@@ -7,7 +7,7 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use anyhow::{Context as _, Result, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 
-/// The process of a node, if it is running. The process is killed when this is dropped.
+/// A handle to a node's process, which may be running or stopped. Dropping the handle kills the process.
 #[derive(Debug)]
 pub struct ServerProcess {
     /// The node's name in errors.
@@ -51,7 +51,7 @@ impl ServerProcess {
         Ok(())
     }
 
-    /// Whether the process was started, and no call has returned its exit status or killed it since.
+    /// Whether the process was started, and has since been neither killed by `kill` nor reported as exited by `exited`.
     pub fn is_started(&self) -> bool {
         self.child.is_some()
     }

@@ -22,7 +22,7 @@ pub fn run_command(command: &mut Command) -> Result<()> {
     )
 }
 
-/// Runs a system tool by name. It is also searched in the administration folders, which a user's `PATH` may lack.
+/// Runs a system tool by name. The search includes `/usr/sbin` and `/sbin`, which a user's `PATH` may lack.
 pub(crate) fn run_tool(name: &str, arguments: &[&str]) -> Result<()> {
     let program = ["/usr/sbin", "/sbin", "/usr/bin", "/bin"]
         .iter()

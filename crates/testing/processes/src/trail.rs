@@ -1,11 +1,11 @@
-//! The list of things that a run creates on the machine: processes, mounts, files in memory, network namespaces. A
-//! killed run can't remove them, so the next run does.
+//! Lists the resources that a run of the verification tool creates on the machine: processes, mounts, in-memory files
+//! and network namespaces. A killed run can't remove its resources, so the next run removes them.
 //!
-//! TRAIL-1: a run lists each resource before it creates the resource. The run keeps the list's file locked until it
-//! ends.
+//! TRAIL-1: a run adds each resource to its list file before it creates the resource. The run keeps that file locked
+//! until the run ends.
 //!
-//! TRAIL-2: only resources in unlocked files are removed. So a run never removes the resources of a run in progress, or
-//! anything else on the machine.
+//! TRAIL-2: only resources that are listed in unlocked files are removed. So a run never removes the resources of a run
+//! in progress, or anything else on the machine.
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{ErrorKind, Write as _};
@@ -21,13 +21,14 @@ use serde::{Deserialize, Serialize};
 
 use super::tool::run_tool;
 
-/// The folder of the lists. Only root can write there. A reboot empties the folder, and also ends the listed resources.
+/// The folder that holds each run's list of resources. Only root can write to it. A reboot empties the folder, and also
+/// destroys the listed resources.
 const FOLDER: &str = "/run/klamm-verify";
 /// The time limit for a killed process to exit.
 const GONE_WITHIN: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// A resource that outlives the process that has created it.
+/// A resource that outlives the process that created it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Resource {
@@ -43,8 +44,8 @@ pub enum Resource {
     Link(String),
 }
 
-/// The list of processes, mounts and networks of a run. The default list stores nothing, because without root there
-/// is nothing to remove.
+/// The list of processes, mounts and networks that a test run has created. The default list stores nothing. It is for
+/// runs without root privileges, which leave nothing to remove.
 #[derive(Debug, Clone, Default)]
 pub struct Trail(Option<Arc<TrailFile>>);
 

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use crate::run::run;
 use crate::world::Scenario;
 
-/// The number of last events that are kept as text for a seed that fails.
+/// How many of the most recent trace events are kept as text, in case the seed fails.
 const KEPT: usize = 60;
 
 /// Runs seeds one after the other, and writes a line for each. Its fields are separated by tabs: seed, virtual

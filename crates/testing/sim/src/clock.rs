@@ -1,4 +1,5 @@
-//! Simulated time: milliseconds since the run began. It is the same on every node, and comes from each runtime's paused timer.
+//! Simulated time, in milliseconds since the simulation began. The time is the same on every node, and comes from each
+//! runtime's paused timer.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};

@@ -36,7 +36,7 @@ const TRANSACTION_WAIT_MS: u64 = 7_000;
 /// The time that a Metadata request may wait while the broker probes whether the leaders are alive (PEER-3).
 const LEADERS_SPEAK_MS: u64 = 3_500;
 
-/// A request without a response.
+/// A request that the broker hasn't answered yet.
 #[derive(Debug, Clone, Copy)]
 struct Waiting {
     api_key: i16,
@@ -81,7 +81,7 @@ fn deadline_ms(api_key: i16) -> u64 {
     waits + GRACE_MS
 }
 
-/// Removes a connection's requests when the connection ends.
+/// A guard that stops tracking a connection's unanswered requests when the connection closes.
 struct Open<'a>(&'a Requests, u64);
 
 impl Drop for Open<'_> {

@@ -1,10 +1,10 @@
-//! Seeds the one source of randomness that can't be passed in: std's hash maps take their random hash keys from
+//! Seeds the one source of randomness that can't be passed in: std's hash maps get their random hash keys from
 //! `getrandom`.
 //!
 //! These hash keys decide the iteration order, such as the order in which partitions are checkpointed or replicated.
-//! Without fixed keys, one seed would give different runs. While a thread simulates, its keys come from the run's seed;
-//! the process's other threads still ask the kernel. Each run needs a new thread, because std takes a thread's keys
-//! only once.
+//! Without fixed keys, two runs of the same seed would differ. The keys of a thread that runs a simulation are derived
+//! from the seed. Other threads still get their keys from the kernel. Each run needs a new thread, because std requests
+//! a thread's keys only once.
 
 use std::cell::Cell;
 use std::hash::{BuildHasher, RandomState};
@@ -13,12 +13,13 @@ thread_local! {
     static STATE: Cell<Option<u64>> = const { Cell::new(None) };
 }
 
-/// Seeds all random bytes that this thread takes from now on.
+/// Makes `getrandom` on this thread return bytes that are derived from `seed`, from now on.
 pub(crate) fn seed_thread(seed: u64) {
     STATE.set(Some(seed));
 }
 
-/// A hash that changes with the number of hash maps that this thread has created. It reveals runs that diverged.
+/// A hash that changes with the number of hash maps that this thread has created. If two runs of the same seed have
+/// different hashes, they have diverged.
 pub(crate) fn fingerprint() -> u64 {
     RandomState::new().hash_one(0)
 }

@@ -1,9 +1,9 @@
-//! The simulated network: which nodes reach each other, how long messages take, and which are lost.
+//! The simulated network: which nodes can reach each other, how long messages take, and which messages are lost.
 //!
-//! A message takes at least [`SLICE_MS`], the time for which each node runs in its turn. So no message arrives before
-//! its send time on the receiver's clock. Connections keep their order, as TCP does. A fault loses a whole call or a
-//! whole connection, never a message within one. A cut link stalls its connections until the link is restored or their
-//! keep-alive times out.
+//! The simulator runs the nodes one after another, each for [`SLICE_MS`]. A message takes at least that long, so it
+//! never arrives before its send time on the receiver's clock. Connections deliver messages in order, as TCP does. A
+//! fault loses a whole call or a whole connection, never a single message within a connection. A cut link stalls its
+//! connections until the link is restored or their keep-alive times out.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
@@ -78,7 +78,8 @@ struct State {
     now_ms: u64,
     weather: Weather,
     processes: BTreeMap<NodeId, Process>,
-    /// Hosts without power. They don't answer at all; a dead process on a running host refuses connections.
+    /// Hosts without power, which don't answer at all. In contrast, a running host whose process is dead refuses
+    /// connections.
     dark: BTreeSet<NodeId>,
     /// Hosts that refuse connections at the broker's port although the process runs, as with a wrong advertised port.
     unreachable: BTreeSet<NodeId>,
@@ -89,7 +90,7 @@ struct State {
     connections: Vec<(NodeId, NodeId, Weak<dyn Breakable>)>,
 }
 
-/// Tells the other end that a connection is closed.
+/// A callback that notifies the peer that a connection is closed.
 type Farewell = Box<dyn FnOnce() + Send>;
 
 /// The closed connections of a dying process. Their peers are notified in the order in which the connections were made.
@@ -150,9 +151,9 @@ pub(crate) struct Fabric {
 /// What happens to a message.
 #[derive(Debug)]
 pub(crate) enum Passage {
-    /// It arrives after this many milliseconds.
+    /// The message arrives after this many milliseconds.
     Arrives(u64),
-    /// It is lost, and no error is reported.
+    /// The message is lost, and no error is reported.
     Lost,
 }
 
@@ -311,12 +312,12 @@ impl Fabric {
         self.break_some(|a, b| (a, b) == (from, to) || (b, a) == (from, to), 3);
     }
 
-    /// New connections to the node's broker port are refused.
+    /// Makes the node refuse new connections to its broker port.
     pub(crate) fn refuse(&self, node: NodeId) {
         self.state.lock().unreachable.insert(node);
     }
 
-    /// Ends all cuts, delays and refusals.
+    /// Restores all cut links, and removes all extra delays and connection refusals.
     pub(crate) fn heal(&self) {
         let healed = {
             let mut state = self.state.lock();

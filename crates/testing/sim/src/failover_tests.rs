@@ -1,7 +1,7 @@
-//! Writes go on within 0.4 s after a node is killed, whether it led partitions, the quorum, or both.
+//! Tests that writes resume within 0.4 s after a node is killed, whether it led partitions, the quorum, or both.
 //!
-//! The limit is in virtual time, so a busy machine can't break it. It includes the time in which the clients notice the
-//! closed connection, request metadata, and send again.
+//! The limit is in virtual time, so a busy machine can't make the test fail. The limit includes the time that the
+//! clients need to notice the closed connection, request metadata, and send again.
 
 use crate::clients::Writer;
 use crate::fabric::NodeId;

@@ -1,4 +1,4 @@
-//! The faults, and how a seed selects them.
+//! The faults that the simulator can inject, and how a seed selects them.
 
 use rand::Rng;
 use rand::rngs::StdRng;
@@ -6,7 +6,6 @@ use storage::testing::{Operation, Step};
 
 use crate::fabric::{NodeId, Weather};
 
-/// One fault.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Fault {
     /// SIGKILL of these nodes at the same time. The number beside each node is its downtime in milliseconds.
@@ -37,14 +36,14 @@ pub(crate) enum Fault {
     DiskFull(NodeId, u64, u64),
     /// A disk operation fails on the node's files whose paths contain the text. The number is the duration in ms.
     DiskError(NodeId, Operation, &'static str, u64),
-    /// A node's disk stalls for these milliseconds: background work on it waits.
+    /// A node's disk stalls for this many milliseconds. Background disk operations block during the stall.
     DiskStall(NodeId, u64),
     /// A node's process crashes at a chosen disk operation, if it ever performs this operation.
     Crash(NodeId, Crash),
     /// A node loses its disk, and restarts with an empty one under its old id after these milliseconds.
     Wipe(NodeId, u64),
-    /// A node's disk is restored from a copy that was taken when an earlier process ended. The node restarts after
-    /// these milliseconds.
+    /// A node's disk is replaced with an old copy, which was taken when one of the node's earlier processes exited. The
+    /// node restarts after this many milliseconds.
     Restore(NodeId, u64),
 }
 
@@ -136,7 +135,7 @@ pub(crate) fn crash_kind(operation: Operation) -> &'static str {
     }
 }
 
-/// The faults that a run may have.
+/// The kinds of faults that a simulation may inject, and how often.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FaultPlan {
     /// Mean time between two faults.

@@ -1,4 +1,5 @@
-//! The history of the clients: which records were acknowledged, which failed, and which have an unknown fate.
+//! The history of the clients' operations: which records were acknowledged, which failed, and which have an unknown
+//! outcome.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -37,7 +38,7 @@ pub(crate) struct SequenceRefusal {
     pub(crate) why: String,
 }
 
-/// A broker's response that reported all records below `end` as visible.
+/// A broker's response that reported all records below `end` as visible to consumers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Claim {
     pub(crate) node: NodeId,
@@ -53,7 +54,7 @@ pub(crate) struct Ownership {
     pub(crate) partitions: Vec<i32>,
 }
 
-/// The highest acknowledged commit of each partition.
+/// The highest acknowledged offset commit of each partition.
 pub(crate) type Committed = BTreeMap<i32, Offset>;
 
 /// A committed offset that the coordinator returned or confirmed, with the range in which it must lie.
@@ -80,9 +81,10 @@ struct Entries {
     written: BTreeMap<(i32, String), Fate>,
     consumed: Vec<Consumed>,
     oddity: Option<(&'static str, String)>,
-    /// Batches refused as out of order. Only a deposed leader that doesn't know its successor yet may refuse them.
+    /// Batches that were refused as out of order. Only a deposed leader that hasn't learned of its successor yet may
+    /// refuse such a batch.
     refusals: Vec<SequenceRefusal>,
-    /// Acknowledged values of each partition.
+    /// The number of acknowledged values in each partition.
     acked: BTreeMap<i32, u64>,
 }
 
@@ -105,7 +107,8 @@ impl History {
         self.0.lock().consumed.push(record);
     }
 
-    /// Stores a response that a correct cluster never gives. `promise` is the id of the violated guarantee.
+    /// Reports a response that a correct cluster never sends. Only the first report is kept. `promise` is the id of the
+    /// violated guarantee.
     pub(crate) fn odd(&self, promise: &'static str, what: String) {
         self.0.lock().oddity.get_or_insert((promise, what));
     }
@@ -171,9 +174,9 @@ impl History {
         }
     }
 
-    /// Stores an offset that OffsetFetch returned. `bounds` has the highest offsets that the coordinator had confirmed
-    /// before the request was sent. Later responses must not return a lower offset. The offset may come from a commit
-    /// that got an error in a coordinator failover, but stayed in the log.
+    /// Stores an offset that OffsetFetch returned. Later responses must not return a lower offset. `bounds` holds the
+    /// highest offsets that the coordinator had confirmed before the request was sent. The offset may come from a
+    /// commit that failed during a coordinator failover, but whose record stayed in the log.
     pub(crate) fn offset_fetched(&self, partition: i32, offset: Offset, bounds: &Committed) {
         self.0.lock().told(partition, offset, bounds, false);
     }
@@ -187,23 +190,23 @@ impl History {
         self.0.lock().oddity.clone()
     }
 
-    /// Acknowledged values so far.
+    /// The number of values acknowledged so far.
     pub(crate) fn acked(&self) -> u64 {
         self.0.lock().acked.values().sum()
     }
 
-    /// Acknowledged values of a partition so far.
+    /// The number of values acknowledged in a partition so far.
     #[cfg(test)]
     pub(crate) fn acked_in(&self, partition: i32) -> u64 {
         self.0.lock().acked.get(&partition).copied().unwrap_or(0)
     }
 
-    /// Records consumed so far.
+    /// The number of records consumed so far.
     pub(crate) fn consumed_count(&self) -> usize {
         self.0.lock().consumed.len()
     }
 
-    /// Everything written, ordered by partition and value.
+    /// All produced values with their outcomes, ordered by partition and value.
     pub(crate) fn written(&self) -> Vec<(i32, String, Fate)> {
         let entries = self.0.lock();
         entries

@@ -93,8 +93,8 @@ impl World {
         Ok(())
     }
 
-    /// Whether these hosts may lose power now. Unless the topic syncs every write, only one host may, and only while
-    /// all replicas are in sync.
+    /// Whether these hosts may lose power now. If the topic syncs every write, they always may. Otherwise only one host
+    /// may lose power, and only while all replicas are in sync.
     fn may_cut_power(&self, cuts: Vec<NodeId>) -> bool {
         if self.scenario.synced {
             return true;
@@ -114,9 +114,9 @@ impl World {
             && self.all_in_sync()
     }
 
-    /// Whether a node's disk may be restored from its old copy now. No voter may lag, because a restored voter still
-    /// votes, unlike a wiped one. A restored and a lagging voter could together elect a leader that lacks committed
-    /// entries (docs/differences.md).
+    /// Whether a node's disk may be restored from its old copy now. This requires that no voter lags, because a
+    /// restored voter still votes, unlike a wiped one. A restored and a lagging voter could together elect a leader
+    /// that lacks committed entries (docs/differences.md).
     fn may_restore(&self, node: NodeId) -> bool {
         let views = self.views();
         let applied = |view: &NodeView| view.applied.as_ref().map(|applied| applied.offset);

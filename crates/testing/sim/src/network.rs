@@ -102,7 +102,8 @@ impl SimNetwork {
         let (tx, rx) = oneshot::channel();
         let tx = Arc::new(Mutex::new(Some(tx)));
         let unanswered = Arc::clone(&tx);
-        // A process that ends drops the sender, which the caller sees as a lost response.
+        // If the called process exits before it answers, the sender is dropped. The caller then gets a connection reset
+        // or a timeout.
         let farewell = TellOnDrop::new(&self.fabric, move || drop(unanswered.lock().take()));
         let (fabric, origin) = (Arc::clone(&self.fabric), self.node);
         let there = process.clock.clone();
@@ -132,7 +133,7 @@ impl SimNetwork {
                 Ok(answer)
             }
             Ok(Reply::At(..) | Reply::Lost) => self.time_out(to, until, deadline).await,
-            // The other process has ended.
+            // The called process exited before it answered.
             Err(_) => match self.fabric.passage(node, self.node) {
                 Passage::Arrives(delay) if !self.fabric.is_dark(node) => {
                     self.clock.sleep_until((self.clock.now_ms() + delay).min(until)).await;

@@ -48,7 +48,7 @@ pub(crate) struct Parts {
     pub(crate) context: Option<Arc<BrokerContext>>,
     /// The broker's listener for simulated clients.
     pub(crate) entrance: Option<Arc<Entrance>>,
-    /// Why the process has ended by itself.
+    /// The reason why the process exited, if it exited without being killed.
     pub(crate) failure: Option<String>,
 }
 
@@ -128,7 +128,8 @@ impl Node {
     }
 }
 
-/// Runs a node from its start to its end, in the same order as `klamm server`. Returns why the node ended.
+/// Runs a node from startup to shutdown, with the steps in the same order as in `klamm server`. Returns why the node
+/// exited.
 async fn live(config: Arc<ServerConfig>, environment: NodeEnvironment, ports: SimPorts, stop: Arc<Notify>) -> String {
     let node = tokio::select! {
         started = ::node::Node::start(config, environment, Arc::new(ports)) => match started {

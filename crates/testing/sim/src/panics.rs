@@ -1,4 +1,5 @@
-//! Collects the panics of simulated tasks. Here tokio catches them, but in the real server they would end the process.
+//! Collects the panics of simulated tasks. In the simulation tokio catches a panic, but in the real server it would
+//! terminate the process.
 
 use std::cell::RefCell;
 use std::sync::Once;

@@ -41,7 +41,7 @@ pub struct Report {
     pub commits: usize,
     /// The number of aborted transactions.
     pub aborts: usize,
-    /// Faults that happened, by kind.
+    /// The number of injected faults of each kind.
     pub faults: BTreeMap<&'static str, u64>,
     /// The guarantee that was violated, if any.
     pub violation: Option<Violation>,
@@ -50,7 +50,7 @@ pub struct Report {
 }
 
 impl Scenario {
-    /// The scenario of a seed: its faults, partitions and settings differ from seed to seed.
+    /// Derives a scenario from a seed. The faults, partitions and settings differ from seed to seed.
     #[must_use]
     pub fn from_seed(seed: u64) -> Self {
         let pick = |shift: u32, of: u64| (seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> shift) % of;
@@ -119,14 +119,15 @@ pub fn run(scenario: Scenario, kept_lines: usize) -> Report {
     run_with(scenario, kept_lines, middle)
 }
 
-/// Runs a scenario. `middle` runs between the cluster's start and its final recovery, and usually causes the faults.
+/// Runs a scenario. `middle` is called between the cluster's startup and its final recovery, and usually injects the
+/// faults.
 pub(crate) fn run_with(
     scenario: Scenario,
     kept_lines: usize,
     middle: fn(&mut World) -> Result<(), Violation>,
 ) -> Report {
-    // Warm-up runs initialise the process-wide state of libraries, such as hash maps. Otherwise this state would depend
-    // on the first run's seed.
+    // Warm-up runs initialise the process-wide state of libraries, such as their hash maps. Otherwise that state would
+    // be initialised from the seed of whichever run comes first.
     WARM.call_once(|| {
         let warming = Scenario {
             chaos_ms: 4_000,
@@ -287,7 +288,7 @@ fn live(world: &mut World, middle: fn(&mut World) -> Result<(), Violation>) -> R
     world.invariants.check_history(&world.history)
 }
 
-/// Starts the producers, the consumers without a group, and the group.
+/// Starts the producers, the standalone consumers, and the members of the consumer group.
 fn start_clients(world: &mut World) {
     let partitions = world.scenario.partitions;
     for partition in 0..partitions {

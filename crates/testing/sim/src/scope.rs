@@ -1,9 +1,9 @@
 //! The tokio runtime of one simulated process. It is single-threaded and seeded, and its timer ignores real time.
 //!
-//! Each process has its own runtime, because a kill must end all its tasks at once: dropping the runtime does that.
-//! Tasks that the node starts with `tokio::spawn` belong to that runtime, too. The runtimes run in turn on one thread,
-//! each for a slice of virtual time. A message takes at least one slice, so none arrives before its send time on the
-//! receiver's clock (conservative lookahead).
+//! Each process has its own runtime, because a kill must cancel all of the process's tasks at once. Dropping the
+//! runtime does that, also for the tasks that the node starts with `tokio::spawn`. The runtimes take turns on one
+//! thread, each for a slice of virtual time. A message takes at least one slice, so none arrives before its send time
+//! on the receiver's clock (conservative lookahead).
 
 use std::io;
 
@@ -11,7 +11,7 @@ use tokio::runtime::{Builder, Handle, RngSeed, Runtime};
 
 use crate::clock::SimClock;
 
-/// A runtime and its time.
+/// A process's tokio runtime and its simulated clock.
 #[derive(Debug)]
 pub(crate) struct Scope {
     runtime: Runtime,
@@ -47,8 +47,8 @@ impl Scope {
         self.runtime.block_on(async move { clock.sleep_until(at_ms).await });
     }
 
-    /// Moves the time forward at once, as for a process that continues after SIGSTOP: all timers in between are late. Returns the
-    /// time that was skipped.
+    /// Advances the clock to `at_ms` in one jump, as for a process that resumes after SIGSTOP. All timers that were due
+    /// in between fire late. Returns the skipped time in milliseconds.
     pub(crate) fn jump_to(&self, at_ms: u64) -> u64 {
         let clock = self.clock.clone();
         self.runtime.block_on(async move {

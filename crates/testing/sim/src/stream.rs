@@ -12,7 +12,7 @@ use tokio::sync::{Notify, mpsc};
 use crate::clock::SimClock;
 use crate::fabric::{Fabric, KEEP_ALIVE_MS, NodeId, SLICE_MS, TellOnDrop};
 
-/// Messages in flight before the sender has to wait.
+/// The maximum number of messages in flight. The sender waits when this many are in flight.
 const WINDOW: usize = 32;
 /// A stalled connection checks this often whether its link has healed.
 const STALL_LOOK_MS: u64 = 20;
@@ -26,7 +26,7 @@ pub(crate) trait Breakable: Debug + Send + Sync {
 #[derive(Debug)]
 struct Wire<T> {
     queue: VecDeque<(u64, T)>,
-    /// No message arrives after this time.
+    /// The time at which this direction closes. No message arrives later.
     closed_at: Option<u64>,
     last_at: u64,
     broken: bool,
@@ -78,8 +78,8 @@ impl<T> Pipe<T> {
         self.wire.lock().queue.len() >= WINDOW
     }
 
-    /// Closes the sender's side. If its host has no power or the link is cut, the receiver notices only by its
-    /// keep-alive.
+    /// Closes the sender's side. If the sender's host has no power or the link is cut, the receiver notices the close
+    /// only when its keep-alive times out.
     fn close(&self, fabric: &Fabric) {
         let silent = fabric.is_dark(self.from) || fabric.is_cut(self.from, self.to);
         let delay = if silent {
@@ -167,7 +167,7 @@ where
     }
 }
 
-/// Moves the messages of one end, until the connection breaks or either side closes it.
+/// Sends and receives the messages of one end of a connection, until the connection breaks or either side closes it.
 async fn pump<Out, In>(
     fabric: &Fabric,
     clock: &SimClock,

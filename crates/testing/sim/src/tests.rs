@@ -111,7 +111,7 @@ fn the_groups_offsets_are_compacted_while_they_are_committed() {
 /// Without network faults, a node with a full disk hands over its leaderships within this time.
 const HANDOVER_MS: u64 = 500;
 
-/// The nodes that are in sync in every partition, and whether one of `full` leads a partition.
+/// Returns the nodes that are in the ISR of every partition, and whether any node in `full` leads a partition.
 fn in_sync_and_led_by(world: &World, full: &[i32]) -> (Vec<i32>, bool) {
     let Some(image) = newest_image(&world.views()) else {
         return (Vec::new(), false);
@@ -151,7 +151,8 @@ fn a_full_disk_stops_no_writes_while_others_have_room_and_gets_its_leaderships_b
             world.run_for(1_000)?;
             let full = 1 + i32::try_from(world.scenario.seed % 3).unwrap_or(0);
             world.inflict(Fault::DiskFull(full, 0, 6_000))?;
-            // A partition notices the full disk at its next record. Producers pause for 160 ms at most.
+            // A replica notices the full disk only at its next append. Producers pause for at most 160 ms between
+            // writes.
             let others: Vec<i32> = (1..=3).filter(|node| *node != full).collect();
             let handed_over = |world: &World| in_sync_and_led_by(world, &[full]) == (others.clone(), false);
             expect(
@@ -198,7 +199,7 @@ fn a_node_whose_disk_went_back_in_time_joins_anew_and_loses_nothing() {
         let report = run_with(scenario, 60, |world: &mut World| {
             world.run_for(1_000)?;
             let node = 1 + i32::try_from(world.scenario.seed % 3).unwrap_or(0);
-            // The disk is copied when this process ends.
+            // When this process dies, the simulator takes the disk copy that `Fault::Restore` uses below.
             world.kill(node, 200)?;
             world.run_for(300)?;
             let is_whole = |world: &World| world.views().len() == 3 && world.all_in_sync();
@@ -226,8 +227,9 @@ fn a_repeated_seed_gives_the_same_trace() {
     }
 }
 
-/// A smoke test with seeds whose plans leave out the rarer faults. Most runs of the test `seeds` include those faults.
-/// This test reproduces no particular bug, because any change of timing turns a seed into another run.
+/// A smoke test that runs fixed seeds without the rarer faults: crashes at disk operations, restored disks and
+/// unreachable addresses. Most runs of the test `seeds` include those faults. This test reproduces no particular bug,
+/// because any change in timing makes a seed produce different events.
 #[test]
 fn seeds_without_the_rarer_faults_keep_the_promises() {
     start_log();
@@ -293,29 +295,31 @@ fn seeds() {
     );
 }
 
-/// The number of seeds in which a bug must be found, and the promises that it may break. The number is well above the
-/// seeds that were ever needed. A bug that isn't found means that a check has stopped working.
+/// Returns how many seeds may be tried to find a deliberate bug, and the ids of the guarantees that the bug may
+/// violate. The limit is well above the number of seeds that were ever needed. So if a bug isn't found, a check has
+/// stopped working.
 fn look_for(bug: Bug) -> (u64, &'static [&'static str]) {
     match bug {
         Bug::TruncateByHighWatermark | Bug::AckBeforeWrite => (60, &["ACK", "VIS", "HW-1", "HW-2", "HW-3"]),
         // About one seed in 36 finds this bug, because the whole ISR must lose power while it has unsynced records.
         Bug::EqualBootId => (240, &["ACK", "VIS", "HW-1", "HW-2", "HW-3"]),
-        // An acknowledgement that is counted for the wrong follower is missing for the right one, which then never joins the ISR.
+        // This bug can also violate LIVE. If an acknowledgement is counted for the wrong follower, the right follower
+        // gets no credit for it and never joins the ISR.
         Bug::CountOldStreamsAck => (60, &["ACK", "VIS", "HW-1", "HW-2", "HW-3", "LIVE"]),
         Bug::SkipEpochCheck => (60, &["ACK", "VIS", "HW-1", "HW-2", "HW-3", "FAULT", "LIVE"]),
         Bug::VoteWithoutSync => (120, &["META", "FAULT"]),
         Bug::IgnoreMaximalIsr => (120, &["ACK", "VIS", "HW-3"]),
         Bug::RiseUnderMinIsr => (60, &["HW-3"]),
         Bug::ForgetProducersAtFailover => (60, &["ACK", "IDEM"]),
-        // With this bug the change of voters never ends, because no node answers for the wiped directory. In rare runs
-        // two leaders commit.
+        // With this bug the change of voters never completes, because no node answers for the voter with the wiped
+        // disk's old directory id. In rare runs, two leaders both commit entries.
         Bug::TwoVotersOfOneId => (60, &["META", "LIVE"]),
         _ => panic!("{bug:?} needs transactions"),
     }
 }
 
-/// The middle part of a run that searches for a bug. It causes the seed's faults, or follows a script if the bug would
-/// need too many seeds.
+/// Returns the fault phase of a simulation that searches for `bug`. The phase injects the seed's random faults, or
+/// follows a script if random faults would need too many seeds.
 fn middle_for(bug: Bug) -> fn(&mut World) -> Result<(), Violation> {
     match bug {
         Bug::AckBeforeWrite => cut_power_while_disks_stall,
@@ -341,8 +345,9 @@ fn cut_power_while_disks_stall(world: &mut World) -> Result<(), Violation> {
 fn every_deliberate_bug_is_found() {
     start_log();
     let mut missed = Vec::new();
-    // IgnoreMaximalIsr would need too many seeds: the leader learns of a larger ISR a few milliseconds after its commit, and the
-    // bug shows only in between. crates/testing/model finds it.
+    // `IgnoreMaximalIsr` is skipped, because finding it would need too many seeds. The bug shows only in the few
+    // milliseconds between the commit of an ISR expansion and the leader learning of it. crates/testing/model finds
+    // this bug.
     for bug in Bug::ALL.into_iter().filter(|bug| *bug != Bug::IgnoreMaximalIsr) {
         let (seeds, promises) = look_for(bug);
         let found = (1..=seeds).find_map(|seed| {

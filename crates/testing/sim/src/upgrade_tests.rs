@@ -1,7 +1,7 @@
-//! Promise UPGRADE: two releases in one cluster, under load.
+//! Tests the UPGRADE guarantee: nodes of two releases can run in one cluster, under load.
 //!
-//! An old node runs this build's code, but reports the old release. `invariants::levels` checks that such a node
-//! receives no record of a newer format.
+//! A simulated old node runs this build's code, but reports the old release. `invariants::levels` checks that an old
+//! node receives no record of a newer format.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -29,8 +29,8 @@ const DIGEST_MS: u64 = 11_000;
 fn nodes_change_between_two_releases_under_faults_until_the_upgrade_is_finished() {
     for seed in 1..=3 {
         from_first_release(seed, |world| {
-            // From level 2 on, these two faults cause metadata records. The cluster is at level 1, so it must not write
-            // them.
+            // At upgrade level 2 or higher, these two faults make the controller write metadata records. The cluster is
+            // at level 1, so the controller must not write those records.
             world.inflict(Fault::Unreachable(1, 100, 1_500))?;
             world.inflict(Fault::DiskFull(2, 0, 1_500))?;
             world.run_for(2_000)?;
@@ -60,7 +60,8 @@ fn a_node_without_the_clusters_level_ends_and_names_the_release_that_it_needs() 
     from_first_release(11, |world| {
         let between = "can't work at level 1: first upgrade all nodes to release 0.2 and";
         assert_refused(world, &later(3), between)?;
-        // Release 0.3 and these nodes both support level 2, but the cluster is still at level 1.
+        // After the rolling restart, all nodes support upgrade level 2, as release 0.3 does. Release 0.3 must still be
+        // refused, because the cluster is at level 1.
         roll(world, std::array::from_fn(|_| Release::current()))?;
         assert_refused(world, &later(3), between)?;
         assert_refused(world, &later(4), between)?;
@@ -76,7 +77,8 @@ fn a_node_without_the_clusters_level_ends_and_names_the_release_that_it_needs() 
 #[test]
 fn a_controller_that_is_too_far_away_ends_no_other_node() {
     from_first_release(21, |world| {
-        // Without an active controller, node 1 can't learn that its release is the wrong one.
+        // Node 1 restarts with a release that doesn't support the cluster's upgrade level. It can't detect this,
+        // because no controller is active.
         world.kill(3, PATIENCE_MS)?;
         restart_as(world, 1, later(3), false)?;
         restart(world, 2, Release::first())?;
@@ -95,7 +97,7 @@ fn from_first_release(seed: u64, middle: fn(&mut World) -> Result<(), Violation>
     assert_kept(seed, &run_with(scenario, 30, middle));
 }
 
-/// A made-up future release that introduces this level of formats.
+/// A made-up future release that introduces this upgrade level, and also supports the level before it.
 fn later(level: u32) -> Release {
     Release {
         name: format!("0.{level}.0"),
@@ -118,7 +120,7 @@ fn restart_as(world: &mut World, node: NodeId, release: Release, has_broker: boo
     world.kill(node, 200)
 }
 
-/// Restarts each node with its release, and waits until all are registered, in sync and voters.
+/// Restarts each node with its entry of `releases`, and waits until all nodes are registered, in sync and voters.
 fn roll(world: &mut World, releases: [Release; 3]) -> Result<(), Violation> {
     for (node, release) in (1..).zip(releases) {
         restart(world, node, release)?;
@@ -143,7 +145,8 @@ fn upgrade(world: &mut World) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Requests the newest level as `klamm cluster upgrade finish` does. Returns the error's message.
+/// Requests the newest upgrade level, as `klamm cluster upgrade finish` does. Returns the response's error message, or
+/// an empty string if there is none.
 fn finish(world: &mut World) -> Result<String, Violation> {
     let update = FeatureUpdateKey::default()
         .with_feature(StrBytes::from_static_str(LEVEL_FEATURE))

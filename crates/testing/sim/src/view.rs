@@ -94,7 +94,7 @@ pub(crate) fn committed_after(running: &Node, id: TopicIdPartition, from: Offset
     Some((bytes, next))
 }
 
-/// The newest image that any controller has applied.
+/// The newest metadata image that any running controller has applied.
 pub(crate) fn newest_image(views: &[NodeView]) -> Option<Arc<MetadataImage>> {
     views
         .iter()
@@ -111,7 +111,8 @@ pub(crate) fn watched_partitions(image: &MetadataImage) -> Vec<TopicIdPartition>
 }
 
 /// The nodes that are voters with their current directory id, according to the quorum's leader. The set is empty while
-/// the leader has uncommitted entries. These may be a membership change, during which the previous voters still count.
+/// the leader has uncommitted entries. Those entries may include a membership change, during which the previous voters
+/// still count.
 pub(crate) fn voters(views: &[NodeView]) -> BTreeSet<NodeId> {
     let statuses: Vec<_> = views
         .iter()

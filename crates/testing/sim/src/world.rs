@@ -31,7 +31,7 @@ use crate::view::{NodeView, event_partitions, newest_image, voters, watched_part
 const LOOK_EVERY_MS: u64 = 10;
 /// A process that exited because of a disk fault restarts after this time.
 const AGAIN_MS: u64 = 300;
-/// A controlled shutdown that takes longer ends with a kill.
+/// The time limit for a controlled shutdown. After this time the process is killed.
 const STOP_MS: u64 = 5_000;
 
 /// The settings of a run.
@@ -55,7 +55,7 @@ pub struct Scenario {
     pub starts_old: bool,
     /// Whether transactional clients run instead of the ordinary ones.
     pub transactions: bool,
-    /// A deliberate bug.
+    /// The deliberate bug to enable, if any. Tests use it to prove that the checks find the bug.
     pub bug: Option<Bug>,
 }
 
@@ -82,17 +82,17 @@ pub(crate) struct Host {
     pub(crate) wiped: bool,
     /// Whether the host's disk is responding. It is false during a simulated disk stall.
     pub(crate) gate: watch::Sender<bool>,
-    /// The disk has failed since the process started, so the process may end by itself.
+    /// Whether a disk fault was injected since the process started. If so, the process is allowed to exit on its own.
     pub(crate) ailing: bool,
     /// When the disk's fault ends.
     pub(crate) heals_at: Option<u64>,
     /// The disk operation at which the process is to crash.
     pub(crate) crash: Option<Crash>,
-    /// A copy of the disk from the end of an earlier process, for [`End::Restore`].
+    /// A copy of the disk, taken when an earlier process exited. [`End::Restore`] replaces the disk with this copy.
     pub(crate) copy: Option<MemoryFileSystem>,
 }
 
-/// The simulated cluster; see the module's documentation.
+/// The simulated cluster with its hosts, clients, network and clock.
 #[derive(Debug)]
 pub(crate) struct World {
     pub(crate) scenario: Scenario,
@@ -306,7 +306,8 @@ impl World {
                     .partition(*id)
                     .is_some_and(|partition| partition.isr.contains(&types::BrokerId(*node)))
             };
-            // An image from before the broker registered again may still list the broker's previous process in the ISR.
+            // Trust the ISR only if the metadata has the broker's current registration. Older metadata may still list
+            // the broker's previous process in the ISR.
             let epoch = views
                 .iter()
                 .find(|view| view.node == *node)
@@ -393,7 +394,7 @@ impl World {
         Ok(())
     }
 
-    /// Ends the process. Its host restarts it after `again_ms`.
+    /// Terminates the node's process in the way that `how` says. The host restarts it after `again_ms`.
     pub(crate) fn end(&mut self, node: NodeId, how: End, again_ms: u64) {
         let cut_seed = self.dice.next_u64();
         let Some(host) = self.hosts.get_mut(&node) else { return };
@@ -493,7 +494,7 @@ impl World {
         Ok(plan.pause_ms(&mut self.dice))
     }
 
-    /// A partition's leader, by the newest metadata.
+    /// A partition's leader, according to the newest metadata.
     #[cfg(test)]
     pub(crate) fn leader_of(&self, partition: i32) -> Option<NodeId> {
         let image = newest_image(&self.views())?;
@@ -535,7 +536,7 @@ impl World {
             })
     }
 
-    /// Whether the group has committed the end of every partition.
+    /// Whether the consumer group's committed offset has reached the end of every partition.
     pub(crate) fn is_consumed(&self) -> bool {
         let answered = self.history.offsets_answered();
         newest_image(&self.views()).is_some_and(|image| {
@@ -553,7 +554,8 @@ impl World {
 
 impl Drop for World {
     fn drop(&mut self) {
-        // Kill the processes first. The hosts are dropped after the clients' tasks, which hold process handles.
+        // Kill the nodes' processes explicitly. Otherwise they would outlive the clients' tasks, which hold handles to
+        // them, because `hosts` is dropped later.
         for node in self.hosts.keys().copied().collect::<Vec<_>>() {
             self.end(node, End::Kill, 0);
         }

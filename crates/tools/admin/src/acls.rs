@@ -13,7 +13,7 @@ use crate::error_advice::accepted;
 /// The codes for ANY and MATCH. They are valid in filters only, not in ACLs.
 const ANY: i8 = 1;
 const MATCH: i8 = 2;
-const UNKNOWN: &str = "an ACL has a type or an operation that this version doesn't know";
+const UNKNOWN: &str = "an ACL has a type or an operation that this version of Klamm doesn't know";
 
 /// Builds an `Acl` from a response. It is a macro, because the responses have different types with the same fields.
 macro_rules! acl_of {
@@ -94,7 +94,8 @@ pub fn parse_operation(text: &str) -> Result<Operation> {
         .with_context(|| format!("{text} isn't one of {}", names(Operation::VALUES)))
 }
 
-/// Refuses an operation that the resource type doesn't have. Brokers accept such an ACL, but it never applies.
+/// Returns an error if the operation isn't valid for the resource type. Brokers accept such an ACL, but it never
+/// applies.
 pub fn check_operation(resource_type: ResourceType, operation: Operation) -> Result<()> {
     let own = resource_type.operations();
     ensure!(

@@ -93,7 +93,7 @@ impl Brokers {
         self.call_up_to(broker, request, i16::MAX).await
     }
 
-    /// Sends a request to one broker, in version `version_max` at most.
+    /// Sends a request to one broker, with an API version no higher than `version_max`.
     pub async fn call_up_to<R: Request>(&mut self, broker: i32, request: &R, version_max: i16) -> Result<R::Response> {
         let timeout = self.timeout;
         let answer = self
@@ -117,8 +117,8 @@ impl Brokers {
         Ok(self.client(broker).await?.version_of::<R>(i16::MAX))
     }
 
-    /// The first broker that is connected or accepts a connection. A failed connection attempt moves on to the next
-    /// broker. A failed request doesn't, because it may have taken effect.
+    /// Returns the first broker that is already connected or accepts a connection. Only a failed connection attempt is
+    /// retried on the next broker. A failed request isn't retried, because it may have taken effect.
     async fn first_reachable(&mut self) -> Result<i32> {
         let connected = self.clients.keys().next().copied();
         let mut failure = None;
@@ -139,7 +139,9 @@ impl Brokers {
             let client = Client::connect_with(&self.connector, address, CLIENT_ID, self.timeout).await?;
             self.clients.insert(broker, client);
         }
-        self.clients.get_mut(&broker).context("no connection")
+        self.clients
+            .get_mut(&broker)
+            .with_context(|| format!("there is no connection to broker {broker}"))
     }
 }
 
@@ -159,7 +161,7 @@ fn addresses(metadata: &MetadataResponse) -> Result<BTreeMap<i32, String>> {
         .collect())
 }
 
-/// The ids of the unfenced brokers, as one bootstrap server knows them.
+/// The ids of the unfenced brokers, according to one bootstrap server.
 pub async fn unfenced_brokers(connection: &Connection) -> Result<Vec<i32>> {
     let cluster = connection.call(&DescribeClusterRequest::default()).await?;
     Ok(cluster.brokers.iter().map(|broker| broker.broker_id.0).collect())

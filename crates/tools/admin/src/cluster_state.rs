@@ -25,7 +25,7 @@ const TRANSACTION_KEY: i8 = 1;
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// A client that queries the cluster's state. Each request opens a new connection, because nodes stop and restart
-/// during a run.
+/// during a test run.
 #[derive(Debug)]
 pub struct ClusterState {
     connection: Connection,
@@ -39,8 +39,9 @@ impl ClusterState {
         Ok(Self { connection, runtime })
     }
 
-    /// Creates the topic. Without a replication factor, the cluster's default applies. `asked` holds names and values
-    /// of topic configs. They override the configs that this function sets.
+    /// Creates the topic with unlimited retention, and with `min.insync.replicas=2` if the replication factor is at
+    /// least 3. The topic configs in `asked` override these settings. Without a replication factor, the cluster's
+    /// default applies.
     pub fn create_topic(
         &self,
         topic: &str,
@@ -245,7 +246,8 @@ impl ClusterState {
     }
 }
 
-/// Repeats the check until it finds no problem.
+/// Calls `find_problem` repeatedly until it returns `None`. Fails with the last problem when `within` has passed or
+/// `stop` returns true.
 fn wait_while(
     within: Duration,
     stop: impl Fn() -> bool,
@@ -300,13 +302,15 @@ fn first_problem(metadata: &MetadataResponse, brokers: usize) -> Option<String> 
     None
 }
 
-/// Describes a voter that hasn't been caught up since the first check. `since` is the time of that check on the
-/// leader's clock. This finds a node with a wiped disk, because its old directory id stays a voter but never catches
+/// Returns a message about a quorum voter that hasn't been caught up since the first call. `since` holds the time of
+/// that call on the quorum leader's clock.
+///
+/// This check detects a node with a wiped disk, because the node's old directory id remains a voter but never catches
 /// up. Such a node is also listed as an observer, until its new directory id replaces the old one.
 fn lagging_voter(quorum: &QuorumState, since: &mut i64) -> Option<String> {
     let voters = &quorum.current_voters;
-    // The leader is always caught up, so the maximum is the leader's current time. That time can go back if the clock
-    // is reset or the leader changes.
+    // The leader is always caught up, so the newest caught-up timestamp is the leader's current time. That time can go
+    // backwards if the clock is reset or the leader changes, so `since` may have to be lowered.
     let now = voters.iter().map(|voter| voter.last_caught_up_timestamp).max()?;
     *since = now.min(*since);
     let observes = |id| quorum.observers.iter().any(|observer| observer.replica_id == id);
@@ -340,7 +344,7 @@ mod tests {
     fn the_quorum_is_whole_when_every_voter_was_caught_up_since_the_first_check() {
         let mut since = i64::MAX;
         let lacks = |state: &QuorumState, since: &mut i64| lagging_voter(state, since).is_some();
-        // Node 2 was wiped a moment ago. Its old directory was caught up before.
+        // Node 2's disk has just been wiped. The voter with its old directory id was last caught up at time 900.
         assert!(lacks(&quorum(&[(1, 1_000), (2, 900), (3, 990)], &[]), &mut since));
         assert!(lacks(&quorum(&[(1, 1_100), (2, 900), (3, 1_090)], &[]), &mut since));
         assert!(lacks(&quorum(&[(1, 1_200), (2, 900), (3, 1_190)], &[2]), &mut since));

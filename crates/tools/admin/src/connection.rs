@@ -25,14 +25,14 @@ const BOOTSTRAP_VARIABLE: &str = "KLAMM_BOOTSTRAP";
 /// The `client.id` of the tools.
 pub const CLIENT_ID: &str = "klamm-cli";
 
-/// A request's timeout field is this much shorter than the client's timeout. The broker's error then arrives before the
-/// client gives up.
+/// The timeout field of a request is this much shorter than the client's own timeout. So the broker's timeout error
+/// arrives before the client gives up.
 const ANSWER_MARGIN_MS: u32 = 1_000;
 
 /// The bootstrap servers, the timeout and the security of a command.
 #[derive(Debug, Clone, Args)]
 pub struct Connection {
-    /// Brokers to ask, separated by commas [default: $KLAMM_BOOTSTRAP, those in --command-config, or 127.0.0.1:9092]
+    /// Bootstrap servers, separated by commas [default: $KLAMM_BOOTSTRAP, those in --command-config, or 127.0.0.1:9092]
     #[arg(short = 'b', long = "bootstrap-server", value_name = "HOST:PORT,…")]
     bootstrap_server: Option<String>,
     /// How long to wait for an answer: milliseconds, or with a unit as in 5s
@@ -70,7 +70,7 @@ impl Connection {
         self.with_security(&command_config::read(file)?)
     }
 
-    /// Takes TLS and SASL from the properties of a Kafka client.
+    /// Reads the TLS and SASL settings from the properties of a Kafka client.
     pub fn with_security(mut self, properties: &Properties) -> Result<Self> {
         self.command_config = Some(CommandConfig::of(properties)?);
         Ok(self)
@@ -158,8 +158,8 @@ impl Connection {
         while let Some(attempt) = attempts.join_next().await {
             match attempt {
                 Ok(Ok(client)) => {
-                    // Stop the other connection attempts now. One of them may hold the lock on the OAuth token. It
-                    // would keep that lock for as long as the caller blocks this runtime.
+                    // Cancel the other connection attempts now. One of them may hold the lock on the OAuth token, and
+                    // couldn't release it while the caller blocks this runtime.
                     attempts.shutdown().await;
                     return Ok(Cluster { client, timeout });
                 }
@@ -184,7 +184,8 @@ impl Connection {
 fn addresses(bootstrap: &str) -> Vec<String> {
     let with_port = |address: &str| {
         let port = address.rsplit_once(':').map(|(_, port)| port);
-        // An IPv6 address such as "::1" has colons but no port, so its port counts only after a closing bracket.
+        // An IPv6 address such as "::1" contains colons. So in an IPv6 address, the last number is a port only if it
+        // follows a closing bracket.
         let has_port = port.is_some_and(|port| port.parse::<u16>().is_ok())
             && (address.matches(':').count() == 1 || address.contains("]:"));
         match (has_port, address.contains(':') && !address.starts_with('[')) {
@@ -201,7 +202,7 @@ fn addresses(bootstrap: &str) -> Vec<String> {
         .collect()
 }
 
-/// The form in which `--bootstrap-server` takes an address. IPv6 addresses are in brackets.
+/// Formats an address as `--bootstrap-server` expects it. An IPv6 address is put in brackets.
 pub fn host_port(host: &str, port: i32) -> String {
     if host.contains(':') {
         format!("[{host}]:{port}")
@@ -223,7 +224,7 @@ impl Cluster {
         Ok(self.client.call(request, self.timeout).await?)
     }
 
-    /// The newest version that both the client and the broker support.
+    /// The newest version of the request `R` that both the client and the broker support.
     pub fn version_of<R: Request>(&self) -> Option<i16> {
         self.client.version_of::<R>(i16::MAX)
     }

@@ -5,7 +5,7 @@ use std::fmt;
 use anyhow::Error;
 use types::ErrorCode;
 
-/// Advice if no broker responds.
+/// The advice that is added to the error message if no broker responds.
 pub const CONNECT_ADVICE: &str =
     "start a cluster with `klamm dev`, or name one with --bootstrap-server or KLAMM_BOOTSTRAP";
 
@@ -47,7 +47,8 @@ impl fmt::Display for Refusal {
 
 impl std::error::Error for Refusal {}
 
-/// The error in a response, or `None` for code 0. `what` is the operation, `message` comes from the broker.
+/// Converts a response's error code to an error, or returns `None` for code 0. `what` describes the operation, and
+/// `message` is the broker's error message.
 pub fn refusal(what: &str, code: i16, message: Option<&str>) -> Option<Error> {
     if ErrorCode::from_code(code).is_none() {
         return None;
@@ -59,7 +60,7 @@ pub fn refusal(what: &str, code: i16, message: Option<&str>) -> Option<Error> {
     }))
 }
 
-/// Fails with the [`refusal`] in a response, if it has one.
+/// Returns `Ok` for error code 0, and otherwise the error that [`refusal`] builds.
 pub fn accepted(what: &str, code: i16, message: Option<&str>) -> Result<(), Error> {
     refusal(what, code, message).map_or(Ok(()), Err)
 }

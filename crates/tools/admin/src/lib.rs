@@ -1,16 +1,15 @@
-//! The admin client of all tools. It sends admin requests to any Kafka cluster and prints results.
+//! The admin client that all tools share. It sends admin requests to any Kafka cluster and prints the results.
 //!
 //! * `connection`, `brokers`, `error_advice`: connect through bootstrap servers, send requests, explain errors.
 //! * `topics`, `groups`, `configs`, `quorum`, `partitions`, `cluster_state`, `acls`, `users`: requests by subject.
-//! * `message_fields`: the conversions that building requests and reading responses need.
+//! * `message_fields`: conversions between plain values and the fields of requests and responses.
 //! * `clients`: librdkafka's producers and consumers.
-//! * `command_config`, `relay`, `local_security`: TLS and SASL for the commands, for librdkafka, and for local
-//!   clusters.
+//! * `command_config`, `relay`, `local_security`: TLS and SASL for commands, librdkafka and local clusters.
 //! * `output`, `progress`, `explain`: tables, JSON, notes and errors.
-//! * `duration`, `size`, `pair`, `text_files`, `client_properties`: the formats of values that users give.
-//! * `program`, `stop_signal`, `file_limit`: the process itself.
+//! * `duration`, `size`, `pair`, `text_files`, `client_properties`: parsers for the values that users enter.
+//! * `program`, `stop_signal`, `file_limit`: the tool's own process, with its signals and limits.
 //!
-//! Nodes are reached by Kafka's protocol only.
+//! This crate talks to nodes only through Kafka's protocol.
 
 pub mod acls;
 pub mod brokers;

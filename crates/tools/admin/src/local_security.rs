@@ -35,7 +35,7 @@ impl LocalSecurity {
     pub fn prepare(data: &Path, servers: &[String]) -> Result<Self> {
         let folder = fs::canonicalize(data)?.join(FOLDER);
         let made = DirBuilder::new().recursive(true).mode(0o700).create(&folder);
-        made.with_context(|| format!("can't make {}", folder.display()))?;
+        made.with_context(|| format!("can't create the directory {}", folder.display()))?;
         let files = Self { folder };
         if !files.authority().exists() || !files.keystore().exists() {
             let hosts = servers.iter().filter_map(|server| Some(server.rsplit_once(':')?.0));
@@ -54,7 +54,7 @@ impl LocalSecurity {
         Ok(files)
     }
 
-    /// The certificate that clients must trust, as PEM.
+    /// The path of the CA certificate (PEM) that clients must trust.
     pub fn authority(&self) -> PathBuf {
         self.folder.join("ca.pem")
     }
@@ -70,7 +70,7 @@ impl LocalSecurity {
         self.folder.join(format!("{name}.properties"))
     }
 
-    /// The file with only the user's password.
+    /// The path of the file that contains only the user's password.
     pub fn password_file(&self, user: &str) -> PathBuf {
         self.folder.join(format!("{user}.password"))
     }

@@ -12,16 +12,16 @@ use crate::explain::explain;
 /// The format in which a command prints its result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum OutputFormat {
-    /// For people.
+    /// A table, for people to read.
     Table,
-    /// For programs.
+    /// JSON, for programs to parse.
     Json,
 }
 
 /// The `--output` option, which selects the format of a result.
 #[derive(Debug, Args)]
 pub struct Output {
-    /// For people or for programs
+    /// The output format
     #[arg(short = 'o', long, value_enum, default_value = "table")]
     output: OutputFormat,
 }

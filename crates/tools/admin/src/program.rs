@@ -13,7 +13,7 @@ pub fn runtime() -> anyhow::Result<Runtime> {
         .context("can't start the async runtime")
 }
 
-/// Whether standard output is a pipe that its reader has closed.
+/// Whether the error was caused by a broken pipe, as when the reader of standard output has exited.
 pub fn is_broken_pipe(error: &anyhow::Error) -> bool {
     error
         .chain()

@@ -34,8 +34,9 @@ impl Progress {
         }
     }
 
-    /// Prints a progress line if the previous one is old enough. `done` is the completed fraction, from 0 to 1.
-    /// `describe` builds the line's text from the increase of `count` per second since the previous line.
+    /// Prints a progress line, unless the previous line was printed too recently. `done` is the completed fraction,
+    /// from 0 to 1. `describe` builds the line's text. Its argument is the rate per second at which `count` has grown
+    /// since the previous line.
     pub fn show(&mut self, done: f64, count: u64, describe: impl FnOnce(f64) -> String) {
         let terminal = !self.line.is_hidden();
         let every = if terminal { EVERY_ON_TERMINAL } else { EVERY };
@@ -49,7 +50,7 @@ impl Progress {
         let line = format!("{} {:>3.0} %  {}", bar(done), done * 100.0, describe(rate));
         if terminal {
             self.line.set_message(line);
-            // This makes the line visible again after `clear`.
+            // `reset` makes the line visible again if `clear` has hidden it.
             self.line.reset();
         } else {
             self.say(&line);

@@ -35,19 +35,19 @@ pub struct QuorumDescription {
 pub struct QuorumReplica {
     /// The node's id.
     pub node: i32,
-    /// Its role in the quorum.
+    /// The replica's role in the quorum.
     pub role: QuorumRole,
-    /// The id of its metadata log directory.
+    /// The id of the node's metadata log directory.
     pub directory_id: Option<String>,
-    /// Its address, as `host:port`.
+    /// The node's address, as `host:port`.
     pub address: Option<String>,
-    /// The log end offset of its metadata log.
+    /// The log end offset of the replica's metadata log.
     pub log_end_offset: i64,
     /// The number of metadata log entries by which this replica lags behind the leader.
     pub lag: Option<i64>,
-    /// The time since its last fetch from the leader.
+    /// The time since the replica last fetched from the leader.
     pub last_fetch_ms_ago: Option<i64>,
-    /// The time since it was last caught up.
+    /// The time since the replica was last caught up with the leader.
     pub last_caught_up_ms_ago: Option<i64>,
 }
 
@@ -164,8 +164,9 @@ pub async fn describe_quorum(cluster: &mut Cluster) -> Result<QuorumDescription>
     })
 }
 
-/// Returns the directory id with which `node` is added or removed as a voter. Without `given`, the node must have
-/// exactly one id among the voters (if `votes` is true) or among the observers (if it is false).
+/// Returns the directory id with which `node` is added or removed as a voter. `given` is the id that the user passed,
+/// if any. Without it, the node must have exactly one directory id among the voters (if `votes` is true) or among the
+/// observers (otherwise).
 pub fn directory_of(quorum: &QuorumDescription, node: i32, votes: bool, given: Option<&str>) -> Result<DirectoryId> {
     if let Some(text) = given {
         return DirectoryId::parse(text)
@@ -190,7 +191,7 @@ pub fn directory_of(quorum: &QuorumDescription, node: i32, votes: bool, given: O
         ),
         ([], true) => bail!("node {node} is not a voter; `klamm quorum describe` lists the voters"),
         (several, _) => bail!(
-            "node {node} has several directories: {}; choose one with --directory-id",
+            "node {node} has several directory ids: {}; choose one with --directory-id",
             several.join(", ")
         ),
     }

@@ -1,4 +1,4 @@
-//! Sizes and times with units, such as `50MB` and `7d`. Kafka's protocol has numbers without units.
+//! Parses sizes and times with units, such as `50MB` and `7d`, into the plain numbers that Kafka's protocol uses.
 
 use super::duration::parse_duration;
 
@@ -42,8 +42,9 @@ pub fn parse_milliseconds(text: &str) -> Result<u32, String> {
     u32::try_from(milliseconds).map_err(|_| "expected at most 49 days".to_owned())
 }
 
-/// Converts a configuration's value to Kafka's number: `retention.ms=7d` becomes 604800000, `segment.bytes=50MB`
-/// 52428800. Values without a unit stay as they are, and the broker validates them.
+/// Converts a config value with a unit to the plain number that Kafka expects. For example, `retention.ms=7d` becomes
+/// 604800000, and `segment.bytes=50MB` becomes 52428800. Values without a unit stay as they are, and the broker
+/// validates them.
 pub fn plain_value(key: &str, value: &str) -> Result<String, String> {
     let has_unit = value.starts_with(|first: char| first.is_ascii_digit()) && value.ends_with(char::is_alphabetic);
     if !has_unit {

@@ -19,10 +19,10 @@ pub struct StopSignal {
 }
 
 impl StopSignal {
-    /// Starts to handle the signals. Their handlers are registered when this returns.
+    /// Starts handling the stop signals. Their handlers are registered by the time this function returns.
     ///
     /// # Errors
-    /// When the process can't register for a signal, or can't start a thread.
+    /// The process can't register a signal handler, or can't start a thread.
     pub fn listen() -> anyhow::Result<Self> {
         Self::register().context("can't listen for signals")
     }
@@ -111,7 +111,8 @@ impl Hangup {
     }
 }
 
-/// Reads the mask of ignored signals in the text of `/proc/self/status`. SIGHUP is the lowest bit.
+/// Whether the process ignores SIGHUP, according to `status`, the text of `/proc/self/status`. SIGHUP is the lowest bit
+/// of the `SigIgn` mask.
 fn is_hangup_ignored(status: &str) -> bool {
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok())

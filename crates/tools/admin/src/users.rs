@@ -47,7 +47,8 @@ pub async fn describe_users(cluster: &mut Cluster, name: Option<&str>) -> Result
             accepted(what, user.error_code, user.error_message.as_deref())?;
         }
         for info in user.credential_infos {
-            let mechanism = ScramMechanism::from_code(info.mechanism.into()).context("unknown SCRAM mechanism")?;
+            let mechanism = ScramMechanism::from_code(info.mechanism.into())
+                .with_context(|| format!("the broker returned the unknown SCRAM mechanism {}", info.mechanism))?;
             let credentials = users.entry(user.user.to_string()).or_default();
             credentials.insert(mechanism, u32::try_from(info.iterations)?);
         }

@@ -1,4 +1,5 @@
-//! This test changes the limits and the signal handlers of its process. So it is the only test in its program.
+//! This test changes the resource limits and the signal handlers of its process. So it is the only test in its test
+//! binary.
 
 use std::time::{Duration, Instant};
 
@@ -17,7 +18,7 @@ fn listen_succeeds_only_when_the_signals_are_handled() {
     setrlimit(Resource::Nofile, before).unwrap();
     assert!(without_files.is_err(), "signal handling needs file descriptors");
 
-    // The signal would end this process if its handler weren't registered yet.
+    // `listen` must register the handler before it returns. Otherwise the SIGTERM below would kill this process.
     let stop = StopSignal::listen().unwrap();
     kill_process(getpid(), Signal::TERM).unwrap();
     let deadline = Instant::now() + Duration::from_secs(60);

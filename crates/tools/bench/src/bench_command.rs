@@ -15,21 +15,21 @@ use super::transactions::TransactionsArgs;
 /// `klamm bench`.
 #[derive(Debug, Subcommand)]
 pub enum BenchCommand {
-    /// Write as many records as the cluster accepts, with acks=all: throughput and latency.
+    /// Measure throughput and latency while writing as many records as the cluster accepts, with acks=all.
     Produce(ProduceArgs),
-    /// Read a topic from start to end: throughput.
+    /// Measure throughput while reading a topic from start to end.
     Consume(ConsumeArgs),
-    /// Write records at a fixed rate, or one at a time: time to the acknowledgement.
+    /// Measure the time to the acknowledgement, writing records at a fixed rate or one at a time.
     Latency(LatencyArgs),
-    /// Write and read one record at a time: time from the write to the read.
+    /// Measure the time from writing a record to reading it, one record at a time.
     EndToEnd(EndToEndArgs),
-    /// Write at a fixed rate with many consumers at the end of the topic: time from the write to each read.
+    /// Measure the time from a write to each read, with a fixed write rate and many consumers at the end of the topic.
     FanOut(FanOutArgs),
-    /// Connect many clients that each write a small batch from time to time: time to the acknowledgement.
+    /// Measure the time to the acknowledgement, with many clients that each write a small batch from time to time.
     Connections(ConnectionsArgs),
-    /// Create many partitions: time until each has acknowledged a record.
+    /// Create many partitions, and measure the time until each has acknowledged a record.
     Topics(TopicsArgs),
-    /// Commit one transaction after the other: transactions per second and the time of a commit.
+    /// Measure transactions per second and commit latency, committing one transaction after the other.
     Transactions(TransactionsArgs),
 }
 

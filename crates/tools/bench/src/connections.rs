@@ -1,7 +1,9 @@
-//! `klamm bench connections`: many clients. Each has its own connection and writes a small batch from time to time.
+//! `klamm bench connections`: measures produce latency with many clients. Each client has its own connection and writes
+//! a small batch from time to time.
 //!
-//! librdkafka isn't used here, because it starts several threads for each client. With a thousand clients, the
-//! benchmark would measure the client machine. Instead, one thread serves all clients through Klamm's own client.
+//! The benchmark doesn't use librdkafka, which starts several threads for each client. With a thousand clients, it
+//! would measure the client machine instead of the cluster. One thread drives all connections through Klamm's own Kafka
+//! client.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -84,7 +86,7 @@ struct Measured {
 struct LoadClient {
     client: Client,
     request: ProduceRequest,
-    /// When this client sends its first batch. These times are staggered evenly over the `--every` interval.
+    /// When this client sends its first batch. The clients' start times are spread evenly over the `--every` interval.
     first: Duration,
 }
 

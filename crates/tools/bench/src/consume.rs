@@ -31,13 +31,13 @@ const RECORDS: u64 = 1_000_000;
 /// `klamm bench consume`.
 #[derive(Debug, Args)]
 pub struct ConsumeArgs {
-    /// Number of records to write before the measurement, without --topic
+    /// Number of records to write before the measurement, if --topic isn't given
     #[arg(long, value_name = "COUNT", default_value_t = RECORDS, value_parser = clap::value_parser!(u64).range(1..))]
     records: u64,
-    /// Size of these records in bytes
+    /// Size in bytes of each record that is written before the measurement
     #[arg(short, long, default_value_t = SIZE, value_parser = parse_record_size::<1, 1_000_000>)]
     size: u32,
-    /// Compression codec of these records
+    /// Compression codec of the records that are written before the measurement
     #[arg(short = 'z', long, value_parser = CODECS, default_value = "none")]
     codec: String,
     /// End after this number of consumed records [default: at the end of the topic]
@@ -97,8 +97,8 @@ impl ConsumeArgs {
 
     fn read(&self, session: &mut Session, consumer: &BaseConsumer<Quiet>) -> Result<(u64, Throughput)> {
         let mut ended = vec![false; session.topic.partitions as usize];
-        // `wanted` is computed from offsets, so a topic with offset gaps may have fewer records. The run then ends at
-        // the partitions' end offsets.
+        // `wanted` is computed from offsets, so a topic with offset gaps may have fewer records. In that case the
+        // benchmark stops when it reaches the end offsets of all partitions.
         let wanted = stored(consumer, session)?.min(self.count.unwrap_or(u64::MAX));
         let (mut records, mut bytes) = (0, 0);
         let stop = session.stop.clone();

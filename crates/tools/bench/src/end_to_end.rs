@@ -35,7 +35,7 @@ pub struct EndToEndArgs {
     size: u32,
     #[command(flatten)]
     enough: EndConditions,
-    /// Duration of the same load before the measurement starts
+    /// Duration of the warm-up, which runs the same load before the measurement starts
     #[arg(long, value_parser = parse_duration, default_value = "2s")]
     warm_up: Duration,
     #[command(flatten)]
@@ -52,7 +52,7 @@ struct Measured {
     records: u64,
     seconds: f64,
     records_per_second: f64,
-    /// The time from sending a record until the consumer has it.
+    /// The time from sending a record until the consumer receives it.
     latency_ms: Option<Percentiles>,
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use admin::duration::parse_duration;
 use clap::Args;
 
-/// The default duration.
+/// The duration of a measurement if neither `--count` nor `--duration` is given.
 const DURATION: Duration = Duration::from_secs(10);
 
 /// The options that end a measurement: a number of records or a duration, whichever is reached first.

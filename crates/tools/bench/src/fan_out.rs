@@ -25,7 +25,7 @@ use super::target::{Session, Subject, Target};
 
 /// The size of the timestamp at the start of each record.
 const TIME_BYTES: usize = 8;
-/// How long to wait after the last write while no consumer receives a record. The benchmark then fails.
+/// After the last write, the benchmark fails if records are still missing and no consumer receives one for this long.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(30);
 
 /// `klamm bench fan-out`.
@@ -60,7 +60,7 @@ struct Measured {
     read: u64,
     seconds: f64,
     read_per_second: f64,
-    /// The time from sending a record until a consumer has it.
+    /// The time from sending a record until a consumer receives it.
     latency_ms: Option<Percentiles>,
 }
 

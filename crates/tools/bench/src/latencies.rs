@@ -90,7 +90,7 @@ impl Percentiles {
     /// The headings of [`Self::cells`].
     pub(super) const HEADINGS: [&'static str; 5] = ["p50 ms", "p90 ms", "p99 ms", "p99.9 ms", "max ms"];
 
-    /// One table cell for each heading; "-" without percentiles.
+    /// One table cell for each heading. Every cell is "-" if there are no percentiles.
     pub(super) fn cells(percentiles: Option<&Self>) -> [String; 5] {
         match percentiles {
             Some(own) => [own.p50, own.p90, own.p99, own.p999, own.max].map(|ms| format!("{ms:.2}")),

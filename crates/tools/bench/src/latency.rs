@@ -1,7 +1,7 @@
-//! `klamm bench latency`: the time until a record is acknowledged, at a rate far below the cluster's limit.
+//! `klamm bench latency`: measures the time until a record is acknowledged, at a rate far below the cluster's limit.
 //!
-//! The latency starts at a record's planned sending time. If the client is delayed, the delay counts as well, because
-//! a slow cluster may have caused it. The client's own delay is also reported separately.
+//! Latency is measured from a record's planned sending time. So it includes any delay in the client, because a slow
+//! cluster may have caused that delay. The client's delay is also reported separately.
 
 use std::time::{Duration, Instant};
 
@@ -34,7 +34,7 @@ pub struct LatencyArgs {
     /// Records per second
     #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     rate: u64,
-    /// Send the records of each interval together, as in 2ms, for fewer and larger requests [default: each record by
+    /// Send records in groups at this interval, as in 2ms, for fewer and larger requests [default: each record by
     /// itself]
     #[arg(long, value_parser = parse_duration, default_value = "0s", hide_default_value = true)]
     every: Duration,
@@ -46,7 +46,7 @@ pub struct LatencyArgs {
     size: u32,
     #[command(flatten)]
     enough: EndConditions,
-    /// Duration of the same load before the measurement starts
+    /// Duration of the warm-up, which runs the same load before the measurement starts
     #[arg(long, value_parser = parse_duration, default_value = "2s")]
     warm_up: Duration,
     /// Use the idempotent producer, so that no record is written twice
@@ -124,7 +124,7 @@ impl LatencyArgs {
         delivered.check(&session.topic.name)
     }
 
-    /// Sends at the planned times and waits for the acknowledgements.
+    /// Sends the records at their planned times and waits for the acknowledgements.
     fn send(
         &self,
         session: &mut Session,

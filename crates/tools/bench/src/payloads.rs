@@ -1,10 +1,11 @@
-//! The values of records. They resemble data of applications, so that compression has a realistic effect. They are
-//! the same in every run.
+//! Generates record values. The values resemble application data, so that compression has a realistic effect. Every run
+//! generates the same values.
 
 use rand::rngs::SmallRng;
 use rand::{Rng as _, SeedableRng as _};
 
-/// The number of different record values in the pool. It is lower if they would exceed [`POOL_BYTES`].
+/// The maximum number of different record values in the pool. The pool has fewer if this many would exceed
+/// [`POOL_BYTES`].
 const POOL: usize = 8_192;
 /// The size limit of the pool of record values, so that it fits into the processor's cache.
 const POOL_BYTES: usize = 4 << 20;

@@ -41,7 +41,8 @@ pub struct ProduceArgs {
     /// Time in milliseconds that a batch waits for more records
     #[arg(long, value_name = "MS", default_value_t = 10)]
     linger: u32,
-    /// Use the idempotent producer, so that no record is written twice; allows five requests at a time per broker
+    /// Use the idempotent producer, so that no record is written twice. This limits the requests in flight to five per
+    /// broker
     #[arg(long)]
     idempotence: bool,
     #[command(flatten)]

@@ -14,7 +14,7 @@ pub(super) const POLL: Duration = Duration::from_millis(100);
 /// The time limit for a Metadata or ListOffsets request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The properties of every consumer.
+/// The librdkafka properties of every benchmark consumer.
 const SETTINGS: [(&str, &str); 7] = [
     // librdkafka requires a group id. Without a subscription or a commit, the consumer never joins the group.
     ("group.id", "klamm-bench-without-group"),
@@ -25,7 +25,8 @@ const SETTINGS: [(&str, &str); 7] = [
     ("allow.auto.create.topics", "false"),
     // The same value as in librdkafka's own benchmark, so that the client's queue doesn't limit the throughput.
     ("queued.min.messages", "1000000"),
-    // By default, a consumer with a full queue (64 MB) pauses for a second, even if the queue is soon empty.
+    // With the default value, the consumer stops fetching for a second whenever its queue is full (64 MB), even if the
+    // queue drains sooner.
     ("fetch.queue.backoff.ms", "2"),
 ];
 

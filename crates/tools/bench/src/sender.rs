@@ -152,7 +152,8 @@ impl Sender {
     }
 
     /// Writes a record to every partition and waits for the acknowledgements. Afterwards the client knows all leaders
-    /// and is connected to them. `after_each` gets the number of acknowledged records.
+    /// and is connected to them. During the wait, `after_each` is called regularly with the number of records
+    /// acknowledged so far.
     pub(super) fn write_to_each(
         &self,
         partitions: std::ops::Range<i32>,
@@ -184,8 +185,8 @@ impl Sender {
         Instant::now()
     }
 
-    /// Sends a record. Waits while librdkafka's queue is full, unless a stop signal comes. `meanwhile` is called
-    /// during the wait. The record's latency starts at `since`.
+    /// Sends a record. If librdkafka's queue is full, waits until there is room or a stop signal arrives, and calls
+    /// `meanwhile` during the wait. The record's latency is measured from `since`.
     pub(super) fn send(
         &self,
         payload: &[u8],
@@ -210,7 +211,7 @@ impl Sender {
                     stop.wait(CHECK_INTERVAL);
                 }
                 Err((error, _)) => {
-                    return Err(error).with_context(|| format!("a record for {} was refused", self.topic));
+                    return Err(error).with_context(|| format!("librdkafka refused a record for topic {}", self.topic));
                 }
             }
         }
@@ -235,15 +236,15 @@ impl Sender {
         self.deliveries.wake.store(false, Ordering::Relaxed);
     }
 
-    /// Waits for the delivery reports of all sent records. librdkafka's own `flush` isn't used, because it changes
-    /// the size of batches.
+    /// Waits for the delivery reports of all sent records. librdkafka's own `flush` isn't used, because it ignores
+    /// `linger.ms` and so changes the size of batches.
     pub(super) fn drain(&self, sent: u64, stop: &StopSignal) {
         while self.answered() < sent && !stop.requested() {
             stop.wait(CHECK_INTERVAL);
         }
     }
 
-    /// The delivery reports since the start of the measurement at `began`.
+    /// Takes the results of the delivery reports since the measurement started at `began`.
     pub(super) fn delivered(&self, began: Instant) -> Delivered {
         let answers = std::mem::take(&mut *self.deliveries.answers.lock());
         Delivered {

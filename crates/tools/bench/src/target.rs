@@ -13,7 +13,7 @@ use clap::Args;
 use rdkafka::ClientConfig;
 use serde::Serialize;
 
-/// The prefix of topics that are created for a run.
+/// The name prefix of the topics that a benchmark creates.
 const PREFIX: &str = "klamm-bench";
 /// How long to wait for all replicas of a new topic to be in sync.
 const IN_SYNC_WITHIN: Duration = Duration::from_secs(120);
@@ -59,7 +59,7 @@ pub(super) struct Session {
     properties: Vec<(String, String)>,
 }
 
-/// The topic of the benchmark. If it was created for the run, it is deleted when this is dropped.
+/// The topic of the benchmark. If the benchmark created the topic, dropping this value deletes it from the cluster.
 pub(super) struct Topic {
     pub(super) name: String,
     pub(super) partitions: u32,
@@ -163,7 +163,7 @@ impl Topic {
         self.state.leader_addresses(&self.name)
     }
 
-    /// Deletes the topic if it was created for the run.
+    /// Deletes the topic if the benchmark created it.
     pub(super) fn delete(mut self) -> Result<()> {
         self.delete_own()
     }

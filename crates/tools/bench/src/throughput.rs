@@ -12,7 +12,7 @@ pub(super) struct Throughput {
     pub(super) records: u64,
     pub(super) seconds: f64,
     pub(super) records_per_second: f64,
-    /// Keys and values in millions of bytes, before compression and replication.
+    /// The throughput of keys and values in millions of bytes per second, before compression and replication.
     pub(super) mb_per_second: f64,
 }
 

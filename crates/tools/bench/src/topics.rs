@@ -1,7 +1,8 @@
-//! `klamm bench topics`: the time from creating many partitions until each has acknowledged a record.
+//! `klamm bench topics`: measures the time from creating many partitions until each has acknowledged a record.
 //!
-//! Metadata with leaders and a full ISR doesn't prove that the replicas exist. Apache Kafka's controller sets both at
-//! once, and the brokers create the logs later. Only a write that is acknowledged with acks=all proves it.
+//! Metadata with leaders and a full ISR doesn't prove that the replicas exist. Apache Kafka's controller sets the
+//! leader and the ISR at creation, and the brokers create the logs later. Only a write that is acknowledged with
+//! acks=all proves that they exist.
 
 use std::time::Instant;
 

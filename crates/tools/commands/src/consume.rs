@@ -1,7 +1,7 @@
 //! `klamm consume`: prints records, with or without a group, through librdkafka.
 //!
-//! Without a group all partitions are assigned and nothing is committed. With a group, the offsets of printed
-//! records are committed, so that the next run continues there.
+//! Without a group, the consumer assigns the partitions to itself and commits nothing. With a group, it commits the
+//! offsets of the printed records, so that the next run continues after them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -77,7 +77,7 @@ impl ConsumeArgs {
         let topic = describe_topics(&mut cluster, std::slice::from_ref(&self.topic)).await?;
         let topic = topic
             .first()
-            .ok_or_else(|| anyhow!("the broker didn't answer for topic {}; try again", self.topic))?;
+            .ok_or_else(|| anyhow!("the response doesn't contain topic {}; try again", self.topic))?;
         let partitions: Vec<i32> = topic.partitions.iter().map(|partition| partition.partition).collect();
         let leaderless = topic.partitions.iter().filter(|partition| partition.leader.is_none());
         let leaderless: BTreeSet<i32> = leaderless.map(|partition| partition.partition).collect();
@@ -97,7 +97,8 @@ impl ConsumeArgs {
         }
         drop(cluster);
         let consumer: StreamConsumer<Quiet> = self.connection.create(&self.config(), Quiet::default())?;
-        // librdkafka pauses for half a second when a partition is assigned before its leader is known.
+        // Fetch metadata first, because librdkafka pauses for half a second when a partition is assigned before its
+        // leader is known.
         consumer
             .fetch_metadata(Some(&self.topic), self.connection.timeout())
             .with_context(|| format!("finding the leaders of {} failed", self.topic))?;
@@ -141,7 +142,9 @@ impl ConsumeArgs {
 
     fn start(&self, consumer: &StreamConsumer<Quiet>, partitions: &[i32]) -> Result<()> {
         if self.group.is_some() {
-            consumer.subscribe(&[&self.topic]).context("subscribing failed")?;
+            consumer
+                .subscribe(&[&self.topic])
+                .with_context(|| format!("can't subscribe to topic {}", self.topic))?;
             return Ok(());
         }
         let wanted: Vec<i32> = match self.partition {

@@ -1,7 +1,7 @@
 //! `klamm healthcheck`: one HTTP request to a node's health page, for containers without curl.
 //!
-//! It uses blocking sockets to stay cheap, because it runs every few seconds in every container. The page needs no
-//! login, also on a secured node.
+//! The command uses blocking sockets to stay cheap, because it runs every few seconds in every container. The health
+//! page needs no login, even on a secured node.
 
 use std::io::{Read as _, Write as _};
 use std::net::{TcpStream, ToSocketAddrs as _};
@@ -101,7 +101,7 @@ impl<'a> Url<'a> {
         let Some(mut stream) = stream else { return Err(last) };
         stream.set_read_timeout(Some(timeout))?;
         stream.set_write_timeout(Some(timeout))?;
-        // Sent in one piece, because a server may read only the first packet.
+        // Send the request with a single write, because a server may read only the first packet.
         let request = format!(
             "GET {} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n\r\n",
             self.path, self.authority
@@ -125,7 +125,7 @@ fn parse_answer(answer: &str) -> Result<(u16, String)> {
         .strip_prefix("HTTP/1.")
         .and_then(|rest| rest.split(' ').nth(1))
         .and_then(|status| status.trim().parse::<u16>().ok())
-        .ok_or_else(|| anyhow!("the answer isn't HTTP"))?;
+        .ok_or_else(|| anyhow!("the response has no valid HTTP status line"))?;
     Ok((status, body.to_owned()))
 }
 

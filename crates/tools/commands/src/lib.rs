@@ -1,8 +1,9 @@
 //! The operator's commands: topics, groups, configurations, the cluster, the quorum, producing and consuming, ACLs,
 //! users, the health check.
 //!
-//! Each file holds one command: its arguments and its output. The requests are in `admin` and use only Kafka's
-//! protocol, so every command also works with Apache Kafka. The binary lists the commands.
+//! Each file holds one command, with its arguments and its output. The requests are in the `admin` crate and use only
+//! Kafka's protocol, so every command also works with Apache Kafka. The `klamm` binary defines the list of top-level
+//! commands.
 
 mod acl;
 mod cluster;

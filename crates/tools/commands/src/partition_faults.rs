@@ -1,7 +1,8 @@
-//! Why clients can't write to or read a topic's partitions.
+//! Explains why clients can't write to or read from a topic's partitions.
 //!
 //! librdkafka retries silently, and finally reports only a timeout or nothing at all. This module finds the cause in
-//! the topic's state. `klamm produce` uses it after a failure, and `klamm consume --exit-at-end` uses it while waiting.
+//! the topic's state. `klamm produce` uses the module after a failure, and `klamm consume --exit-at-end` uses it while
+//! waiting.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -79,7 +80,8 @@ impl TopicHealth {
             .collect()
     }
 
-    /// Why records are refused by `partition`, or by any partition if none is given.
+    /// The reasons why writes to `partition` fail. If `partition` is `None`, the reasons for all partitions of the
+    /// topic.
     pub(super) fn write_faults(&self, partition: Option<i32>, acks_all: bool) -> Vec<String> {
         if let Some(missing) = partition.and_then(|index| missing_partition(&self.topic, index)) {
             return vec![missing];
@@ -158,7 +160,7 @@ mod tests {
 
     use super::*;
 
-    /// Partitions by leader and ISR, with three replicas each.
+    /// Builds a topic's state from the leader and the ISR of each partition. Every partition has three replicas.
     fn health(partitions: &[(Option<i32>, &[i32])]) -> TopicHealth {
         let mut topic = TopicDescription::new("t".to_owned(), types::Uuid::nil(), false);
         let partitions = (0..).zip(partitions);
@@ -199,7 +201,7 @@ mod tests {
         ];
         assert_eq!(health.write_faults(None, true), faults);
         assert_eq!(health.write_faults(Some(1), true), [faults[0]]);
-        // Only acks=all waits for the min ISR.
+        // Being under min ISR is a fault only for writes with acks=all.
         assert_eq!(health.write_faults(Some(2), false), [""; 0]);
         assert_eq!(
             health.write_faults(Some(9), true),

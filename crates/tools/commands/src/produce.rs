@@ -70,8 +70,8 @@ pub struct ProduceArgs {
 impl ProduceArgs {
     /// Writes the records and waits for their acknowledgements.
     ///
-    /// It first connects with Klamm's own client, which reports an unreachable cluster at once. Only that client uses
-    /// `runtime`, because librdkafka has its own threads and standard input is read with blocking calls.
+    /// The command first connects with Klamm's own client, which reports an unreachable cluster at once. Only that
+    /// client uses `runtime`, because librdkafka has its own threads and standard input is read with blocking calls.
     pub fn run(self, runtime: &Runtime) -> Result<()> {
         drop(runtime.block_on(self.connection.connect())?);
         let context = Deliveries::new(self.verbose);

@@ -44,7 +44,7 @@ pub(super) fn assign(members: &[StrBytes], partitions: &[i32]) -> Vec<(StrBytes,
     assigned.collect()
 }
 
-/// The partitions of an assignment. `None` when the bytes are no assignment.
+/// Decodes an assignment and returns its partitions. Returns `None` if the bytes aren't a valid assignment.
 pub(super) fn assigned(mut bytes: Bytes) -> Option<Vec<i32>> {
     let version = bytes.try_get_i16().ok()?;
     let assignment = ConsumerProtocolAssignment::decode(&mut bytes, version).ok()?;

@@ -177,7 +177,7 @@ impl Client {
         sleep(Duration::from_millis(ms)).await;
     }
 
-    /// The leader of a partition; asks for metadata while none is known.
+    /// Returns the leader of a partition. If the client knows no leader, it first refreshes its metadata once.
     pub(crate) async fn find_leader(&mut self, partition: i32) -> Option<Leader> {
         if let Some(leader) = self.leader(partition).filter(|leader| leader.node > 0) {
             return Some(leader);

@@ -1,4 +1,5 @@
-//! Reads a partition from its leader: from its start, or for a group's member from the committed offset.
+//! A simulated consumer that fetches one partition from its leader. A standalone consumer begins at the log start
+//! offset, and a group member begins at the committed offset.
 
 use std::time::Duration;
 
@@ -28,7 +29,7 @@ const EARLIEST: i64 = -2;
 /// The state of a consumer of one partition.
 #[derive(Debug)]
 pub(crate) struct Cursor {
-    /// The consumer's id in the history.
+    /// The number that identifies this consumer in the `History` of client operations.
     pub(crate) consumer: i64,
     pub(crate) partition: i32,
     pub(crate) position: Offset,
@@ -49,7 +50,7 @@ struct Session {
 }
 
 impl Cursor {
-    /// Begins at `position`. The random generator picks the client's version and whether it uses fetch sessions.
+    /// Creates a cursor at `position`. The Fetch version and the use of fetch sessions are chosen at random.
     pub(crate) fn new(client: &mut Client, consumer: i64, partition: i32, position: Offset) -> Self {
         Self {
             consumer,

@@ -1,7 +1,7 @@
-//! A consumer group's member. It finds the coordinator, joins, reads its partitions from the committed offsets and commits as it
-//! reads. Now and then it leaves or dies, and joins again under another member id.
+//! A simulated member of a consumer group. It finds the coordinator, joins, reads its partitions from the committed
+//! offsets and commits as it reads. Now and then it leaves or crashes, and joins again under another member id.
 //!
-//! MEMBER-1: the coordinator's responses to a member are those that Kafka's protocol allows in the member's state.
+//! MEMBER-1: the coordinator sends a member only responses that Kafka's protocol allows in the member's state.
 
 use std::time::Duration;
 
@@ -186,7 +186,8 @@ impl Member {
         self.coordinating.rest(100..2_000).await;
     }
 
-    /// Sends a request to the coordinator, which is looked up first if it isn't known. Returns the response with its error code.
+    /// Sends a request to the coordinator, and returns the response with its error code. Looks the coordinator up first
+    /// if it isn't known.
     async fn ask<R: Request + Encodable>(
         &mut self,
         version: i16,
@@ -224,8 +225,8 @@ impl Member {
         }
     }
 
-    /// Handles the coordinator's error code, which is `None` if no response came (MEMBER-1). Returns whether the member
-    /// stays in the generation.
+    /// Handles the coordinator's error code, and reports a code that the protocol doesn't allow here (MEMBER-1). `code`
+    /// is `None` if no response came. Returns whether the member can continue in its current generation.
     async fn goes_on(&mut self, api: &str, code: Option<ErrorCode>) -> bool {
         let Some(code) = code else {
             self.coordinator = None;

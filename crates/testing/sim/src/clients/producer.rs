@@ -24,16 +24,17 @@ const ANSWER: Duration = Duration::from_millis(COMMIT_MS.unsigned_abs() as u64 +
 /// Timeout of InitProducerId: the broker may have to ask the controller for a block of ids.
 const ID_ANSWER: Duration = Duration::from_millis(6_000);
 const INIT_VERSION: i16 = 4;
-/// Versions of Produce that clients use. The last one names topics by id.
+/// The versions of Produce that the clients use. The last version identifies topics by id.
 const PRODUCE_VERSIONS: [i16; 4] = [7, 9, 12, 13];
-/// First version that names topics by id.
+/// The first version of Produce that identifies topics by id instead of by name.
 const TOPIC_IDS_SINCE: i16 = 13;
-/// The broker's error message when it has appended a batch and then lost its leadership. Unlike after other refusals,
-/// the batch may be in the log.
+/// The broker's error message when it has appended a batch and then lost its leadership. After this error the batch may
+/// be in the log, which isn't so for the other errors that refuse a batch.
 const LOST_LEADERSHIP: &str = "the leadership ended before the batch was committed";
 /// First version whose responses have error messages.
 const MESSAGES_SINCE: i16 = 8;
-/// The most batches in a burst. The broker remembers a producer's last five batches, so it recognises every duplicate.
+/// The maximum number of batches that a producer sends without waiting for a response. The broker remembers a
+/// producer's last five batches, so it recognises every duplicate.
 const BURST_MAX: usize = 5;
 
 /// A producer's settings.
@@ -53,24 +54,24 @@ pub(crate) struct Writer {
 struct Sending {
     bytes: Bytes,
     values: Vec<String>,
-    /// Whether a failed attempt may have been appended.
+    /// Whether the batch may be in the log already, because an earlier attempt failed with an unknown outcome.
     open: bool,
 }
 
-/// The result of one attempt.
+/// The result of one attempt to produce a batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Outcome {
     Acked(Offset),
     /// Nothing was appended.
     Refused,
-    /// The broker expects another sequence.
+    /// The broker expects a different sequence number.
     OutOfOrder(String),
-    /// The batch may be in the log or not.
+    /// The outcome is unknown: the batch may or may not be in the log.
     Open,
 }
 
 impl Clients {
-    /// Writes to one partition until the run tells the producers to stop.
+    /// Produces to one partition until the simulation stops the producers.
     pub(crate) async fn write(self, writer: Writer) {
         self.writing.fetch_add(1, Ordering::Relaxed);
         let client = Client::new(self.clone(), writer.seed);

@@ -35,7 +35,7 @@ pub(crate) struct Clients {
     pub(crate) nodes: NodeId,
     pub(crate) history: History,
     pub(crate) ledger: Arc<Mutex<Ledger>>,
-    /// Set when the producers must end.
+    /// Set when the producers must stop.
     pub(crate) stop: Arc<AtomicBool>,
     /// The number of producers that are still running.
     pub(crate) writing: Arc<AtomicUsize>,

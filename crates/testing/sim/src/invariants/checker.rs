@@ -1,4 +1,4 @@
-//! Runs all checks, and keeps their state between the steps.
+//! Runs all invariant checks, and keeps their state from one simulation step to the next.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -68,8 +68,8 @@ impl Invariants {
         self.check_refusals(views, history)
     }
 
-    /// IDEM: the leader knows the sequences of all acknowledged batches. Only a deposed leader that doesn't know its
-    /// successor yet may refuse a producer's next sequence. The client then finds the new leader.
+    /// IDEM: the leader knows the sequence numbers of all acknowledged batches. Only a deposed leader that hasn't
+    /// learned of its successor yet may refuse a producer's next sequence number. The client then finds the new leader.
     fn check_refusals(&self, views: &[NodeView], history: &History) -> Result<(), Violation> {
         for SequenceRefusal { node, partition, why } in history.take_refusals() {
             let Some(image) = self.metadata.newest() else { continue };

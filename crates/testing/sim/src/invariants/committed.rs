@@ -1,9 +1,9 @@
 //! ACK and VIS: a record below a high watermark stays on every replica, byte for byte.
 //!
-//! The first replica whose high watermark passes an offset defines the record at that offset. Every other replica is
-//! compared with this record when its own high watermark passes the offset, and again after each restart. The present
-//! leader's log must contain the record. Replicas of a compacted log may differ in the records that they still have
-//! ([`CompactedLog`]).
+//! The first replica whose high watermark passes an offset provides the reference copy of the record at that offset.
+//! Every other replica is compared with this copy when its own high watermark passes the offset, and again after each
+//! restart. The current leader's log must contain the record. Replicas of a compacted log may differ in which records
+//! compaction has removed ([`CompactedLog`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,17 +30,18 @@ struct Fixed {
     stable: StableOffsets,
 }
 
-/// The number of checks between two comparisons of a whole compacted log with the committed records. Compaction may
-/// have removed records that were already compared.
+/// A compacted log is compared again from its start once in this many checks, because compaction may have removed
+/// records since they were compared.
 const LOOKS_PER_WHOLE_LOG: u64 = 256;
 
 /// The committed part of each log.
 #[derive(Debug, Default)]
 pub(crate) struct CommittedLog {
     fixed: BTreeMap<TopicIdPartition, Fixed>,
-    /// Whether this check couldn't read a replica because of a failing disk. That replica is compared later.
+    /// Whether the latest check couldn't read a replica because of a failing disk. A later check compares that replica.
     blind: bool,
-    /// The offset up to which each process's replica was compared.
+    /// The offset up to which each replica has been compared with the committed records. The key includes the node's
+    /// process, so the comparison starts over after a restart.
     compared: BTreeMap<(TopicIdPartition, NodeId, u64), Offset>,
     looks: u64,
 }

@@ -1,6 +1,6 @@
-//! A committed offset never goes back (GRP-1). Once the coordinator has returned or confirmed an offset, no later
-//! OffsetFetch returns a lower one, and no later commit of a lower one succeeds. An offset that no member committed is
-//! never returned.
+//! Checks that a consumer group's committed offset never decreases (GRP-1). Once the coordinator has returned or
+//! confirmed an offset, no later OffsetFetch returns a lower offset, and no later commit of a lower offset succeeds.
+//! The coordinator never returns an offset that no member committed.
 
 use super::Violation;
 use crate::history::History;

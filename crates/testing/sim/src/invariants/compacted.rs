@@ -1,8 +1,10 @@
-//! COMPACT: compaction changes no committed record. It removes a record only when a newer one with the same key is committed.
+//! COMPACT: compaction changes no committed record. It removes a record only when a newer record with the same key is
+//! committed.
 //!
-//! Compaction may remove an aborted record at any time. It may remove a marker after all records of its transaction.
+//! Compaction may remove an aborted record at any time. It may remove a transaction marker once it has removed all
+//! records of that transaction.
 //!
-//! Tombstones stay, because `delete.retention.ms` is longer than any run.
+//! Tombstones are never removed here, because `delete.retention.ms` is longer than any simulation.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +16,7 @@ use types::{Offset, ProducerId};
 #[derive(Debug, Default)]
 pub(super) struct CompactedLog {
     records: BTreeMap<Offset, (Bytes, Option<Bytes>)>,
-    /// The last record of each key.
+    /// The offset of the newest record of each key.
     newest: BTreeMap<Bytes, Offset>,
     /// Offsets that at least one replica has removed.
     removed: BTreeSet<Offset>,
@@ -25,7 +27,8 @@ pub(super) struct CompactedLog {
 }
 
 impl CompactedLog {
-    /// Compares a replica's committed batch with the known records. Returns the offsets of its records.
+    /// Compares a replica's committed batch with the records that were seen earlier at the same offsets. Returns the
+    /// offsets of the batch's records.
     pub(super) fn compare(&mut self, batch: &Batch) -> Result<Vec<Offset>, String> {
         let mut offsets = Vec::new();
         let header = &batch.header;
@@ -56,7 +59,8 @@ impl CompactedLog {
         Ok(offsets)
     }
 
-    /// Checks the records that a replica has removed between `from` and `to`. `offsets` are those that it still has there.
+    /// Checks that compaction was allowed to remove each record that a replica lacks between `from` and `to`. `offsets`
+    /// are the offsets in that range that the replica still has.
     pub(super) fn check_removed(&mut self, from: Offset, to: Offset, offsets: &BTreeSet<Offset>) -> Result<(), String> {
         for (offset, (key, value)) in self.records.range(from..to) {
             let marker = self.marker_of(*offset);

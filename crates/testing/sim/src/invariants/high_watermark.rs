@@ -1,5 +1,6 @@
-//! The high watermark is never above the log end (rule HW-1) and never goes back within a leader epoch (rule HW-2). A
-//! record below it is in the logs of at least `min.insync.replicas` replicas (rule HW-3, KIP-966).
+//! Checks that the high watermark never exceeds the log end offset (rule HW-1) and never decreases within a leader
+//! epoch (rule HW-2). A record below the high watermark must be in the logs of at least `min.insync.replicas` replicas
+//! (rule HW-3, KIP-966).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,14 +13,14 @@ use crate::view::NodeView;
 /// `min.insync.replicas` of the simulated topics.
 const MIN_ISR: usize = 2;
 
-/// The high watermark of each leadership, and the log end of each node's replicas.
+/// The high watermark of each leader in each leader epoch, and the log end offset of each replica.
 #[derive(Debug, Default)]
 pub(crate) struct HighWatermarks {
     led: BTreeMap<(TopicIdPartition, NodeId, LeaderEpoch), Offset>,
     /// The log end offset of each replica. Dead nodes are included, because their disks keep the data.
     log_ends: BTreeMap<(TopicIdPartition, NodeId), Offset>,
-    /// The log end offsets before a power cut. A follower's acknowledgement of the lost records may still reach the
-    /// leader.
+    /// The log end offsets from before a power cut. They still count as copies for rule HW-3, because a follower's
+    /// acknowledgement of the lost records may reach the leader after the power cut.
     before_cut: BTreeMap<(TopicIdPartition, NodeId), Offset>,
     /// The replicas that were online at the last check.
     seen: BTreeSet<(TopicIdPartition, NodeId)>,

@@ -1,5 +1,5 @@
-//! Checks TXN-5 on every replica. The last stable offset passes a transaction only when the transaction's marker is
-//! below the replica's high watermark. A leader's last stable offset never goes back within a leader epoch.
+//! Checks the last stable offset of every replica (TXN-5). It advances past a transaction only when the transaction's
+//! marker is below the replica's high watermark. A leader's last stable offset never decreases within a leader epoch.
 
 use std::collections::BTreeMap;
 

@@ -8,7 +8,7 @@ use super::Violation;
 use crate::fabric::NodeId;
 use crate::view::NodeView;
 
-/// The leader of each leader epoch, as first seen.
+/// The process that was first seen as the leader of each partition in each leader epoch.
 #[derive(Debug, Default)]
 pub(super) struct Leaders(BTreeMap<(TopicIdPartition, LeaderEpoch), (NodeId, u64)>);
 

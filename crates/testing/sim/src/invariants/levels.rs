@@ -1,6 +1,6 @@
-//! UPGRADE: the cluster's level is the set of formats that its nodes write. The metadata uses only formats of that
-//! level, and every serving node supports the level. The checksums of the nodes' metadata images (their copies of the
-//! cluster's metadata) agree.
+//! UPGRADE: the metadata uses only formats that the cluster's upgrade level allows, and every serving node supports
+//! that level. The upgrade level determines which formats the nodes write. Also, the checksums of the nodes' metadata
+//! images (their copies of the cluster's metadata) agree.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,8 +30,8 @@ pub(super) fn check_image(image: &MetadataImage) -> Result<(), Violation> {
     image.to_records().try_for_each(|record| check_record(&record, image))
 }
 
-/// Checks that every serving node supports the cluster's upgrade level, and that no node reports a differing metadata
-/// image. A node serves if its controller is active or its broker is registered.
+/// Checks that every serving node supports the cluster's upgrade level, and that no node reports a checksum mismatch of
+/// its metadata image. A node counts as serving if its controller is active or its broker is registered.
 pub(super) fn check(running: &BTreeMap<NodeId, &Node>, newest: Option<&Arc<MetadataImage>>) -> Result<(), Violation> {
     let Some(image) = newest else { return Ok(()) };
     for (id, node) in running {

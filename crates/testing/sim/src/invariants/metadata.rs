@@ -19,9 +19,9 @@ pub(super) struct Metadata {
     batches: BTreeMap<MetadataOffset, (MetadataOffset, bytes::Bytes)>,
     /// The metadata image that results from replaying all `batches`.
     image: MetadataImage,
-    /// Images at the end of each batch, for comparison with images from snapshots.
+    /// The metadata image after each batch, for comparison with images that were loaded from snapshots.
     images: BTreeMap<MetadataOffset, Arc<MetadataImage>>,
-    /// The newest image that any controller has applied, including dead ones.
+    /// The newest metadata image that any controller has applied, even if that controller has since died.
     newest: Option<Arc<MetadataImage>>,
     seen: BTreeMap<(NodeId, u64, bool), MetadataOffset>,
 }

@@ -32,7 +32,7 @@ pub(super) async fn run(router: Router, id: &'static str) {
     clients.writing.fetch_sub(1, Ordering::Relaxed);
 }
 
-/// Runs one transaction. An error ends the instance.
+/// Runs one transaction. After an error, the producer instance must not be used again.
 async fn transact(producer: &mut Producer, id: &str) -> Result<(), ErrorCode> {
     producer.prepare().await?;
     let has_begun = if id == COPY_JOB {
@@ -50,8 +50,8 @@ async fn transact(producer: &mut Producer, id: &str) -> Result<(), ErrorCode> {
 async fn write(producer: &mut Producer) -> Result<(), ErrorCode> {
     producer.begin(None);
     let dice = &mut producer.router.client.dice;
-    // Each transaction has a record that compaction can't remove. If a commit gets no response, this record shows
-    // whether the commit succeeded.
+    // Every transaction writes to `Place::Input`, which isn't compacted. If a commit gets no response, that record
+    // shows whether the commit succeeded.
     let mut places = vec![Place::Input];
     places.extend(
         Place::ALL
@@ -106,7 +106,8 @@ async fn finish(producer: &mut Producer) -> Result<(), ErrorCode> {
             }
             producer.end(true).await
         }
-        // At the end of a run no new instance starts, so only the transaction timeout ends an abandoned transaction.
+        // Once the clients are stopping, no new producer instance starts. So only the transaction timeout can abort a
+        // transaction that is abandoned then.
         drawn if drawn < 6 || (drawn < 16 && producer.router.client.clients.stopping()) => {
             count(producer, "abandoned transaction");
             *producer = producer.successor();

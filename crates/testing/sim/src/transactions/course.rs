@@ -22,10 +22,11 @@ pub(crate) const SETTINGS: &str = "offsets.topic.num.partitions=1\n\
     log.roll.ms=700\n\
     log.flush.offset.checkpoint.interval.ms=500\n\
     replica.high.watermark.checkpoint.interval.ms=1200\n";
-/// The time allowed for writing the markers after a transaction timeout. It includes clock skew, and a move to the
-/// preferred leader.
+/// The time allowed for writing the abort markers after a transaction has timed out. It allows for clock skew, and for
+/// a leader change to the preferred replica.
 const MARKERS_MS: u64 = 2_000;
-/// A process may crash at a write to one of these paths. They cover the steps from EndTxn to the completed transaction.
+/// A process may crash at a write to a file whose path contains one of these fragments. These files cover all steps
+/// from EndTxn to the completed transaction.
 const WRITES: [&str; 6] = [
     TRANSACTIONS_TOPIC,
     TRANSACTIONS_TOPIC,
@@ -49,7 +50,8 @@ impl Scenario {
     }
 }
 
-/// A cluster forms, and transactions run during `middle`. Then every transaction must end, and every replica is read.
+/// Runs the phases of a simulation with transactions. A cluster forms, and the clients run transactions while `middle`
+/// injects faults. Then every transaction must complete, and the log of every replica is read.
 pub(crate) fn live(world: &mut World, middle: fn(&mut World) -> Result<(), Violation>) -> Result<(), Violation> {
     start_clients(world);
     wait_for_commits(world, "the first transactions were not committed")?;
@@ -85,7 +87,8 @@ fn start_clients(world: &mut World) {
         ("flush.ms", "300".to_owned()),
     ];
     // Use a short `delete.retention.ms` only if writes are synced and no disk is restored from an old copy. As in
-    // Kafka, a copy older than this retention could have records whose marker all replicas have removed.
+    // Kafka, a disk copy older than this retention could hold records whose transaction marker all other replicas have
+    // removed.
     if !(scenario.faults.disks && scenario.faults.restores) && scenario.synced {
         compacted.push(("delete.retention.ms", "200".to_owned()));
     }

@@ -43,9 +43,10 @@ pub(super) type Number = usize;
 pub(super) enum Stage {
     /// No commit was requested. The transaction is open, aborted or abandoned.
     Uncommitted,
-    /// The commit was requested after a newer instance had received its epoch from InitProducerId.
+    /// The commit was requested after a newer producer instance with the same transactional id had received its epoch
+    /// from InitProducerId.
     Fenced,
-    /// The commit was requested, and may have either result.
+    /// The commit was requested but isn't confirmed, so the transaction may have been committed or aborted.
     Committing,
     /// The commit was confirmed.
     Committed,
@@ -68,7 +69,7 @@ pub(super) struct Written {
     pub(super) key: usize,
 }
 
-/// The records that a consumer took from one response.
+/// The records that a consumer received in one Fetch response.
 #[derive(Debug, Clone)]
 pub(super) struct Fetched {
     pub(super) node: NodeId,
@@ -85,11 +86,11 @@ pub(crate) struct Ledger {
     pub(super) transactions: Vec<Transaction>,
     pub(super) written: BTreeMap<(Place, Offset), Written>,
     pub(super) fetched: Vec<Fetched>,
-    /// The transactions that became visible, through a read_committed fetch or OffsetFetch. Each has the stage that it
-    /// had when it was first seen.
+    /// The transactions that became visible, through a read_committed fetch or OffsetFetch. The value is the
+    /// transaction's `Stage` when it was first seen.
     pub(super) seen: BTreeMap<Number, Stage>,
-    /// The highest producer id and epoch that InitProducerId returned for each transactional id. Epochs never run out
-    /// here.
+    /// The highest producer id and epoch that InitProducerId returned for each transactional id. A simulation never
+    /// exhausts a producer's epochs.
     pub(super) newest: BTreeMap<&'static str, ProducerIdAndEpoch>,
     /// The copy job's committed offset. It is set at the end of the run, after all replicas were read.
     pub(super) final_offset: Option<Offset>,
@@ -117,7 +118,7 @@ impl Ledger {
         self.transactions[number].stage = Stage::Committed;
     }
 
-    /// Whether a transactional id has committed the transaction `first`, or a later one.
+    /// Whether this transactional id has committed a transaction whose number is `first` or higher.
     pub(super) fn has_committed(&self, id: &str, first: Number) -> bool {
         let mut later = self.transactions.iter().skip(first);
         later.any(|transaction| transaction.id == id && transaction.stage == Stage::Committed)

@@ -1,14 +1,14 @@
-//! The workload of transactions. It runs instead of the ordinary clients, and checks TXN-1 to TXN-6 of
-//! docs/reliability.md.
+//! The transactional workload. It runs instead of the ordinary clients, and checks the transaction guarantees TXN-1 to
+//! TXN-6 of docs/reliability.md.
 //!
-//! - `course`: the steps of a run, and its faults.
-//! - `application`: writers, which produce records, and a copy job, which consumes them and produces copies. They
-//!   sometimes become zombies or abandon transactions.
+//! - `course`: the phases of a simulation, and its faults.
+//! - `application`: writers, which produce records, and a copy job, which consumes these records and produces copies.
+//!   Both kinds of application sometimes become zombies or abandon transactions.
 //! - `producer`, `reader`, `router`: the applications' requests, in the transaction protocols of KIP-98 and KIP-890.
-//! - `ledger`: the requests and responses of all clients.
-//! - `verdict`: compares every fetch with the results of the transactions.
+//! - `ledger`: the history of all clients' requests and responses.
+//! - `verdict`: compares every fetch with the outcomes of the transactions.
 //!
-//! `invariants/last_stable_offset` and `invariants/compacted` check the replicas throughout the run.
+//! `invariants/last_stable_offset` and `invariants/compacted` check the replicas throughout the simulation.
 
 mod application;
 mod course;

@@ -1,7 +1,8 @@
-//! One instance of a transactional producer, with the first protocol (KIP-98) or the second (KIP-890).
+//! One instance of a transactional producer. It uses either the original transaction protocol (KIP-98) or version 2
+//! (KIP-890).
 //!
-//! In the first protocol, a late copy of a request can become part of the next transaction, as in Kafka. So after a
-//! repeated request, this producer raises its epoch before the next transaction (KIP-360). `crates/testing/model`
+//! With KIP-98, a delayed duplicate of a request can become part of the next transaction, as in Kafka. So after it has
+//! retried a request, this producer bumps its epoch before the next transaction (KIP-360). `crates/testing/model`
 //! demonstrates this flaw of the protocol.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,7 +32,8 @@ const ADD_VERSION: i16 = 3;
 const PRODUCE_VERSIONS: [i16; 2] = [9, 12];
 const OFFSETS_VERSIONS: [i16; 2] = [3, 5];
 const END_VERSIONS: [i16; 2] = [3, 5];
-/// The number of consecutive transactions that use the same keys. As a result, many keys end with an aborted record.
+/// The number of consecutive transactions that write the same record keys. With so few transactions per key, the last
+/// record of many keys is an aborted one.
 const SHARING_KEYS: usize = 6;
 
 #[derive(Debug)]
@@ -59,7 +61,7 @@ impl Producer {
         }
     }
 
-    /// The next instance of the same transactional id.
+    /// Creates the next producer instance with the same transactional id.
     pub(super) fn successor(&mut self) -> Self {
         Self::new(self.router.another(), self.id)
     }
@@ -72,7 +74,7 @@ impl Producer {
         Ok(())
     }
 
-    /// Gives up a transaction after an error.
+    /// Aborts the current transaction after an error.
     pub(super) async fn recover(&mut self) -> Result<(), ErrorCode> {
         match self.version {
             V1 => self.init().await,
@@ -229,7 +231,8 @@ impl Producer {
             .ask(target, version, &request, |response| Some(response.error_code))
             .await;
         let response = response.inspect_err(|code| {
-            // PRODUCER_FENCED is the only error of EndTxn that applications can handle here (KAFKA-20785).
+            // EndTxn may fail here only with PRODUCER_FENCED, because applications can't handle its other errors
+            // (KAFKA-20785).
             if *code != ErrorCode::ProducerFenced {
                 self.router
                     .odd(format!("EndTxn v{version} was answered with {code}: {request:?}"));

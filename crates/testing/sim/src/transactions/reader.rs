@@ -39,7 +39,8 @@ impl Router {
         }
     }
 
-    /// Reads every replica from its start to its high watermark, and then the copy job's offset.
+    /// Reads every replica from the start of its log to its high watermark, and then fetches the copy job's committed
+    /// offset.
     pub(super) async fn read_everything(mut self) {
         let readers = (1..=self.client.clients.nodes).flat_map(|node| Place::ALL.map(|place| (node, place)));
         let readers: Vec<_> = readers
@@ -61,7 +62,7 @@ impl Router {
         }
     }
 
-    /// Sends one fetch. `None` after any error.
+    /// Sends one Fetch request. Returns `None` after any error.
     pub(super) async fn fetch(
         &mut self,
         node: NodeId,
@@ -143,7 +144,8 @@ impl Router {
     }
 }
 
-/// Drops the records of aborted transactions, as Java's consumer does. Returns the others, and the next position.
+/// Drops the records of aborted transactions, as Java's consumer does. Returns the remaining records and the next fetch
+/// position.
 fn without_aborted(data: &PartitionData, from: Offset) -> (BTreeMap<Offset, Number>, Offset) {
     let mut ahead = data.aborted_transactions.clone().unwrap_or_default();
     let (mut aborting, mut records, mut end) = (BTreeSet::new(), BTreeMap::new(), from);

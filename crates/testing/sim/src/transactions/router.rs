@@ -14,7 +14,8 @@ use super::ledger::{Ledger, Place};
 use crate::clients::{Client, Clients, GROUP};
 use crate::fabric::NodeId;
 
-/// The request timeout. It is shorter than many faults, so that brokers get late copies of requests.
+/// The request timeout. It is shorter than many faults, so clients retry and brokers receive delayed duplicates of
+/// requests.
 pub(super) const ANSWER: Duration = Duration::from_millis(500);
 const METADATA_VERSION: i16 = 12;
 const FIND_VERSION: i16 = 3;
@@ -29,7 +30,7 @@ pub(super) enum Target {
     Group,
 }
 
-/// A client that knows leaders and coordinators.
+/// A client that looks up and caches partition leaders and coordinators.
 #[derive(Debug)]
 pub(super) struct Router {
     pub(super) client: Client,

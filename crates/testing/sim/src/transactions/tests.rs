@@ -1,4 +1,5 @@
-//! Seeds with transactions, and the deliberate bugs that need a disk or a group coordinator. `crates/testing/model` finds the others.
+//! Simulation tests with transactions. They also search for the deliberate transaction bugs that involve a disk or a
+//! group coordinator. `crates/testing/model` finds the other deliberate transaction bugs.
 
 use std::path::Path;
 
@@ -59,8 +60,8 @@ fn transactions_keep_their_promises_under_faults() {
     }
 }
 
-/// Restarts all nodes with old high watermarks, as with a long interval between checkpoints. The test restores old
-/// checkpoint files, because the busy log cleaner keeps the real ones up to date.
+/// Restarts all nodes with stale high watermarks, as if the checkpoint interval were long. The test restores old
+/// checkpoint files for this, because the busy log cleaner keeps the real files up to date.
 fn restart_all(world: &mut World) -> Result<(), Violation> {
     let path = Path::new("/data/replication-offset-checkpoint");
     world.run_for(1_500)?;
@@ -92,8 +93,8 @@ fn deliberate_bugs_of_logs_and_offsets_are_found() {
             chaos
         };
         let finds = |seed: &u64| {
-            // Syncs are needed here, because only synced segments are compacted and have their producer snapshots
-            // loaded.
+            // The topics must sync their writes, because only synced segments are compacted, and only their producer
+            // snapshots are loaded.
             let clean = Scenario {
                 synced: true,
                 ..Scenario::with_transactions(*seed)

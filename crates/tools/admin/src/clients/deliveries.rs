@@ -94,7 +94,7 @@ pub fn enqueue(producer: &ThreadedProducer<Deliveries>, mut record: BaseRecord<'
                 let _ = producer.flush(QUEUE_FULL_PAUSE);
             }
             Err((error, record)) => {
-                return Err(error).with_context(|| format!("a record for {} was refused", record.topic));
+                return Err(error).with_context(|| format!("librdkafka refused a record for topic {}", record.topic));
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Reads records from the lines of standard input, byte for byte.
 //!
-//! A byte-order mark at the start isn't part of the first record. UTF-16 input is refused: it can't be split at the
-//! byte 0x0a. It isn't converted either, because records may hold any bytes.
+//! A byte-order mark at the start isn't part of the first record. UTF-16 input is refused, because splitting it into
+//! lines at the byte 0x0a would corrupt it. UTF-16 isn't converted either, because records may hold any bytes.
 
 use std::io::BufRead;
 

@@ -1,7 +1,8 @@
 //! Buffers consumed records for standard output, with the last offset of each partition.
 //!
 //! PRINT-1: an offset is stored for the next commit only after the records before it were written to standard output.
-//! Otherwise the group would skip records that were lost when the pipe closed.
+//! Otherwise, if the output pipe closed, the group would commit offsets of records that were never printed, and would
+//! skip those records.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -15,8 +16,8 @@ use super::quiet::Quiet;
 
 /// The buffer is flushed at this size, or as soon as no further record is waiting.
 const BUFFER_BYTES: usize = 64 * 1024;
-/// The buffer is also flushed after this many records. Otherwise empty records would never cause a flush, and signals
-/// are handled only between flushes.
+/// The buffer is also flushed after this many records. Otherwise a stream of empty records would never fill the buffer,
+/// and the command couldn't be interrupted. Signals are handled only between flushes.
 const RECORDS_MAX: usize = 10_000;
 
 /// The consumed records that are buffered and not yet written to standard output.
@@ -68,9 +69,9 @@ impl Printed {
     pub fn flush(&mut self, consumer: &StreamConsumer<Quiet>) -> Result<()> {
         self.flush_to(&mut io::stdout().lock(), |topic, partition, offset| {
             match consumer.store_offset(topic, partition, offset) {
-                // The partition was revoked. Its new owner reads these records again.
+                // The `State` error means that the partition was revoked. Its new owner reads these records again.
                 Ok(()) | Err(KafkaError::StoreOffset(RDKafkaErrorCode::State)) => Ok(()),
-                Err(error) => Err(error).context("storing an offset failed"),
+                Err(error) => Err(error).with_context(|| format!("can't store offset {offset} of {topic}-{partition}")),
             }
         })
     }

@@ -12,12 +12,13 @@ use super::unreachable_note::UnreachableNote;
 pub const NO_GROUP: &str = "klamm-consume-without-group";
 
 /// Whether ACLs deny access to the consumer's group. A consumer with [`NO_GROUP`] can get this error too, because
-/// librdkafka looks up that placeholder group's coordinator. That consumer can still read.
+/// librdkafka looks up the placeholder group's coordinator. Such a consumer can still fetch records despite the error.
 pub fn is_group_refused(error: &KafkaError) -> bool {
     error.rdkafka_error_code() == Some(RDKafkaErrorCode::GroupAuthorizationFailed)
 }
 
-/// Disables librdkafka's log. Errors that matter are also returned to the caller.
+/// A client context that disables librdkafka's log. Nothing is lost, because librdkafka also returns the important
+/// errors to the caller.
 #[derive(Debug, Default)]
 pub struct Quiet {
     unreachable: UnreachableNote,

@@ -15,7 +15,7 @@ use crate::brokers::Brokers;
 use crate::error_advice::accepted;
 use crate::message_fields::str_bytes;
 
-/// The number of resources in one DescribeConfigs request. The response has some kilobytes for each.
+/// The maximum number of resources in one DescribeConfigs request. Each resource adds a few kilobytes to the response.
 const RESOURCES_AT_ONCE: usize = 500;
 
 /// From this version on, ListConfigResources lists every resource type. Before, it lists client metrics only.
@@ -39,7 +39,8 @@ pub struct ConfigEntry {
     pub synonyms: Vec<ConfigSynonym>,
 }
 
-/// The value of a configuration from one source. It takes effect if all values with higher precedence are removed.
+/// The value of a configuration from one source. This value takes effect if all values with higher precedence are
+/// removed.
 #[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ConfigSynonym {
@@ -185,7 +186,8 @@ pub async fn alter_configs(
     resources: &[(ConfigResource, Vec<ConfigChange>)],
     validate_only: bool,
 ) -> Result<()> {
-    // As in Kafka's admin client, a broker's own configurations go to that broker. Any broker accepts the others.
+    // As in Kafka's admin client, changes to one broker's configuration are sent to that broker. Changes to other
+    // resources can be sent to any broker.
     for (resource, changes) in resources {
         let asked = AlterConfigsResource::default()
             .with_resource_type(resource.code())

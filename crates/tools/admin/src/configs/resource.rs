@@ -58,7 +58,7 @@ impl ConfigResource {
         }
     }
 
-    /// Kafka's number for its type.
+    /// Kafka's number for the resource's type.
     pub fn code(&self) -> i8 {
         self.kind.code()
     }

@@ -1,4 +1,4 @@
-//! OffsetCommit: changes the offsets of a group without members.
+//! OffsetCommit: changes the committed offsets of a group that has no active members.
 
 use std::collections::BTreeMap;
 

@@ -46,7 +46,7 @@ async fn coordinator_of(brokers: &mut Brokers, (key_type, kind): (i8, &str), id:
         .with_coordinator_keys(vec![key]);
     let response = brokers.call_any(&request).await?;
     let found = response.coordinators.into_iter().next();
-    let found = found.context("the response contains no coordinator")?;
+    let found = found.with_context(|| format!("the FindCoordinator response has no entry for {kind} {id}"))?;
     let what = format!("finding the coordinator of {kind} {id}");
     accepted(&what, found.error_code, found.error_message.as_deref())?;
     brokers.add(found.node_id.0, &found.host, found.port);

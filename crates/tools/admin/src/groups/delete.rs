@@ -8,7 +8,7 @@ use crate::brokers::Brokers;
 use crate::error_advice::accepted;
 use crate::message_fields::group_id;
 
-/// Deletes a group without members, with its offsets.
+/// Deletes a group and its committed offsets. The group must have no members.
 pub async fn delete_group(brokers: &mut Brokers, group: &str) -> Result<()> {
     let request = DeleteGroupsRequest::default().with_groups_names(vec![group_id(group)]);
     at_coordinator(brokers, group, async |brokers, coordinator| {

@@ -21,7 +21,7 @@ pub struct ListedGroup {
     pub protocol: String,
     /// Kafka's name for the group's state, as in `Stable`.
     pub state: String,
-    /// The broker that coordinates it.
+    /// The id of the broker that coordinates the group.
     pub coordinator: i32,
 }
 

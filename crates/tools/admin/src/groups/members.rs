@@ -17,7 +17,7 @@ use crate::message_fields::group_id;
 #[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct GroupMember {
-    /// Its member id.
+    /// The member id that the coordinator assigned.
     pub member: String,
     /// Its `group.instance.id`, for static members.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -84,7 +84,7 @@ async fn describe(brokers: &mut Brokers, coordinator: i32, group: &ListedGroup) 
 }
 
 /// Decodes the assignment of a classic group's member (`ConsumerProtocolAssignment`). A client wrote these bytes, so
-/// they may be invalid.
+/// they may be invalid. Invalid bytes give an empty assignment.
 pub fn classic_assignment(mut bytes: Bytes) -> BTreeMap<String, Vec<i32>> {
     let mut read = || {
         let _version = bytes.try_get_i16().ok()?;

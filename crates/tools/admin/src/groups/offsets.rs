@@ -30,7 +30,7 @@ pub const LATEST: i64 = -1;
 /// The newest OffsetFetch version to send. Newer versions identify topics by id only.
 const OFFSET_FETCH_VERSION_MAX: i16 = 9;
 const FETCH_VERSION_MAX: i16 = 12;
-/// The replica id of a client.
+/// The replica id in requests that come from a client instead of a follower.
 const NO_REPLICA: BrokerId = BrokerId(-1);
 
 /// An offset that a group has committed.
@@ -87,8 +87,9 @@ async fn fetch_offsets(
     Ok(committed)
 }
 
-/// Looks up the leader of each partition. Call this after the group's coordinator has answered. If the previous
-/// coordinator's broker has died, its partitions then have new leaders, too.
+/// Looks up the leader of each partition. Call this after the group's coordinator has answered. If a dead broker was
+/// the previous coordinator, an answer shows that the failover is done, so that broker's partitions have new leaders
+/// too.
 pub async fn current_leaders(brokers: &mut Brokers) -> Result<BTreeMap<TopicPartition, i32>> {
     retrying(brokers, async |brokers| Ok(leaders(&brokers.refresh(None).await?))).await
 }
@@ -153,7 +154,8 @@ pub async fn age_ms(brokers: &mut Brokers, leader: i32, place: &TopicPartition, 
         .with_topics(vec![topic]);
     let response = brokers.call_up_to(leader, &request, FETCH_VERSION_MAX).await?;
     let partition = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
-    let partition = partition.context("the Fetch response is empty")?;
+    let partition =
+        partition.with_context(|| format!("the Fetch response has no entry for {}-{}", place.0, place.1))?;
     let header = partition
         .records
         .as_ref()

@@ -1,21 +1,21 @@
-//! Plans how to drain a broker, which means moving all its replicas to other brokers. It does no I/O: it takes the
-//! cluster's state and returns the new replica lists.
+//! Plans how to drain a broker, which means moving all its replicas to other brokers. This module does no I/O: it takes
+//! the cluster's state and returns the new replica lists.
 //!
-//! The new replica takes the old one's place in the replica list. So if the drained broker is the preferred leader,
+//! The new replica takes the old one's position in the replica list. So if the drained broker is the preferred leader,
 //! the broker with the new replica becomes the preferred leader.
 //!
-//! A broker in a rack without another replica of the partition is chosen first. Ties go to the broker with the fewest
-//! replicas, then the most free space, then the lowest id. When a preferred leader is replaced, the number of preferred
-//! leaderships is compared before the number of replicas.
+//! For each new replica, the plan prefers a broker whose rack has no other replica of the partition. Ties go to the
+//! broker with the fewest replicas, then the most free space, then the lowest id. When a preferred leader is replaced,
+//! the number of preferred leaderships is compared before the number of replicas.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::groups::TopicPartition;
 
-/// A broker that can get replicas.
+/// A broker to which replicas can be moved.
 #[derive(Debug, Clone, Default)]
 pub struct Candidate {
-    /// Its `broker.rack`.
+    /// The broker's `broker.rack`.
     pub rack: Option<String>,
     /// Free bytes in its log directories. `None` if unknown.
     pub room: Option<u64>,
@@ -32,10 +32,10 @@ pub struct PlacedPartition {
     pub bytes: u64,
 }
 
-/// The reason why a partition can't leave the drained broker.
+/// The reason why a partition's replica can't be moved off the drained broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Stuck {
-    /// Every other live broker has a replica already.
+    /// Every other live broker already has a replica of the partition.
     TooFewBrokers {
         /// The number of the partition's replicas.
         replicas: usize,

@@ -14,9 +14,9 @@ use crate::message_fields::{by_topic, topic_name};
 /// The type of an election.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum ElectionType {
-    /// The preferred replica, if it is in sync.
+    /// Elect the preferred replica, if it is in sync.
     Preferred,
-    /// Any live replica if the partition has no leader. Records may be lost.
+    /// Elect any live replica if the partition has no leader. Records may be lost.
     Unclean,
 }
 
@@ -31,7 +31,8 @@ pub enum Election {
     Failed(Error),
 }
 
-/// Elects leaders for these partitions, or for all. A partition that is missing in the response needs no election.
+/// Elects leaders for the partitions in `places`, or for all partitions if it is `None`. A partition that is missing
+/// from the result needed no election.
 pub async fn elect_leaders(
     brokers: &mut Brokers,
     kind: ElectionType,

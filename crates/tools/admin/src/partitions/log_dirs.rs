@@ -34,7 +34,7 @@ pub struct LogDirReplica {
     pub size: i64,
     /// The number of offsets by which this replica lags.
     pub offset_lag: i64,
-    /// Whether it is a future replica, which will replace the replica in another directory.
+    /// Whether this is a future replica, which will replace the broker's current replica in another log directory.
     pub is_future: bool,
 }
 

@@ -1,9 +1,9 @@
-//! Reassigns partitions and waits until the reassignments finish. Only a few partitions move at a time, so that clients
-//! keep enough bandwidth.
+//! Reassigns partitions and waits until the reassignments finish. Only a few partitions move at a time, to leave enough
+//! bandwidth for clients.
 //!
-//! REASSIGN-1: a partition counts as moved only when fresh metadata shows its target replicas. Its absence from
-//! ListPartitionReassignments proves nothing: the reassignment may have been cancelled or replaced, or the topic
-//! deleted.
+//! REASSIGN-1: a partition counts as moved only when fresh metadata shows its target replicas. A partition's absence
+//! from ListPartitionReassignments proves nothing, because its reassignment may have been cancelled or replaced, or its
+//! topic deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -208,7 +208,7 @@ mod tests {
         let start = Instant::now();
         under_way.on_listed(BTreeSet::from([place(3)]), start);
         assert_eq!(under_way.moving, BTreeSet::from([place(3)]));
-        // The broker has old metadata for partition 1 and doesn't know partition 2.
+        // The broker returns stale metadata for partition 1, and none for partition 2.
         let mut found = BTreeMap::from([(place(0), vec![4, 2, 3]), (place(1), vec![4, 2, 3, 1])]);
         under_way.on_metadata(&found, start);
         assert_eq!(under_way.done, BTreeSet::from([place(0)]));

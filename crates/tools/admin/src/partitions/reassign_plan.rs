@@ -15,7 +15,7 @@ pub const ANY_LOG_DIR: &str = "any";
 /// One partition of a reassignment plan, with its target replicas.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct PlannedReplicas {
-    /// The topic.
+    /// The topic's name.
     pub topic: String,
     /// The partition's number.
     pub partition: i32,
@@ -99,7 +99,8 @@ pub fn parse_place(text: &str) -> Result<TopicPartition, String> {
     Ok((topic.to_owned(), partition))
 }
 
-/// The replicas by partition. Duplicate partitions or brokers are errors.
+/// Converts a plan to the target replicas of each partition. Fails if a partition appears twice, or has no replicas, a
+/// duplicate broker or a specific log directory.
 pub fn as_targets(plan: &[PlannedReplicas]) -> Result<BTreeMap<TopicPartition, Vec<i32>>> {
     let mut targets = BTreeMap::new();
     for planned in plan {
@@ -108,11 +109,11 @@ pub fn as_targets(plan: &[PlannedReplicas]) -> Result<BTreeMap<TopicPartition, V
         ensure!(!planned.replicas.is_empty(), "{name} needs at least one replica");
         ensure!(
             distinct.len() == planned.replicas.len(),
-            "{name} names a broker twice: {:?}",
+            "the replica list of {name} contains a broker twice: {:?}",
             planned.replicas
         );
         if planned.names_a_directory() {
-            bail!("{name} names a log directory, but only \"any\" is supported");
+            bail!("the plan sets a log directory for {name}, but only \"any\" is supported");
         }
         let before = targets.insert(planned.place(), planned.replicas.clone());
         ensure!(before.is_none(), "{name} appears twice in the plan");

@@ -50,7 +50,7 @@ impl Reassignment {
     }
 }
 
-/// The running reassignments of these partitions, or of all.
+/// The running reassignments of the partitions in `places`, or of all partitions if it is `None`.
 pub async fn list_reassignments(brokers: &mut Brokers, places: Option<&[TopicPartition]>) -> Result<Vec<Reassignment>> {
     if places.is_some_and(<[TopicPartition]>::is_empty) {
         return Ok(Vec::new());

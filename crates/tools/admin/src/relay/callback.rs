@@ -1,8 +1,9 @@
-//! Replaces each socket of a librdkafka client by one end of a socket pair, in librdkafka's callback `connect_cb`. The
-//! other end goes to a relay, which adds TLS and SASL.
+//! Replaces each socket of a librdkafka client with one end of a socket pair, in librdkafka's callback `connect_cb`.
+//! The other end goes to a relay, which adds TLS and SASL.
 //!
-//! The `rdkafka` crate has no way to set this callback. So the client is created without broker addresses, and they are
-//! added once the callback is installed. Check the SAFETY notes against librdkafka's source when its version changes.
+//! The `rdkafka` crate has no way to set this callback. So the client is created without broker addresses, and the
+//! addresses are added once the callback is installed. When you upgrade librdkafka, check the SAFETY notes against its
+//! source.
 
 #![expect(unsafe_code, reason = "only librdkafka's C interface has the callback")]
 
@@ -54,7 +55,7 @@ pub(super) fn create_relayed<C: ClientContext + 'static, T: LibrdkafkaClient<C>>
     // SAFETY: both pointers are valid, and librdkafka copies the text. The call takes the client's lock, so every
     // thread that learns an address also sees the callback.
     let added = unsafe { rd_kafka_brokers_add(native, brokers.as_ptr()) };
-    ensure!(added > 0, "no valid address in {brokers:?}");
+    ensure!(added > 0, "no valid broker address in {brokers:?}");
     // The client's first attempt to connect failed, because it had no broker addresses yet. This dummy request times
     // out at once, but triggers a new attempt.
     let _ = client.common().fetch_group_list(Some(""), Duration::ZERO);
@@ -76,7 +77,8 @@ unsafe extern "C" fn connect(
         return libc::ENOTCONN;
     };
     let replaced = route.open(&host_and_port).and_then(|end| {
-        // SAFETY: both descriptors are open. Only the calling thread knows `socket`, and librdkafka still closes it.
+        // SAFETY: both descriptors are open. Only the calling thread uses `socket`, and librdkafka remains responsible
+        // for closing it.
         #[cfg(target_os = "linux")]
         let result = unsafe { libc::dup3(end.as_raw_fd(), socket, libc::O_CLOEXEC) };
         // SAFETY: as above. If `dup2` returns -1, `fcntl` fails too.

@@ -45,8 +45,8 @@ pub(crate) fn create<C: ClientContext + 'static, T: LibrdkafkaClient<C>>(
             .iter()
             .any(|start| key.starts_with(start))
     };
-    // Reject security properties before librdkafka does. Its error message would show the value, which may be a
-    // password.
+    // Reject security properties before librdkafka does, because librdkafka's error message would show the value, which
+    // may be a password.
     if let Some(key) = config.config_map().into_keys().find(is_security)
         && (!connector.is_plaintext() || config.create_native_config().is_err())
     {

@@ -14,7 +14,8 @@ use wire::{ApiKey, FrameReader};
 pub(super) const BUFFER_BYTES: usize = 1024 * 1024;
 /// The size limit of a relayed request or response. It is above librdkafka's largest `message.max.bytes`.
 const FRAME_BYTES_MAX: usize = 1024 * 1024 * 1024;
-/// How long a re-authentication waits for outstanding responses. By default, JoinGroup can take five minutes.
+/// How long a re-authentication waits for outstanding responses. The limit is long because a JoinGroup response can
+/// take five minutes with default settings.
 const RESPONSES_WITHIN: Duration = Duration::from_secs(600);
 
 /// Copies bytes until one side closes.

@@ -16,7 +16,7 @@ use wire::{ConnectError, Connector};
 use super::forward::{BUFFER_BYTES, Requests, forward_bytes};
 use crate::output::{note, report_error};
 
-/// The time limit to connect and log in. librdkafka waits just as long for its first response.
+/// The time limit to connect and log in. It equals the time that librdkafka waits for its first response.
 const LOGIN_WITHIN: Duration = Duration::from_secs(10);
 /// How long [`finish`] waits for relays to forward the records of acks=0 producers.
 const FINISH_WITHIN: Duration = Duration::from_secs(30);
@@ -40,7 +40,7 @@ pub enum OnRefusal {
     Warn,
 }
 
-/// How the connections of one client are opened.
+/// The settings with which the relays of one librdkafka client connect to brokers.
 #[derive(Debug, Clone)]
 pub(super) struct Route {
     pub(super) connector: Connector,

@@ -1,7 +1,7 @@
-//! Topics with their partitions, replicas and own configurations.
+//! Describes topics with their partitions, replicas and topic-level configurations.
 //!
-//! `DescribeTopicPartitions` returns the ELR (KIP-966), in pages. Brokers without this API get a Metadata request
-//! instead.
+//! The description comes from `DescribeTopicPartitions`, which is paginated and includes the ELR (KIP-966). If the
+//! broker doesn't support this API, a Metadata request is sent instead.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ use crate::message_fields::{broker_ids, topic_id_text, topic_name};
 use crate::output::note;
 use crate::partitions::Reassignment;
 
-/// The number of partitions in one page. It is the default limit of Kafka's brokers.
+/// The number of partitions in one DescribeTopicPartitions response. This is the default limit of Kafka's brokers.
 const PAGE_PARTITIONS: i32 = 2000;
 
 /// The `config_source` value in DescribeConfigs for a configuration that is set on the topic itself.
@@ -41,7 +41,7 @@ pub struct TopicDescription {
     pub replication_factor: usize,
     /// The configurations that are set on the topic itself. Empty until [`add_configs`] has run.
     pub configs: BTreeMap<String, Option<String>>,
-    /// Its partitions, by number.
+    /// The topic's partitions, sorted by partition number.
     pub partitions: Vec<PartitionDescription>,
 }
 
@@ -51,7 +51,7 @@ pub struct TopicDescription {
 pub struct PartitionDescription {
     /// The partition's number.
     pub partition: i32,
-    /// `None` if the partition has no leader, so that clients can't write or read.
+    /// The leader's broker id. `None` if the partition has no leader, in which case clients can't produce or fetch.
     pub leader: Option<i32>,
     /// Kafka's leader epoch.
     pub leader_epoch: i32,
@@ -61,7 +61,8 @@ pub struct PartitionDescription {
     pub isr: Vec<i32>,
     /// Eligible leader replicas. `None` if the broker doesn't return them.
     pub elr: Option<Vec<i32>>,
-    /// Replicas that were eligible before an unclean shutdown. `None` if the broker doesn't return them.
+    /// Replicas that were eligible leader replicas until they shut down uncleanly. `None` if the broker doesn't return
+    /// them.
     pub last_known_elr: Option<Vec<i32>>,
     /// Replicas on stopped brokers or in failed directories.
     pub offline_replicas: Vec<i32>,
@@ -74,7 +75,8 @@ impl PartitionDescription {
         let Some(moving) = moving else {
             return self.replicas.len();
         };
-        // The reassignment may have ended between the request for the topic and the request for the reassignments.
+        // Use `moving` only if it matches this replica list. The two come from separate requests, and the reassignment
+        // may have ended in between.
         let mut changing = moving.adding.iter().chain(&moving.removing);
         if changing.any(|id| self.replicas.contains(id)) {
             moving.replicas.len() - moving.adding.len()

@@ -1,4 +1,5 @@
-//! The records of a transaction. They are encoded once, so a transaction only costs a copy and a checksum.
+//! The record batches of a transaction. They are encoded once and reused, so each transaction only has to copy them and
+//! recompute their checksums.
 
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
@@ -51,7 +52,9 @@ impl Template {
             ..self.header
         };
         let mut bytes = self.bytes.to_vec();
-        *bytes.first_chunk_mut().context("a batch has no header")? = header.encode();
+        *bytes
+            .first_chunk_mut()
+            .context("the batch is shorter than a batch header")? = header.encode();
         stamp_max_timestamp(&mut bytes, now)?;
         *sequence = sequence.wrapping_add(header.record_count) & i32::MAX;
         Ok(bytes.into())

@@ -37,7 +37,7 @@ pub struct TransactionsArgs {
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     producers: u32,
 
-    /// Number of records in a transaction; each batch of 100 kB goes to the next partition
+    /// Number of records in a transaction. They are sent in batches of 100 kB, to the partitions in turn
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     records: u32,
 
@@ -45,11 +45,12 @@ pub struct TransactionsArgs {
     #[arg(short, long, default_value_t = 100, value_parser = parse_record_size::<1, 1_000_000>)]
     size: u32,
 
-    /// Commit a group's offset in each transaction, as a job that consumes and produces does
+    /// Commit a group's offset in each transaction, as a consume-transform-produce job does
     #[arg(long)]
     offsets: bool,
 
-    /// 1: KIP-98, as librdkafka; 2: KIP-890, as Java 4.x [default: the newest that the cluster has]
+    /// Transaction protocol: 1 for KIP-98, which librdkafka uses, or 2 for KIP-890, which Java 4.x uses [default: the
+    /// newest that the cluster supports]
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..=2))]
     protocol: Option<u8>,
 

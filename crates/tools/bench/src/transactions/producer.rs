@@ -53,8 +53,8 @@ impl Load {
         Ok(Client::connect_with(&self.connector, address, CLIENT_ID, GIVE_UP_AFTER).await?)
     }
 
-    /// The highest request version for the run's transaction protocol. `v2_from` is the request's first KIP-890
-    /// version.
+    /// The highest version of a request that the selected transaction protocol allows. `v2_from` is the request's first
+    /// KIP-890 version.
     fn newest(&self, v2_from: i16) -> i16 {
         match self.version {
             TransactionVersion::V1 => v2_from - 1,

@@ -15,7 +15,8 @@ use wire::protocol::Request;
 pub(super) const GIVE_UP_AFTER: Duration = Duration::from_secs(30);
 /// The default of `retry.backoff.ms`.
 const BACKOFF: Duration = Duration::from_millis(100);
-/// The backoff of AddPartitionsToTxn while the markers of the previous transaction are written.
+/// The backoff before AddPartitionsToTxn is retried while the coordinator is still writing the previous transaction's
+/// markers.
 const ADD_PARTITIONS_BACKOFF: Duration = Duration::from_millis(20);
 
 /// Sends `request` until `error_code` finds no error in the response. `what` names the operation in errors.

@@ -11,7 +11,7 @@ use super::select::Selection;
 /// Commands for ACLs.
 #[derive(Debug, Subcommand)]
 pub enum AclCommand {
-    /// List all ACLs, or those that have the given values.
+    /// List all ACLs, or only those that match the given filters.
     List(Selection),
     /// Allow operations, as in: klamm acl allow alice read --topic orders --group billing
     Allow(AddArgs),
@@ -19,7 +19,8 @@ pub enum AclCommand {
     Deny(AddArgs),
     /// Remove the ACLs that `list` shows for the same arguments.
     Remove(Selection),
-    /// Show whether a user may perform an operation, and the rule that decides; exit code 0 if it is allowed.
+    /// Show whether a user may perform an operation, and which rule decides it. Exits with 0 if the operation is
+    /// allowed.
     Check(CheckArgs),
 }
 

@@ -22,7 +22,7 @@ pub struct AddArgs {
     operations: Vec<Operation>,
     #[command(flatten)]
     resources: Resources,
-    /// Only for clients with this IP address, or in this CIDR range
+    /// Apply the ACL only to clients with this IP address, or in this CIDR range
     #[arg(long, default_value = WILDCARD)]
     host: String,
     #[command(flatten)]

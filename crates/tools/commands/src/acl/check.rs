@@ -30,7 +30,7 @@ pub struct CheckArgs {
     operation: Operation,
     #[command(flatten)]
     resource: Resources,
-    /// The client's IP address [default: one that no ACL names]
+    /// The client's IP address [default: an address that matches no host-specific ACL]
     #[arg(long)]
     host: Option<IpAddr>,
     #[command(flatten)]
@@ -97,8 +97,9 @@ fn decide(acls: &[Acl], user: &str, host: Option<IpAddr>, action: Action<'_>) ->
         host: host.to_owned(),
         ..acl.clone()
     };
-    // If the client's host is unknown, ACLs for specific hosts must not match, so they get the dummy host "elsewhere".
-    // They aren't dropped, because the authorizer treats a resource without any ACL differently.
+    // If the client's host is unknown, ACLs for specific hosts must not match, so their host is replaced with the dummy
+    // value "elsewhere". These ACLs aren't dropped, because the authorizer treats a resource without any ACL
+    // differently.
     let known: Acls = acls
         .iter()
         .map(|acl| with_host(acl, if is_open(acl) { "elsewhere" } else { &acl.host }))

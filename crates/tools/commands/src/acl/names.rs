@@ -9,7 +9,7 @@ pub(super) const OPTIONS: &str = "--topic, --group, --cluster, --transactional-i
 /// The options that name resources.
 #[derive(Debug, Args)]
 pub(super) struct Resources {
-    /// A topic; as for all resources, 'orders-*' is a prefix and '*' is every name
+    /// A topic. In any resource name, 'orders-*' matches a prefix and '*' matches every name
     #[arg(short, long, value_name = "NAME")]
     topic: Vec<String>,
     /// A group

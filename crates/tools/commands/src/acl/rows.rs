@@ -13,7 +13,7 @@ pub(super) fn write_acls(output: &Output, acls: &[Acl]) -> Result<()> {
     })
 }
 
-/// The ACL in one line.
+/// Formats the ACL as one line of text.
 pub(super) fn sentence(acl: &Acl) -> String {
     let [permission, principal, operation, resource, name, host] = cells(acl);
     format!("{permission} {principal} {operation} on {resource} {name} from host {host}")

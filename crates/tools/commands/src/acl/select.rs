@@ -13,7 +13,7 @@ use super::rows::write_acls;
 /// `klamm acl list` and `klamm acl remove`.
 #[derive(Debug, Args)]
 pub struct Selection {
-    /// Only ACLs of this user; '*' selects only those for every user
+    /// Only ACLs of this user. '*' selects the ACLs that apply to every user, not all ACLs
     user: Option<String>,
     /// Only ACLs with one of these operations
     #[arg(value_delimiter = ',', value_parser = parse_operation)]
@@ -23,10 +23,10 @@ pub struct Selection {
     /// Only ACLs with this host
     #[arg(long)]
     host: Option<String>,
-    /// Only ACLs that allow
+    /// Only ACLs with the permission ALLOW
     #[arg(long, conflicts_with = "deny")]
     allow: bool,
-    /// Only ACLs that deny
+    /// Only ACLs with the permission DENY
     #[arg(long)]
     deny: bool,
     #[command(flatten)]

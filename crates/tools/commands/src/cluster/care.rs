@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::description::{ClusterDescription, LogDirState, NodeDescription, PartitionHealth, QuorumState};
 
-/// The maximum number of partitions to list in a problem's text. The JSON output lists all of them separately.
+/// The maximum number of partitions to name in a problem's text. The JSON output has the full lists in separate fields.
 const NAMED: usize = 5;
 
 /// A problem of the cluster, and what the operator should do about it.
@@ -129,7 +129,8 @@ impl Advisor<'_> {
         )
     }
 
-    /// Formats the advice to start the nodes that are down and have out-of-sync replicas. `None` if there are none.
+    /// Formats the advice to start the nodes that are down and have out-of-sync replicas. Returns `None` if there are
+    /// no such nodes.
     fn start_lagging_nodes(&self) -> Option<String> {
         let alive: BTreeSet<i32> = self
             .cluster
@@ -255,8 +256,8 @@ impl Advisor<'_> {
         if count == 0 || count % 2 == 1 {
             return None;
         }
-        // Choose the voter to remove. Prefer an unresponsive voter, and choose the leader only if there is no other
-        // voter.
+        // The number of voters is even, so suggest one to remove. Prefer an unresponsive voter, and choose the leader
+        // only if there is no other voter.
         let spare = voters.iter().max_by_key(|voter| {
             let leads = voter.role == QuorumRole::Leader;
             (!leads, !voter.as_voter().answers, voter.node)

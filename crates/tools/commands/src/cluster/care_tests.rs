@@ -44,7 +44,7 @@ fn kinds(cluster: &ClusterDescription) -> Vec<CareKind> {
     needs_care(cluster, "h1:9092").iter().map(|care| care.kind).collect()
 }
 
-/// The only problem of a cluster.
+/// Asserts that the cluster has exactly one problem, and returns that problem.
 fn only(cluster: &ClusterDescription) -> Care {
     let mut care = needs_care(cluster, "h1:9092");
     assert_eq!(care.len(), 1, "{care:?}");

@@ -25,7 +25,7 @@ pub enum ClusterCommand {
     Elect(ElectArgs),
     /// Move all replicas off a broker, so that it can be removed.
     Drain(DrainArgs),
-    /// Show the release of each node, the cluster's level, and what an upgrade still waits for.
+    /// Show the release of each node, the cluster's upgrade level, and what an upgrade still waits for.
     Versions(VersionsArgs),
     /// Finish an upgrade.
     #[command(subcommand)]

@@ -23,8 +23,8 @@ impl DescribeArgs {
         self.output.write(&description, render)?;
         match description.needs_care.len() {
             0 => Ok(()),
-            1 => bail!("the cluster has 1 problem that needs care"),
-            several => bail!("the cluster has {several} problems that need care"),
+            1 => bail!("the cluster has 1 problem that needs attention"),
+            several => bail!("the cluster has {several} problems that need attention"),
         }
     }
 }

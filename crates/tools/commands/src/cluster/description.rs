@@ -1,6 +1,7 @@
 //! Collects the state that `klamm cluster describe` shows: brokers, controllers, partitions and log directories.
 //!
-//! A request may fail, because the cluster is older or denies access. The rest is still shown, with a note.
+//! One of the requests may fail, because the cluster runs an older version or denies access. The command then prints a
+//! note and still shows the rest of the state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,7 +46,7 @@ pub(super) struct ClusterDescription {
 /// The state of the metadata quorum, from DescribeQuorum.
 #[derive(Debug, Default)]
 pub(super) enum QuorumState {
-    /// The cluster doesn't describe its quorum.
+    /// The quorum's state is unknown, because the cluster didn't return it.
     #[default]
     Unknown,
     /// No controller is active.
@@ -70,7 +71,7 @@ pub(super) struct NodeDescription {
     pub(super) fenced: Option<bool>,
     /// Why this command couldn't connect to the broker's address.
     pub(super) unreachable: Option<String>,
-    /// Whether the active controller's connections to the broker's inter-broker address are refused.
+    /// Whether the broker's inter-broker address refuses connections from the active controller.
     pub(super) unreachable_for_brokers: bool,
     pub(super) log_dirs: Vec<LogDirHealth>,
     pub(super) quorum: Option<QuorumPlace>,
@@ -83,7 +84,7 @@ pub(super) struct QuorumPlace {
     pub(super) role: &'static str,
     pub(super) directory_id: Option<String>,
     pub(super) log_end_offset: i64,
-    /// Metadata records that the node lacks, compared with the leader.
+    /// The number of metadata records by which the node lags behind the leader.
     pub(super) lag: Option<i64>,
     /// Time since the node was last caught up, in milliseconds.
     pub(super) lag_ms: Option<i64>,
@@ -187,7 +188,8 @@ impl ClusterDescription {
         };
     }
 
-    /// Asks all brokers in parallel, each at its address for clients. A silent broker doesn't delay the others.
+    /// Requests the log directories of all unfenced brokers in parallel, at the addresses that they advertise to
+    /// clients. An unresponsive broker doesn't delay the others.
     async fn add_log_dirs(&mut self, connection: &Connection) {
         let mut answers = JoinSet::new();
         for node in self.nodes.iter().filter(|node| node.fenced == Some(false)) {

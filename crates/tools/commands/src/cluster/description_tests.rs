@@ -28,7 +28,7 @@ fn partitions_are_listed_under_their_faults() {
         (Some(1), &[1, 2, 3], &[1, 2]),
         (Some(1), &[1, 2, 3], &[1]),
         (None, &[4], &[4]),
-        // min.insync.replicas above the number of replicas requires all of them.
+        // If `min.insync.replicas` exceeds the number of replicas, it is enough that all replicas are in sync.
         (Some(1), &[1], &[1]),
     ])];
     let min_isr = BTreeMap::from([("t".to_owned(), 2)]);

@@ -26,10 +26,10 @@ const ROUNDS_MAX: usize = 5;
 /// `klamm cluster drain`.
 #[derive(Debug, Args)]
 pub struct DrainArgs {
-    /// The broker to empty
+    /// The broker to drain
     #[arg(short = 'n', long, value_name = "ID", value_parser = clap::value_parser!(i32).range(0..))]
     broker: i32,
-    /// Partitions that may move at the same time
+    /// Maximum number of partitions that move at the same time
     #[arg(long, value_name = "PARTITIONS", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
     at_once: u32,
     /// How long to wait, as in 90s, 10m, 2h [default: until all moves are done]
@@ -75,8 +75,8 @@ impl DrainArgs {
         let mut failures: BTreeMap<TopicPartition, String> = BTreeMap::new();
         // The extra last round starts no moves. It only checks whether the broker is empty.
         for round in 0..=ROUNDS_MAX {
-            // Read the reassignments before the metadata. If a reassignment ends between the two requests, the computed
-            // final replicas are still right.
+            // Read the reassignments before the metadata. In this order, the final replicas are computed correctly even
+            // if a reassignment ends between the two requests.
             let moving = list_reassignments(&mut Brokers::reach(&self.connection).await?, None).await?;
             let (mut brokers, metadata) = Brokers::of(&self.connection).await?;
             let partitions = placed(&mut brokers, &metadata, &moving, self.broker).await;
@@ -107,7 +107,8 @@ impl DrainArgs {
                 begun,
                 at_once: self.at_once as usize,
                 // Make the controller refuse a change of the replication factor. If another client has just started a
-                // reassignment, our target list could wrongly include both its old and its new replicas.
+                // reassignment, the metadata lists both the old and the new replicas. A target list computed from it
+                // would wrongly keep them all.
                 factor_may_change: false,
                 deadline,
             };
@@ -216,7 +217,8 @@ fn origin(place: &TopicPartition, moving: &[Reassignment], partitions: &[PlacedP
         .unwrap_or_default()
 }
 
-/// The free space in the broker's fullest log directory. The broker may put a new replica into any of its directories.
+/// The free space in the broker's fullest log directory. The fullest one counts, because the broker may put a new
+/// replica into any of its directories.
 async fn room(brokers: &mut Brokers, broker: i32) -> Option<u64> {
     match describe_log_dirs(brokers, broker).await {
         Ok(directories) => {
@@ -232,7 +234,7 @@ async fn room(brokers: &mut Brokers, broker: i32) -> Option<u64> {
     }
 }
 
-/// Refuses the drain unless every replica can move: a broker that keeps some of them can't be removed.
+/// Returns an error unless every replica can be moved, because a broker that keeps some replicas can't be removed.
 fn refuse_stuck_partitions(broker: i32, plan: &DrainPlan, moved: usize) -> Result<()> {
     let named = plan.stuck.iter().map(|(place, stuck)| match stuck {
         Stuck::TooFewBrokers { replicas, left } => {

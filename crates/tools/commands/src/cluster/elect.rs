@@ -1,4 +1,4 @@
-//! `klamm cluster elect`.
+//! `klamm cluster elect`: runs preferred or unclean leader elections.
 
 use admin::brokers::Brokers;
 use admin::connection::Connection;
@@ -75,8 +75,8 @@ impl ElectArgs {
         Ok(())
     }
 
-    /// The partitions, or `None` for all. An unclean election may lose records, so it needs named partitions or an
-    /// explicit `--all`.
+    /// The partitions whose leaders to elect, or `None` for all. An unclean election may lose records, so the user must
+    /// name partitions or give `--all`.
     fn places(&self) -> Result<Option<&[TopicPartition]>> {
         match (self.partitions.as_slice(), self.kind) {
             ([], ElectionType::Unclean) if !self.all => {

@@ -1,4 +1,4 @@
-//! `klamm cluster …`.
+//! The `klamm cluster` commands, which inspect and operate the whole cluster.
 
 mod care;
 mod cluster_command;

@@ -1,4 +1,4 @@
-//! `klamm cluster reassign`: moves partitions to other replicas, lists running moves, cancels them.
+//! `klamm cluster reassign`: moves replicas to other brokers, lists running reassignments, or cancels them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -38,7 +38,7 @@ pub struct ReassignArgs {
         conflicts_with_all = ["moves", "file"]
     )]
     cancel: Option<Vec<TopicPartition>>,
-    /// Partitions that may move at the same time [default: all]
+    /// Maximum number of partitions that move at the same time [default: all]
     #[arg(long, value_name = "PARTITIONS", value_parser = clap::value_parser!(u32).range(1..))]
     at_once: Option<u32>,
     /// Start the moves without waiting until they are done

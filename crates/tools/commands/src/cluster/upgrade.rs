@@ -18,7 +18,8 @@ use super::versions::Versions;
 /// `klamm cluster upgrade`.
 #[derive(Debug, Subcommand)]
 pub enum UpgradeCommand {
-    /// Raise the cluster to the level of its nodes' release. After that, nodes can't run the previous release.
+    /// Raise the cluster's upgrade level to the newest that its nodes support. After that, nodes can't run the previous
+    /// release.
     Finish(FinishArgs),
 }
 

@@ -28,7 +28,7 @@ pub struct VersionsArgs {
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Versions {
-    /// The cluster's level: the set of formats that all its nodes write.
+    /// The cluster's upgrade level, which determines the formats that all its nodes write.
     pub(super) level: u32,
     /// The highest level (set of formats) that any node supports.
     pub(super) newest_level: u32,
@@ -71,7 +71,8 @@ impl VersionsArgs {
 }
 
 impl Versions {
-    /// Asks the brokers in turn until one reports the versions. Brokers of release 0.1 can't report them.
+    /// Asks one broker after another until one reports the nodes' releases and upgrade levels. Brokers of release 0.1
+    /// can't report them.
     pub(super) async fn ask(brokers: &mut Brokers) -> Result<Self> {
         let request = quorum_request().with_unknown_tagged_field(VERSIONS_TAG, "".into());
         let mut failure = None;

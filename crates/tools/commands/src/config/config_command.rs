@@ -32,7 +32,7 @@ pub(super) struct Subject {
     /// The type of resource
     #[arg(value_enum, value_name = "TYPE")]
     pub(super) kind: ResourceType,
-    /// A topic's or a group's name, a broker's id
+    /// The name of the topic or group, or the id of the broker
     #[arg(conflicts_with = "default")]
     pub(super) name: Option<String>,
     /// The defaults of all brokers

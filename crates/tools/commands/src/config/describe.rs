@@ -1,4 +1,4 @@
-//! `klamm config describe`.
+//! `klamm config describe`: shows configurations and where their values come from.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +18,7 @@ use super::config_command::Subject;
 pub struct DescribeArgs {
     #[command(flatten)]
     subject: Subject,
-    /// Also show defaults and values from the brokers' files
+    /// Also show defaults and values from the brokers' properties files
     #[arg(short, long)]
     all: bool,
     #[command(flatten)]

@@ -1,4 +1,4 @@
-//! `klamm config …`.
+//! The `klamm config` commands, which show and change configurations.
 
 mod alter;
 mod config_command;

@@ -84,7 +84,7 @@ impl DescribeArgs {
     }
 }
 
-/// All partitions with a committed offset or a member.
+/// Describes each partition for which the group has a committed offset, or which is assigned to a member.
 async fn partitions(
     brokers: &mut Brokers,
     leaders: &BTreeMap<TopicPartition, i32>,

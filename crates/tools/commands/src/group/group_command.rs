@@ -15,9 +15,9 @@ pub enum GroupCommand {
     List(ListArgs),
     /// Show members, committed offsets and lag.
     Describe(DescribeArgs),
-    /// Change the committed offsets of a group without members.
+    /// Change the committed offsets of a group that has no members.
     ResetOffsets(ResetOffsetsArgs),
-    /// Delete groups without members, with their offsets.
+    /// Delete groups and their committed offsets. The groups must have no members.
     Delete(DeleteArgs),
 }
 

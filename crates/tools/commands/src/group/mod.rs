@@ -1,4 +1,4 @@
-//! `klamm group …`.
+//! The `klamm group` commands, which inspect and manage consumer groups.
 
 mod delete;
 mod describe;

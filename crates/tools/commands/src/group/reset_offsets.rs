@@ -30,7 +30,7 @@ pub struct ResetOffsetsArgs {
         required_unless_present = "all_topics"
     )]
     topics: Vec<String>,
-    /// All topics with committed offsets of the group
+    /// All topics for which the group has committed offsets
     #[arg(long, conflicts_with = "topics")]
     all_topics: bool,
     /// Reset to the oldest record
@@ -77,8 +77,8 @@ struct ResetPartition {
     after: i64,
 }
 
-/// The offset that ListOffsets returned for a partition. A failed lookup is an error. Treating it as "no offset" would
-/// make the group skip records.
+/// The offset that ListOffsets returned for a partition. A failed lookup is an error. If it were treated as "no
+/// matching record", the group would be reset to the end offset and skip records.
 fn found(offsets: &FoundOffsets, place: &TopicPartition) -> Result<Option<i64>> {
     match offsets.get(place) {
         Some(Ok(offset)) => Ok(*offset),
@@ -155,7 +155,9 @@ impl ResetOffsetsArgs {
                 Some((topic, list)) => {
                     let numbers = list.split(',').map(|number| number.trim().parse::<i32>());
                     let numbers: Result<BTreeSet<i32>, _> = numbers.collect();
-                    let numbers = numbers.with_context(|| format!("{text} isn't TOPIC or TOPIC:0,1"))?;
+                    let numbers = numbers.with_context(|| {
+                        format!("invalid --topic {text}: expected TOPIC or TOPIC:PARTITIONS, as in orders:0,3")
+                    })?;
                     (topic, Some(numbers))
                 }
             };
@@ -173,7 +175,7 @@ impl ResetOffsetsArgs {
         Ok(wanted)
     }
 
-    /// The new offsets, limited to the existing records of each partition.
+    /// Computes the new offsets, each clamped to the range between its partition's start and end offsets.
     async fn targets(
         &self,
         brokers: &mut Brokers,
@@ -199,7 +201,7 @@ impl ResetOffsetsArgs {
         for place in wanted {
             let (Some(start), Some(end)) = (found(&starts, place)?, found(&ends, place)?) else {
                 bail!(
-                    "the first and last offsets of partition {} of topic {} are unknown",
+                    "the start and end offsets of partition {} of topic {} are unknown",
                     place.1,
                     place.0
                 );
@@ -218,7 +220,7 @@ impl ResetOffsetsArgs {
                 })?;
                 from.offset.saturating_add(records)
             } else if since.is_some() {
-                // No record is at or after that time, so use the end offset, like Kafka's tool.
+                // If no record is at or after that time, use the end offset, as Kafka's tool does.
                 found(&at_time, place)?.unwrap_or(end)
             } else {
                 end

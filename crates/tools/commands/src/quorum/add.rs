@@ -14,7 +14,7 @@ use wire::protocol::StrBytes;
 
 /// The listener name in the AddRaftVoter request. The quorum ignores the name and uses only the address.
 const LISTENER: &str = "CONTROLLER";
-/// The AddRaftVoter timeout is this much shorter than the command's timeout. The cluster's own error then arrives
+/// The AddRaftVoter timeout is this much shorter than the command's timeout. So the controller's timeout error arrives
 /// before the command gives up.
 const GRACE_MS: i32 = 3_000;
 const WAIT_MIN_MS: i32 = 1_000;
