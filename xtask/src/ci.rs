@@ -1,10 +1,10 @@
-//! `cargo xtask ci`: all checks of a commit that need only cargo. It prints the time of each.
+//! `cargo xtask ci`: runs all checks of a commit that need only cargo, and prints how long each took.
 //!
-//! All steps use the release profile, as do the simulation and the container image, so that large libraries compile
-//! once. `build` selects the packages of `test` and the binary. cargo unifies features over the selected packages, so
-//! `-p klamm` alone would compile half of the dependencies again. Clippy and rustdoc only need metadata. With
-//! `--release` they share the results of build scripts, such as librdkafka, which takes long to compile. Simulation
-//! seeds and cluster tests are ordinary tests of their crates.
+//! All steps use the release profile, as do the simulation and the container image, so that large libraries are
+//! compiled only once. The `build` step selects the whole workspace, like the `test` step. cargo unifies features over
+//! the selected packages, so building only `-p klamm` would compile half of the dependencies again. Clippy and rustdoc
+//! only need crate metadata. They still run with `--release`, so that they reuse the output of slow build scripts such
+//! as librdkafka's. Simulation seeds and cluster tests need no step, because they are ordinary tests of their crates.
 
 use std::path::Path;
 use std::process::Command;
@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 
-/// Runs the steps in order. The quick checks all run, even if one fails. After them, the first failure ends the run,
-/// because later steps would fail for the same reason.
+/// Runs the steps in order. The quick checks (fmt, layers, file length) all run, even if one fails. From then on, any
+/// failure stops the command, because later steps would fail for the same reason.
 pub(crate) fn ci(root: &Path) -> anyhow::Result<()> {
     let mut times = Vec::new();
     let cheap = [

@@ -6,7 +6,8 @@ use std::process::Command;
 
 use anyhow::{Context, ensure};
 
-/// Runs the named parts, or all. The script prints its requirements and results.
+/// Runs the test script for the given `parts`, or for all parts if the list is empty. The script prints its own
+/// requirements and results.
 pub(crate) fn compat(root: &Path, parts: &[String]) -> anyhow::Result<()> {
     let (script, parts) = match parts {
         [first, rest @ ..] if first == "diff" => ("tests/compat/diff/run.sh", rest),

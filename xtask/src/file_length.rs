@@ -1,18 +1,18 @@
 //! `cargo xtask file-length`: checks that source files have at most 500 lines, because a longer file usually has more
 //! than one purpose.
 //!
-//! Tests don't count. A file that should stay in one piece has a header line that starts with [`EXCEPTION`] and
-//! contains the reason. The check also refuses a file `x.rs` beside a folder `x`, and code in a `mod.rs`, so that all
-//! modules have one form.
+//! Lines of tests aren't counted. To keep a longer file in one piece, give it a header line that starts with
+//! [`EXCEPTION`] and states the reason. The check also rejects a file `x.rs` beside a folder `x`, and code in a
+//! `mod.rs`, so that all modules have the same layout.
 
 use std::path::Path;
 
 use crate::outcome;
 use crate::sources::{Source, sources};
 
-/// The highest number of lines without tests.
+/// The maximum number of lines in a file, not counting tests.
 const LIMIT_LINES: usize = 500;
-/// The start of the header line in a longer file.
+/// The start of the header line that exempts a file from the limit.
 const EXCEPTION: &str = "//! Longer than 500 lines because ";
 
 /// Checks all source files of the workspace.

@@ -8,10 +8,11 @@ use std::collections::BTreeMap;
 
 use crate::sources::Source;
 
-/// These have the form of an id, but are numbers of Kafka's proposals and issues.
+/// Words such as KIP-966 look like invariant ids, but with these prefixes they refer to Kafka's proposals and issues.
 const KAFKA_PREFIXES: [&str; 2] = ["KIP", "KAFKA"];
 
-/// Returns every id with several definitions in `files`, and every promise on the page `promises` without a definition.
+/// Reports every id that is defined more than once in `files`, and every id in `promises` that isn't defined at all.
+/// `promises` is the text of docs/reliability.md.
 pub(crate) fn check_ids(files: &[Source], promises: &str) -> Vec<String> {
     let mut definitions: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for file in files {
@@ -46,7 +47,8 @@ fn promised_id(line: &str) -> Option<&str> {
     Some(cell.trim()).filter(|word| is_id(word))
 }
 
-/// Capital letters, which may have hyphens between them, then a hyphen and a number.
+/// Whether `word` has the form of an invariant id: capital letters, possibly with hyphens between them, then a hyphen
+/// and a number.
 fn is_id(word: &str) -> bool {
     let Some((family, number)) = word.rsplit_once('-') else {
         return false;

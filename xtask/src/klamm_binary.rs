@@ -16,7 +16,7 @@ pub(crate) fn klamm_binary(root: &Path) -> anyhow::Result<PathBuf> {
         .status()
         .context("can't start cargo")?;
     ensure!(status.success(), "klamm doesn't compile");
-    // cargo puts both binaries into the same folder.
+    // cargo puts the `klamm` binary into the same folder as this `xtask` binary.
     let own = std::env::current_exe()?;
     let folder = own.parent().context("this program's path has no folder")?;
     Ok(folder.join("klamm"))

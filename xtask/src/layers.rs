@@ -1,8 +1,8 @@
 //! `cargo xtask layers`: checks the dependencies between crates.
 //!
 //! The rules are the tables `layers` and `doors` in ARCHITECTURE.md, so that the document stays correct:
-//! * LAYER-1: a crate depends only on the crates in its row, also in tests. Every crate has a row.
-//! * LAYER-2: an outside crate with a door is used only in the folders of its row.
+//! * LAYER-1: a crate and its tests depend only on the crates in its row of `layers`. Every crate has a row.
+//! * LAYER-2: a third-party crate that is listed in `doors` is used only in the folders of its row.
 //! * LAYER-3: crates/logic is pure ([`crate::purity`]).
 //!
 //! It also checks that each invariant id has one meaning ([`crate::invariant_ids`]).
@@ -20,7 +20,7 @@ use crate::{outcome, purity};
 
 /// Checks all rules and reports all violations.
 pub(crate) fn layers(root: &Path) -> anyhow::Result<()> {
-    let document = fs::read_to_string(root.join("ARCHITECTURE.md")).context("ARCHITECTURE.md")?;
+    let document = fs::read_to_string(root.join("ARCHITECTURE.md")).context("can't read ARCHITECTURE.md")?;
     let packages = packages(root)?;
     let doors = table(&document, "doors")?;
     let mut violations = check_layers(&packages, &table(&document, "layers")?);
@@ -30,7 +30,7 @@ pub(crate) fn layers(root: &Path) -> anyhow::Result<()> {
         violations.extend(check_names(file, &doors));
     }
     files.extend(sources(root, "xtask")?);
-    let promises = fs::read_to_string(root.join("docs/reliability.md")).context("docs/reliability.md")?;
+    let promises = fs::read_to_string(root.join("docs/reliability.md")).context("can't read docs/reliability.md")?;
     violations.extend(check_ids(&files, &promises));
     violations.extend(purity::purity(root, &packages)?);
     outcome("layers", &violations)

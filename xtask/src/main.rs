@@ -41,11 +41,11 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Format, layers, file length, clippy, build, tests, docs
+    /// Run all checks that need only cargo: format, layers, file length, clippy, build, tests, docs
     Ci,
     /// Check the dependencies between crates, the purity of crates/logic, and invariant ids
     Layers,
-    /// Check that no source file is longer than 500 lines, without tests
+    /// Check that no source file is longer than 500 lines, not counting tests
     FileLength,
     /// Run the simulated cluster with many seeds, on all cores
     Sim {
@@ -67,7 +67,7 @@ enum Command {
         /// Run 200 kills and 20 faults of each other kind, in several hours
         #[arg(long)]
         full: bool,
-        /// Run only these tests, by their names in the table; the seeds don't change
+        /// Execute only these runs, named as in the result table. Each keeps the seed that it has in the whole campaign
         #[arg(long, value_delimiter = ',', value_name = "RUN,…", conflicts_with = "against")]
         only: Vec<String>,
         /// Run the same load and faults against Apache Kafka first; needs a JDK and Maven
@@ -76,7 +76,8 @@ enum Command {
         /// Number of faults for each system, with --against
         #[arg(long, default_value_t = 12, requires = "against")]
         faults: u32,
-        /// Directory for the files of all runs [default: a temporary directory with those of failed runs]
+        /// Directory for the files of all runs [default: a temporary directory that keeps only the files of failed
+        /// runs]
         #[arg(long, value_name = "DIR")]
         out: Option<PathBuf>,
     },
@@ -146,8 +147,12 @@ fn run(command: Command) -> anyhow::Result<()> {
 }
 
 fn workspace_root() -> anyhow::Result<PathBuf> {
-    // The variable is read at run time, because clones with a shared target directory also share this program.
-    let manifest = PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").context("run it as `cargo xtask`")?);
+    // Read `CARGO_MANIFEST_DIR` at run time, not at compile time. Clones that share a target directory also share this
+    // binary, so a compiled-in path could point to another clone.
+    let manifest = PathBuf::from(
+        std::env::var_os("CARGO_MANIFEST_DIR")
+            .context("CARGO_MANIFEST_DIR isn't set: run this program as `cargo xtask`")?,
+    );
     Ok(manifest.parent().context("xtask has no parent folder")?.to_path_buf())
 }
 

@@ -1,5 +1,5 @@
-//! crates/logic is pure (LAYER-3). All inputs are passed in, so its tests need no setup, and the simulator's seed
-//! decides everything.
+//! Checks that crates/logic is pure (LAYER-3). That code gets all its inputs as arguments, so its tests need no setup,
+//! and the simulator's seed alone determines its behaviour.
 //!
 //! The compiler can't check this. So this module searches the sources for modules of the standard library that access
 //! the system, and the manifests for crates that do. Tests are exempt.
@@ -38,7 +38,7 @@ const CRATES: [&str; 9] = [
     "futures",
 ];
 
-/// All impure code in crates/logic.
+/// Returns a message for each impure dependency and each impure line of code in crates/logic.
 pub(crate) fn purity(root: &Path, packages: &[Package]) -> anyhow::Result<Vec<String>> {
     let mut violations = Vec::new();
     for package in packages.iter().filter(|package| package.folder.starts_with(LOGIC)) {
@@ -72,7 +72,7 @@ fn impure_lines(file: &Source) -> Vec<String> {
         .collect()
 }
 
-/// The line without a comment.
+/// Removes a trailing comment from the line.
 fn code_of(line: &str) -> &str {
     line.split_once(" //").map_or(line, |(code, _)| code)
 }
@@ -84,7 +84,8 @@ fn impurity(line: &str) -> Option<&'static str> {
 
 fn names_std(line: &str, module: &str) -> bool {
     if names(line, &format!("std::{module}")) {
-        // `std::io::Read`, `Write` and `Cursor` also work in memory. Compression libraries need them.
+        // Allow `std::io` except for the standard streams. `Read`, `Write` and `Cursor` also work in memory, and
+        // compression libraries need them.
         return module != "io" || ["stdin", "stdout", "stderr"].iter().any(|stream| line.contains(stream));
     }
     let group = line.split_once("std::{").map(|(_, group)| group);

@@ -15,7 +15,7 @@ pub(crate) fn sim(root: &Path, seeds: u64, first: u64, transactions: bool) -> an
         .status()
         .context("can't start cargo")?;
     if !status.success() {
-        bail!("a promise was broken");
+        bail!("the simulation failed with {status}: see its output above");
     }
     Ok(())
 }

@@ -27,7 +27,8 @@ impl Source {
         parts.any(|part| part == "tests" || part == "benches" || part == "tests.rs" || part.ends_with("_tests.rs"))
     }
 
-    /// The lines before the inline test module. A `#[cfg(test)]` before `mod tests;` doesn't end them.
+    /// The lines before the inline test module. A `#[cfg(test)] mod tests;` declaration isn't an inline module, so the
+    /// lines after it are included.
     pub(crate) fn product_lines(&self) -> Vec<&str> {
         let lines: Vec<&str> = self.text.lines().collect();
         let end = (0..lines.len())

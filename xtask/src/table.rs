@@ -1,9 +1,9 @@
-//! Reads the tables in ARCHITECTURE.md that `cargo xtask layers` checks. Each has two columns and is between `<!--
-//! name -->` and `<!-- /name -->`.
+//! Reads the tables in ARCHITECTURE.md that `cargo xtask layers` checks. Each table has two columns.
+//! It stands between the markers `<!-- name -->` and `<!-- /name -->`.
 
 use anyhow::{Context, ensure};
 
-/// A row: its subject, and the list in its second column.
+/// A rule from a table: the crate in the first column, and the crates or folders that the second column allows for it.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Row {
     pub(crate) subject: String,
@@ -27,7 +27,7 @@ pub(crate) fn table(document: &str, name: &str) -> anyhow::Result<Vec<Row>> {
     Ok(rows?.into_iter().flatten().collect())
 }
 
-/// One row for each subject in the first column.
+/// Parses a table line. The first cell may list several crates, and each gets its own `Row`.
 fn rows(line: &str) -> anyhow::Result<Vec<Row>> {
     let line = line.replace('`', "");
     let cells: Vec<&str> = line.trim().trim_matches('|').split('|').map(str::trim).collect();

@@ -1,5 +1,5 @@
-//! Runs the measurements for both systems in turns. Each run starts with the system that came second in the run
-//! before.
+//! Runs the measurements for Klamm and Apache Kafka in turns. Each repetition starts with the system that came second
+//! in the previous repetition.
 
 use std::path::{Path, PathBuf};
 
@@ -13,8 +13,8 @@ use super::session::Session;
 use crate::Rival;
 use crate::klamm_binary::klamm_binary;
 
-/// These measurements take half of a run's time. Their results vary little and are far from the goals, so only the
-/// first run has them, unless they are named.
+/// These measurements only run in the first repetition, unless `--only` selects them. They take half of a repetition's
+/// time, and their results vary little and aren't close to the performance goals.
 const ONCE: [&str; 7] = [
     "catch-up",
     "disk",
@@ -31,7 +31,7 @@ pub(crate) struct Options {
     /// Measure Apache Kafka as well, in turns; needs a JDK and Maven
     #[arg(long, value_enum)]
     against: Option<Rival>,
-    /// Run only these measurements, by their names in the table or as in 'txn-*'
+    /// Run only these measurements. Give their names as in the result table, or a pattern such as 'txn-*'
     #[arg(long, value_delimiter = ',', value_name = "NAME,…")]
     only: Vec<String>,
     /// Number of repetitions
@@ -78,8 +78,8 @@ pub(crate) fn bench(root: &Path, options: &Options) -> anyhow::Result<()> {
             };
             session.run(&mut results)?;
         }
-        // A run takes a quarter of an hour. Writing the page after each one keeps the results if a later run is
-        // interrupted.
+        // A repetition takes a quarter of an hour. Write `docs/performance.md` after each repetition, so that the
+        // results survive if a later one is interrupted.
         if options.write {
             write_page(root, &programs, run, &results)?;
         }
@@ -95,7 +95,8 @@ pub(crate) fn bench(root: &Path, options: &Options) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Checks the names of measurements, which may end in `*`. Returns all measurements if there are no names.
+/// Returns the measurements that `only` selects, or all of them if `only` is empty. A name may end in `*`. Fails if a
+/// name selects nothing.
 fn wanted(only: &[String]) -> anyhow::Result<Vec<&'static str>> {
     let all = measurements();
     let selects = |given: &str, name: &str| {
@@ -114,7 +115,8 @@ fn is_due(measurement: &str, run: u32) -> bool {
     run == 1 || !ONCE.contains(&measurement)
 }
 
-/// The order of the systems. It alternates, so that changes of the machine affect both.
+/// The order in which the systems are measured in repetition number `run`. The order alternates, so that a drift in the
+/// machine's performance affects both systems equally.
 fn turn(run: u32, against: bool) -> Vec<System> {
     match (against, run % 2) {
         (false, _) => vec![System::Klamm],

@@ -7,7 +7,8 @@ use super::loads::{GB, Loaded, number};
 use super::results::Results;
 use super::session::MB;
 
-/// Kafka's own benchmark, and its number of records. It uses most of the machine's CPU time.
+/// The main class of Kafka's own producer benchmark, and the number of records that it sends. This load generator uses
+/// most of the machine's CPU time.
 const JAVA_PRODUCER: &str = "org.apache.kafka.tools.ProducerPerformance";
 const JAVA_RECORDS: u64 = 500_000;
 

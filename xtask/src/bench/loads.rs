@@ -11,10 +11,10 @@ use super::nodes::{Nodes, System};
 use super::results::Results;
 use super::session::{LOAD, MANY, MB, NODES, PARTITIONS, Session};
 
-/// Bytes of a gigabyte, as for disks and networks.
+/// The number of bytes in a decimal gigabyte, the unit used for disks and networks.
 pub(super) const GB: f64 = 1e9;
-/// The number of records before the measurements. Java programs become faster during their first minutes, and the
-/// nodes also create their first segments.
+/// How many records of 1 KiB and of 100 bytes are produced to warm up before the measurements. Java programs become
+/// faster during their first minutes, and the nodes also have to create their first segments.
 const WARM_UP: (u64, u64) = (500_000, 1_000_000);
 
 /// A measurement with produced records.
@@ -51,9 +51,10 @@ pub(super) const PRODUCE: [Produce; 4] = [
         codec: "zstd",
     },
 ];
-/// At a fixed rate, records are sent in small groups, as by Kafka's own benchmark.
+/// The interval between sends in fixed-rate measurements. Records are sent in small groups, as Kafka's own benchmark
+/// sends them.
 const TICK: &str = "2ms";
-/// Kafka's default.
+/// Kafka's default for `flush.messages`, with which acknowledgements never wait for a disk sync.
 pub(super) const UNSYNCED: &str = "flush.messages=9223372036854775807";
 /// The time limit for creating or deleting topics. Apache Kafka sometimes needs more than 10 s under load.
 const ANSWER_WITHIN_MS: &str = "120000";
@@ -68,7 +69,7 @@ const VERY_MANY: u64 = 10_000;
 /// The number of records (1 KiB) that are read from the disk.
 const COLD: u64 = 1_000_000;
 
-/// A session with running nodes.
+/// A benchmark session together with its running nodes.
 pub(super) struct Loaded<'a> {
     pub(super) session: &'a Session<'a>,
     pub(super) nodes: &'a Nodes,
@@ -153,10 +154,12 @@ impl Loaded<'_> {
         })
     }
 
-    /// Creates topics. This is the last measurement, because the deletion of so many partitions would disturb others.
+    /// Measures how long it takes to create topics. This measurement runs last, because deleting so many partitions
+    /// would disturb later measurements.
     pub(super) fn create_topics(&self, results: &mut Results) -> anyhow::Result<()> {
         for (name, partitions) in [("topics", CREATED), ("topics-3000", MANY), ("topics-10000", VERY_MANY)] {
-            // Apache Kafka would need many minutes for this number of partitions.
+            // Measure `VERY_MANY` partitions only for Klamm, because Apache Kafka would need many minutes to create
+            // them.
             let asked = self.session.wants(name) && (partitions < VERY_MANY || self.session.system == System::Klamm);
             if asked {
                 self.topics(name, partitions, results)?;
@@ -290,7 +293,8 @@ impl Loaded<'_> {
         Ok(())
     }
 
-    /// Measures a load that some brokers can't keep up with. The result is the CPU time per operation.
+    /// Measures a load that runs as fast as possible, because some brokers couldn't keep up with a fixed rate. The main
+    /// result is the brokers' CPU time per operation. `done` is the result field that counts the operations.
     fn at_full_speed(&self, name: &'static str, done: &str, results: &mut Results) -> anyhow::Result<()> {
         let arguments = format!("{name} --duration {}", self.session.seconds(15));
         self.measured(
@@ -308,8 +312,8 @@ impl Loaded<'_> {
         Ok(())
     }
 
-    /// Waits until the brokers are idle and all written data is on the disk. The memory stays prepared until the
-    /// returned value is dropped.
+    /// Waits until the brokers are idle and all written data is on the disk. Also prepares free memory for the
+    /// measurement (see `WarmMemory`), which lasts until the returned value is dropped.
     fn settle(&self) -> anyhow::Result<WarmMemory> {
         let written = Command::new("sync").status()?;
         ensure!(written.success(), "sync failed with {written}");
@@ -334,7 +338,7 @@ impl Loaded<'_> {
         let figures = figures(&result, &cost);
         let mut said = Vec::new();
         for (key, value) in figures {
-            ensure!(value.is_finite(), "{name} has no {key}: {result}");
+            ensure!(value.is_finite(), "measurement {name} has no value for {key}: {result}");
             results.add(self.session.system, name, key, value);
             said.push(format!("{key} {value:.2}"));
         }
@@ -387,14 +391,14 @@ impl Loaded<'_> {
             .with_context(|| format!("{} can't be started", self.session.programs.klamm.display()))?;
         ensure!(
             output.status.success(),
-            "klamm {arguments} with {}: {}",
+            "`klamm {arguments}` failed against {}: {}",
             self.session.system.name(),
             String::from_utf8_lossy(&output.stderr)
         );
         Ok(serde_json::from_slice(&output.stdout)?)
     }
 
-    /// A `klamm` command for these nodes, with its output hidden. Spaces separate the arguments.
+    /// Builds a `klamm` command that connects to these nodes, with its output hidden. `arguments` is split at spaces.
     pub(super) fn command(&self, arguments: &str) -> Command {
         let mut command = Command::new(&self.session.programs.klamm);
         command

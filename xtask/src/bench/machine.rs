@@ -1,10 +1,11 @@
-//! The machine and the versions of the programs.
+//! Describes the benchmark machine and the versions of the measured programs.
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-/// Short descriptions. Unknown values are left out.
+/// Returns labelled descriptions of the hardware and the software versions. Values that can't be determined are left
+/// out.
 pub(super) fn machine(root: &Path, klamm: &Path) -> Vec<(&'static str, String)> {
     let cores = std::thread::available_parallelism().map_or(0, usize::from);
     let processor = fs::read_to_string("/proc/cpuinfo")
@@ -33,7 +34,7 @@ pub(super) fn machine(root: &Path, klamm: &Path) -> Vec<(&'static str, String)> 
     known.filter(|(_, text)| !text.is_empty()).collect()
 }
 
-/// The value of the first line with this name.
+/// Returns the value of the first `name: value` line in `text`.
 fn field(text: &str, name: &str) -> Option<String> {
     let line = text.lines().find(|line| line.starts_with(name))?;
     let (_, value) = line.split_once(':')?;

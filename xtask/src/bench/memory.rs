@@ -1,23 +1,26 @@
 //! Gives each measurement free memory that is cheap to use, as on a physical machine.
 //!
-//! Some hosts of virtual machines take back free blocks of 2 MiB and more (free page reporting). The first access to
-//! such a block costs 2.4 s/GB on the benchmark's machine, and three times as much with three replicas. That is more
-//! than all other costs of a record, and it depends on which file was deleted last.
+//! Some hypervisors reclaim a virtual machine's free memory blocks of 2 MiB and more (free page reporting). The next
+//! access to a reclaimed block costs 2.4 s/GB on the benchmark machine, and three times as much with three replicas.
+//! That is more than all other costs of a record together. Whether a measurement pays this cost depends on which file
+//! was deleted last.
 //!
-//! So the benchmark uses some memory just before each measurement, then frees all but one page in every 2 MiB. The
-//! remaining pages keep the free blocks too small for the host. The kernel hands out small free blocks before it splits
-//! large ones.
+//! So the benchmark writes to some memory just before each measurement, then frees all but one page in every 2 MiB. The
+//! remaining pages keep the free blocks too small for the hypervisor to reclaim. The measurement gets these blocks,
+//! because the kernel hands out small free blocks before it splits large ones.
 
 use std::fs::{self, File};
 
 use anyhow::Context as _;
 
-/// With a smaller piece, too few free blocks are large enough for the page cache, which uses blocks of up to 1 MiB.
+/// One page stays allocated in each piece of this size. With smaller pieces, too few free blocks would be large enough
+/// for the page cache, which uses blocks of up to 1 MiB.
 const PIECE: u64 = 2 << 20;
-/// Enough for a gigabyte of records with three replicas, and for the client.
+/// The most memory to prepare. It is enough for a gigabyte of records with three replicas, and for the client.
 const BYTES_MAX: u64 = 4 << 30;
 
-/// Recently used memory that is free again, in small blocks until this is dropped.
+/// Keeps recently freed memory split into blocks that are too small for the hypervisor to reclaim. Dropping this value
+/// lets the blocks merge again.
 #[derive(Debug)]
 #[must_use]
 pub(super) struct WarmMemory {
@@ -40,7 +43,7 @@ impl WarmMemory {
     }
 }
 
-/// Writes a file in memory, then frees all its pages but the first of each piece.
+/// Writes an in-memory file of size `bytes`, then frees all its pages except the first page of each `PIECE`.
 #[cfg(target_os = "linux")]
 fn scatter_pages(bytes: u64) -> std::io::Result<File> {
     use std::io::Write as _;
@@ -65,7 +68,8 @@ fn scatter_pages(_bytes: u64) -> std::io::Result<File> {
     Err(std::io::ErrorKind::Unsupported.into())
 }
 
-/// `limits` are the texts of a container's memory limits. A text that isn't a number means no limit.
+/// Computes how many bytes to prepare. `limits` holds the contents of the cgroup files with a container's memory
+/// limits. A value that isn't a number means no limit.
 fn bytes_to_prepare(meminfo: &str, limits: &[String]) -> Option<u64> {
     let line = meminfo.lines().find_map(|line| line.strip_prefix("MemAvailable:"))?;
     let available = line

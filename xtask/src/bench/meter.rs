@@ -10,7 +10,7 @@ use anyhow::anyhow;
 
 use super::processes::{children_seconds, cpu_seconds, machine_seconds, rss_bytes};
 
-/// The interval of memory measurements.
+/// How often the brokers' memory use is sampled.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// The brokers are idle if all of them together use fewer cores than this.
 const REST_CORES: f64 = 0.15;
@@ -18,7 +18,8 @@ const REST_CORES: f64 = 0.15;
 const QUIET_CORES: f64 = 0.6;
 /// The time for which both the brokers and the machine must be idle.
 const WINDOW: Duration = Duration::from_secs(1);
-/// The time limit for [`wait_for_rest`]. A measurement then starts anyway, and reports the load of other processes.
+/// The time limit for [`wait_for_rest`]. After this time, the measurement starts even if the machine is busy, and its
+/// results show the load of other processes.
 pub(super) const REST_WITHIN: Duration = Duration::from_secs(30);
 
 /// CPU times at a moment.
@@ -49,7 +50,7 @@ pub(super) struct Cost {
     pub(super) client_cpu: f64,
     /// The number of cores that other processes used.
     pub(super) others: f64,
-    /// The highest memory of any broker in bytes.
+    /// The peak resident memory of any single broker, in bytes.
     pub(super) rss: f64,
 }
 
@@ -63,7 +64,6 @@ pub(super) struct Meter {
 }
 
 impl Meter {
-    /// Starts the measurement.
     pub(super) fn start(pids: &[u32]) -> anyhow::Result<Self> {
         let watching = Arc::new(AtomicBool::new(true));
         let (flag, watched) = (Arc::clone(&watching), pids.to_vec());
@@ -88,7 +88,7 @@ impl Meter {
         })
     }
 
-    /// Ends the measurement.
+    /// Ends the measurement and returns the resources used since `start`.
     pub(super) fn finish(self) -> anyhow::Result<Cost> {
         let ended = Times::now(&self.pids)?;
         self.watching.store(false, Ordering::Relaxed);
@@ -129,7 +129,7 @@ pub(super) fn wait_for_rest(pids: &[u32], within: Duration) -> anyhow::Result<f6
     }
 }
 
-/// Waits for this time.
+/// Sleeps for the whole of `time`, even if the thread is unparked earlier.
 pub(super) fn wait(time: Duration) {
     let until = Instant::now() + time;
     loop {

@@ -1,13 +1,14 @@
 //! `cargo xtask bench`: runs `klamm bench` against nodes of Klamm and of Apache Kafka with the same properties.
 //!
-//! * `rows`: the list of figures with their goals. `results`: the values, their spread and their ratio. Both are
-//!   pure.
-//! * `campaign`: the runs. `session`: all measurements of one system on new nodes. `loads`: those under load.
-//!   `transactions`: those of transactions. `secured`: those with TLS and ACLs. `java_producer`: the one with
-//!   Kafka's own benchmark.
-//! * `nodes`: the processes. `probe`: whether they are ready. `processes`: data from /proc. `meter`: used resources.
-//! * `memory`: gives all measurements the same state of the machine's memory.
-//! * `page`, `plot`: docs/performance.md and its charts. `machine`: the hardware and the versions.
+//! - `rows`: the list of reported figures, with their goals.
+//! - `results`: the measured values, their spread, and the ratio of Klamm to Kafka. Like `rows`, it does no I/O.
+//! - `campaign`: repeats the measurements for both systems. `session`: all measurements of one system on new nodes.
+//! - `loads`, `transactions`, `secured`, `java_producer`: the measurements under load, of transactions, with TLS and
+//!   ACLs, and with Kafka's own benchmark.
+//! - `nodes`: starts and stops the node processes. `probe`: checks whether a node is ready.
+//! - `processes`: reads data from /proc. `meter`: measures CPU time and memory.
+//! - `memory`: puts the machine's free memory into the same state before each measurement.
+//! - `page`, `plot`: docs/performance.md and its charts. `machine`: the hardware and the versions.
 //!
 //! On a small machine, the load generator and the brokers share the cores, so throughput alone says little. The table
 //! therefore also contains the brokers' CPU time, and the cores that other processes used.

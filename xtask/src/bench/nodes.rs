@@ -1,4 +1,5 @@
-//! Nodes of Klamm or Apache Kafka, with both roles, free loopback ports and the same properties.
+//! Runs nodes of Klamm or Apache Kafka. Each node is both broker and controller, and listens on free loopback ports.
+//! Both systems get the same properties.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -16,7 +17,8 @@ use super::probe::{View, view};
 
 /// The time limit until all nodes are ready.
 pub(super) const READY_WITHIN: Duration = Duration::from_secs(180);
-/// The pause between two readiness checks. It is short, so that it doesn't distort a start time of some milliseconds.
+/// The pause between two readiness checks. It is short, so that it doesn't distort a measured start time of a few
+/// milliseconds.
 const READY_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 /// The pause between two checks of all partitions.
 const PARTITION_CHECK_INTERVAL: Duration = Duration::from_millis(25);
@@ -127,7 +129,7 @@ impl Programs {
             .context("can't start java")?;
         ensure!(
             output.status.success(),
-            "formatting: {}",
+            "formatting the disk of a Kafka node failed: {}",
             String::from_utf8_lossy(&output.stdout)
         );
         Ok(())
@@ -142,9 +144,10 @@ pub(super) struct Nodes {
     folder: PathBuf,
     ports: Vec<u16>,
     children: Vec<ServerProcess>,
-    /// The ports for the load. Readiness is always checked over PLAINTEXT.
+    /// The ports that the load generator connects to. They differ from `ports` with TLS, because readiness is always
+    /// checked over PLAINTEXT.
     load_ports: Vec<u16>,
-    /// The load generator's properties, with TLS.
+    /// The load generator's properties file, if the nodes use TLS.
     pub(super) command_config: Option<PathBuf>,
 }
 
@@ -154,7 +157,7 @@ impl Nodes {
         if folder.exists() {
             fs::remove_dir_all(folder).with_context(|| format!("can't remove {}", folder.display()))?;
         }
-        fs::create_dir_all(folder).with_context(|| format!("can't make {}", folder.display()))?;
+        fs::create_dir_all(folder).with_context(|| format!("can't create {}", folder.display()))?;
         let mut ports = free_ports(2 * count)?;
         let controllers = ports.split_off(count);
         let nodes = Self {
@@ -174,7 +177,8 @@ impl Nodes {
         Ok(nodes)
     }
 
-    /// Adds the listener SSL for the load, and more properties, before the start.
+    /// Adds an SSL listener for the load generator and for replication, and appends `more` to each node's properties.
+    /// Call this before `start`.
     pub(super) fn add_tls(&mut self, more: &str, command_config: PathBuf) -> anyhow::Result<()> {
         self.load_ports = free_ports(self.ports.len())?;
         self.command_config = Some(command_config);
@@ -195,8 +199,8 @@ impl Nodes {
         self.folder.join(format!("data{}", at + 1))
     }
 
-    /// Starts all nodes. Returns the seconds until each node lists all brokers, and this number of partitions in
-    /// sync.
+    /// Starts all nodes. Returns the seconds until each node's metadata lists all brokers, and `partitions` partitions
+    /// with all replicas in sync.
     pub(super) fn start(&mut self, partitions: usize) -> anyhow::Result<f64> {
         let began = Instant::now();
         for at in 0..self.ports.len() {
@@ -265,7 +269,8 @@ impl Nodes {
         };
         let mut waiting = self.ports.clone();
         loop {
-            // Listing thousands of partitions would slow down nodes that are still starting.
+            // Ask only for the brokers at first, because listing thousands of partitions would slow down nodes that are
+            // still starting.
             let listed = waiting
                 .iter()
                 .all(|port| view(*port, false).is_ok_and(|view| view.brokers == whole.brokers));
@@ -329,7 +334,8 @@ impl Nodes {
         Ok(folders)
     }
 
-    /// Waits until the files of all deleted topics are gone. While a disk frees gigabytes, syncs take longer.
+    /// Waits until the files of all deleted topics are gone. This matters for measurements, because syncs take longer
+    /// while a disk frees gigabytes.
     pub(super) fn wait_for_deletions(&self) -> anyhow::Result<()> {
         let waits = |at: usize| -> anyhow::Result<bool> {
             for entry in fs::read_dir(self.data(at))? {
@@ -359,7 +365,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// Shuts all nodes down and waits for their end.
+    /// Shuts all nodes down and waits until they have exited.
     pub(super) fn stop(&mut self) -> anyhow::Result<()> {
         for child in &self.children {
             child.signal(Signal::TERM)?;
@@ -386,7 +392,7 @@ impl Nodes {
 fn wait_until(within: Duration, mut done: impl FnMut() -> bool) -> anyhow::Result<()> {
     let began = Instant::now();
     while !done() {
-        ensure!(began.elapsed() < within, "waited for {} s", within.as_secs());
+        ensure!(began.elapsed() < within, "timed out after {} s", within.as_secs());
         wait(READY_CHECK_INTERVAL);
     }
     Ok(())
@@ -415,7 +421,8 @@ impl Stored {
     }
 }
 
-/// Whether the folder belongs to a partition of the topic. `topic-more-7` and folders of deleted partitions don't.
+/// Whether `folder` is a partition of `topic`. For a topic named `topic`, neither `topic-more-7` nor the folder of a
+/// deleted partition matches.
 fn is_partition_of(folder: &str, topic: &str) -> bool {
     let partition = folder.strip_prefix(topic).and_then(|rest| rest.strip_prefix('-'));
     partition.is_some_and(|digits| !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit()))
@@ -448,7 +455,8 @@ fn properties(at: usize, ports: &[u16], controllers: &[u16], data: &Path) -> Str
         ("transaction.state.log.min.isr", min_isr),
         ("share.coordinator.state.topic.replication.factor", replicas),
         ("share.coordinator.state.topic.min.isr", min_isr),
-        // With the default of a minute, the deletion of gigabytes would disturb the next measurement.
+        // Delete files soon. With the default delay of a minute, gigabytes would be deleted during the next measurement
+        // and disturb it.
         ("log.segment.delete.delay.ms", 1_000),
     ] {
         let _ = writeln!(text, "{key}={value}");

@@ -61,7 +61,8 @@ fn page(machine: &[(&str, String)], runs: u32, results: &Results) -> String {
     text
 }
 
-/// The causes of missed goals. Check them when you write the page again.
+/// The section of docs/performance.md that explains missed goals. It is written by hand, so check it whenever you
+/// regenerate the page.
 const LIMITS: &str = "
 ## Missed goals
 
@@ -82,7 +83,8 @@ The host was busy during this run, as *others* shows. That raises the latencies 
   0.2, 0.5 or 1 ms.
 ";
 
-/// Results of `cargo bench`, which aren't measured again for the page.
+/// The section of docs/performance.md with results of `cargo bench`. These are fixed text, and aren't measured again
+/// when the page is regenerated.
 const GROWTH: &str = "
 ## Costs that grow with the cluster
 
@@ -101,7 +103,7 @@ each partition has three replicas.
 The benchmark that fences a broker with 1,000,000 partitions needs at most 658 MB of memory (goal: 2 GB), including the metadata.
 ";
 
-/// The commands and their conditions.
+/// The section of docs/performance.md that describes the benchmark commands and the conditions under which they run.
 const METHOD: &str = "
 ## Method
 
@@ -212,7 +214,7 @@ fn pictures(results: &Results) -> Vec<(&'static str, String)> {
     ]
 }
 
-/// The figures that exist for both systems.
+/// Returns Kafka's and Klamm's results for each of `figures` that was measured on both systems.
 fn pairs(results: &Results, figures: &[(&str, &'static str, &'static str)]) -> Vec<Pair> {
     let pair = |(name, measurement, key): &(&str, &'static str, &'static str)| {
         Some(Pair {

@@ -1,4 +1,5 @@
-//! Bar charts with the spread of the runs. The bars of both systems are one above the other.
+//! Draws bar charts that compare Klamm with Kafka, including the spread across repetitions. Each figure has two
+//! horizontal bars, one above the other.
 
 use std::fmt::Write as _;
 
@@ -26,11 +27,10 @@ const STYLE: &str = "text{font:13px system-ui,sans-serif;fill:#1f2328}.title{fon
 pub(super) enum Scale {
     /// Linear, from 0.
     Linear,
-    /// Logarithmic.
     Logarithmic,
 }
 
-/// A pair of bars.
+/// The two bars of one figure, for Kafka and for Klamm.
 #[derive(Debug)]
 pub(super) struct Pair {
     pub(super) name: String,
@@ -38,7 +38,7 @@ pub(super) struct Pair {
     pub(super) klamm: Spread,
 }
 
-/// Draws a chart. The bars are medians. A line at their end shows the lowest and the highest value.
+/// Draws a chart. Each bar shows a median. A whisker at the bar's end spans the lowest and the highest value.
 pub(super) fn bars(title: &str, unit: &str, scale: Scale, pairs: &[Pair]) -> String {
     let spreads = || pairs.iter().flat_map(|pair| [pair.kafka, pair.klamm]);
     let axis = Axis::new(
@@ -139,7 +139,8 @@ impl Axis {
             }
             Scale::Logarithmic => {
                 let power = |value: f64, up: fn(f64) -> f64| 10_f64.powf(up(value.log10()));
-                // The axis starts below the lowest value. Otherwise that bar would have no length.
+                // Start the axis below the lowest value, because a bar whose value equals the start of the axis would
+                // have no length.
                 let least = power(least.max(1e-6) * 0.99, f64::floor).min(LOG_LEAST);
                 Self {
                     scale,
@@ -172,7 +173,8 @@ impl Axis {
     }
 }
 
-/// The distance of about five marks: a number of the series 1, 2, 5, 10, 20, …
+/// The distance between axis ticks, chosen so that there are about five ticks. It is a number from the series 1, 2, 5,
+/// 10, 20, …
 fn step(most: f64) -> f64 {
     let rough = most / 5.0;
     let power = 10_f64.powf(rough.log10().floor());

@@ -7,14 +7,15 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 
-/// Kafka's number for Metadata, and a version with fixed-size lengths.
+/// The API key of Metadata, and the version to send. This version predates flexible encoding, so its length fields have
+/// a fixed size.
 const METADATA: (i16, i16) = (3, 4);
 const CLIENT: &[u8] = b"bench";
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
-/// The largest accepted response. 10,000 partitions need less.
+/// The size limit for a response. A response with 10,000 partitions fits into it.
 const ANSWER_BYTES_MAX: usize = 1 << 24;
 
-/// The cluster in a node's metadata.
+/// The numbers of brokers and partitions in one node's Metadata response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct View {
     pub(super) brokers: usize,
@@ -23,7 +24,8 @@ pub(super) struct View {
     pub(super) in_sync: usize,
 }
 
-/// Requests the metadata of the node at this port. Without `topics` the request costs the node nearly nothing.
+/// Requests the metadata of the node at this port. If `topics` is false, only the brokers are requested, which costs
+/// the node nearly nothing.
 pub(super) fn view(port: u16, topics: bool) -> anyhow::Result<View> {
     let mut stream = TcpStream::connect(("127.0.0.1", port))?;
     stream.set_read_timeout(Some(ANSWER_WITHIN))?;
@@ -35,10 +37,10 @@ pub(super) fn view(port: u16, topics: bool) -> anyhow::Result<View> {
     ensure!(size <= ANSWER_BYTES_MAX, "a response of {size} bytes is too large");
     let mut answer = vec![0; size];
     stream.read_exact(&mut answer)?;
-    parse(&answer).context("the response is incomplete")
+    parse(&answer).context("the Metadata response is incomplete")
 }
 
-/// The request. It doesn't create topics.
+/// Encodes a Metadata request, with automatic topic creation turned off.
 fn request(topics: bool) -> Vec<u8> {
     let mut body = Vec::new();
     body.extend(METADATA.0.to_be_bytes());

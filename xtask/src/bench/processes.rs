@@ -4,7 +4,7 @@ use std::fs;
 
 use anyhow::{Context as _, anyhow};
 
-/// The unit of CPU times in /proc. It is always a hundredth of a second.
+/// The unit of CPU times in /proc is always a hundredth of a second.
 const TICKS_A_SECOND: f64 = 100.0;
 
 /// The total CPU time of these processes in seconds.
@@ -22,8 +22,8 @@ pub(super) fn children_seconds() -> anyhow::Result<f64> {
     process_seconds(&stat, 13).with_context(|| format!("/proc/self/stat: {stat}"))
 }
 
-/// The sum of the user time and the system time. `first` is the index of the user time after the process name, which
-/// may contain any character.
+/// Adds up the user time and the system time in a /proc `stat` line. `first` is the index of the user time, counted
+/// from the field after the process name. Earlier fields are skipped, because the name may contain spaces.
 fn process_seconds(stat: &str, first: usize) -> Option<f64> {
     let (_, after_name) = stat.rsplit_once(')')?;
     let mut fields = after_name.split_whitespace().skip(first);
@@ -37,7 +37,7 @@ pub(super) fn machine_seconds() -> anyhow::Result<f64> {
     busy_seconds(&read("/proc/stat")?).ok_or_else(|| anyhow!("/proc/stat has an unknown format"))
 }
 
-/// All times except idle time and I/O wait.
+/// Adds up the CPU times in /proc/stat, except idle time and I/O wait.
 fn busy_seconds(stat: &str) -> Option<f64> {
     let fields: Vec<f64> = stat
         .lines()
@@ -50,7 +50,7 @@ fn busy_seconds(stat: &str) -> Option<f64> {
     Some(busy.sum::<Option<f64>>()? / TICKS_A_SECOND)
 }
 
-/// The memory of a process in bytes.
+/// The resident memory of a process, in bytes.
 pub(super) fn rss_bytes(pid: u32) -> anyhow::Result<f64> {
     let status = read(&format!("/proc/{pid}/status"))?;
     resident(&status).with_context(|| format!("/proc/{pid}/status has no VmRSS"))

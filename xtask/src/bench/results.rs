@@ -56,8 +56,8 @@ pub(super) struct Line {
     pub(super) row: Row,
     pub(super) kafka: Option<Spread>,
     pub(super) klamm: Spread,
-    /// The ratio of Klamm's value to Kafka's. The middle value is the ratio of the medians. The others are from pairs
-    /// of neighbouring runs.
+    /// The ratio of Klamm's value to Kafka's. `median` is the ratio of the two medians. `min` and `max` come from the
+    /// ratios within single repetitions.
     pub(super) ratio: Option<Spread>,
     pub(super) is_reached: Option<bool>,
     /// The highest number of cores that other processes used.
@@ -65,7 +65,7 @@ pub(super) struct Line {
 }
 
 impl Results {
-    /// Adds the value of a run.
+    /// Adds the value that one repetition has measured for a figure.
     pub(super) fn add(&mut self, system: System, measurement: &'static str, key: &'static str, value: f64) {
         self.values.entry((system, measurement, key)).or_default().push(value);
     }

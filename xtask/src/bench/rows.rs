@@ -3,17 +3,17 @@
 /// The goal of a figure.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Goal {
-    /// At least this factor of Kafka's value.
+    /// Klamm's value must be at least Kafka's value times this factor.
     AtLeast(f64),
-    /// At most this factor of Kafka's value.
+    /// Klamm's value must be at most Kafka's value times this factor.
     AtMost(f64),
     /// At most this value, independent of Kafka.
     Below(f64),
-    /// No goal. The figure explains others.
+    /// No goal. The figure is only reported to explain other figures.
     None,
 }
 
-/// A figure.
+/// The definition of a figure, which is one measured quantity and one row of the result table.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Row {
     /// The name of its measurement, for `--only`.
@@ -151,7 +151,8 @@ impl Goal {
         }
     }
 
-    /// Whether the goal is reached. `ratio` is relative to Kafka's value, if there is one.
+    /// Whether the goal is reached. `ratio` is Klamm's value divided by Kafka's. Returns `None` if there is no goal, or
+    /// if the goal needs a ratio and Kafka wasn't measured.
     pub(super) fn is_reached(self, value: f64, ratio: Option<f64>) -> Option<bool> {
         match self {
             Self::AtLeast(factor) => ratio.map(|ratio| ratio >= factor),
@@ -162,7 +163,7 @@ impl Goal {
     }
 }
 
-/// A factor below 1 as a fraction, if possible.
+/// Formats a factor. A factor such as 0.5 or 0.1 is written as a fraction: `1/2`, `1/10`.
 fn factor_text(factor: f64) -> String {
     let parts = 1.0 / factor;
     if factor < 0.6 && (parts - parts.round()).abs() < 1e-9 {

@@ -1,7 +1,7 @@
-//! The measurements with TLS and ACLs, on nodes of their own.
+//! The measurements with TLS and ACLs. They run on a separate set of nodes.
 //!
-//! Clients, replication and controllers use TLS with certificates on both sides. The load generator is no super user,
-//! so each of its requests is checked against the ACLs.
+//! Clients, replication and controllers use mutual TLS. The load generator isn't a super user, so each of its requests
+//! is checked against the ACLs.
 
 use std::fs;
 use std::path::Path;
@@ -14,7 +14,7 @@ use super::nodes::Nodes;
 use super::results::Results;
 use super::session::{NODES, Session};
 
-/// The number of ACLs for other topics.
+/// The number of unrelated topics that get ACLs, so that the authorizer has many ACLs to search.
 const ACLS: usize = 1_000;
 const SETTINGS: &str = "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:SSL
 ssl.client.auth=required
@@ -69,8 +69,8 @@ impl Session<'_> {
     }
 }
 
-/// Makes a self-signed certificate, adds it to the common truststore, and writes a client's properties for it. Returns
-/// the properties of the stores.
+/// Creates a self-signed certificate, adds it to the shared truststore, and writes a properties file for a client with
+/// that certificate. Returns the `ssl.keystore.*` and `ssl.truststore.*` properties.
 fn make_stores(folder: &Path, name: &str) -> anyhow::Result<String> {
     let arguments = format!(
         "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN={name} \

@@ -1,5 +1,5 @@
-//! All measurements of one system on new nodes: start, idle and restart. The module `loads` contains those under
-//! load.
+//! Runs all measurements of one system on new nodes. The measurements of startup, idle nodes and restarts are defined
+//! here, and those under load in the module `loads`.
 
 use std::path::Path;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use super::nodes::{Nodes, Programs, READY_WITHIN, System};
 use super::processes::{cpu_seconds, rss_bytes};
 use super::results::Results;
 
-/// The number of nodes in all measurements but one. It is also the replication factor.
+/// The number of nodes in all measurements except `start-one`. It is also the replication factor.
 pub(super) const NODES: usize = 3;
 pub(super) const MB: f64 = 1e6;
 /// The number of partitions of a topic.
@@ -23,7 +23,7 @@ const IDLE_AFTER: Duration = Duration::from_secs(10);
 const IDLE_FOR: Duration = Duration::from_secs(15);
 /// The number of partitions in a large cluster.
 pub(super) const MANY: u64 = 3_000;
-/// The number of records (1 KiB) before all nodes are killed. With three replicas they need 5 GB.
+/// The number of 1 KiB records that are produced before all nodes are killed. With three replicas they need 5 GB.
 const KILLED_WITH: u64 = 1_630_000;
 /// The time between the kill and the restart of a node.
 const GONE_FOR: Duration = Duration::from_secs(2);
@@ -103,11 +103,12 @@ impl Session<'_> {
         Ok(())
     }
 
-    /// Measures a cluster with many partitions: the time until it is idle, and its start.
+    /// Measures a cluster with many partitions: how long it takes to become idle after they are created, and how long
+    /// it takes to restart.
     fn many(&self, nodes: &mut Nodes, results: &mut Results) -> anyhow::Result<()> {
         if self.wants("many") {
             let partitions = self.scaled(MANY);
-            // The deletions of earlier topics would count as load.
+            // Wait until the files of earlier topics are deleted, because that work would be measured as load.
             nodes.wait_for_deletions()?;
             self.loaded(nodes).create("many", &partitions)?;
             let rest = wait_for_rest(&nodes.pids(), READY_WITHIN)?;

@@ -7,7 +7,7 @@ use super::nodes::Nodes;
 use super::results::Results;
 use super::session::{MB, NODES, Session};
 
-/// The name of each measurement, and its options of `klamm bench transactions`.
+/// The name of each measurement, and the options that it passes to `klamm bench transactions`.
 const LOADS: [(&str, &str); 7] = [
     ("txn-1", "--records 1"),
     ("txn-100-offsets", "--records 100 --offsets"),
@@ -20,13 +20,13 @@ const LOADS: [(&str, &str); 7] = [
     ),
     ("txn-50x10000", "--producers 50 --records 10000"),
 ];
-/// The options and the seconds of each warm-up. The warm-ups create the internal topics, and let the JVM compile the
-/// code of both protocols.
+/// The options and the duration in seconds of each warm-up. The warm-ups create the internal topics, and let the JVM
+/// compile Kafka's code for both transaction protocols.
 const WARM_UP: [(&str, u64); 2] = [
     ("--producers 50 --offsets --protocol 1", 10),
     ("--producers 50 --offsets", 20),
 ];
-/// A measurement ends after this time or this number of records (1 GB).
+/// A measurement ends after `SECONDS` seconds or `RECORDS` records (1 GB), whichever comes first.
 const SECONDS: u64 = 8;
 const RECORDS: u64 = 10_000_000;
 
@@ -54,7 +54,8 @@ impl Loaded<'_> {
             for (name, options) in wanted {
                 let run = || self.transact(topic, options, SECONDS);
                 self.measured(name, results, run, |result, cost| {
-                    // The CPU time includes each producer's first transaction, which the result leaves out.
+                    // The measured CPU time includes each producer's first transaction, but the reported `transactions`
+                    // count doesn't. So add one transaction per producer.
                     let all = number(result, "transactions") + number(result, "producers");
                     vec![
                         ("rate", number(result, "transactionsPerSecond")),

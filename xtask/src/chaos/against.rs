@@ -9,7 +9,7 @@ use anyhow::{Context as _, bail, ensure};
 use super::verify_run::{Klamm, Outcome};
 use crate::columns::{columns, thousands};
 
-/// The kinds of faults that commands can inject.
+/// The kinds of faults that can be injected through shell commands, and so also into Apache Kafka.
 const KINDS: &str = "kill,stop,pause";
 const SEED: u64 = 7;
 
@@ -38,7 +38,7 @@ pub(crate) fn against_kafka(root: &Path, faults: u32, out: Option<PathBuf>) -> a
     if own.passed {
         return Ok(());
     }
-    bail!("Klamm broke a promise")
+    bail!("the chaos test of Klamm failed")
 }
 
 fn compared(kafka: &Outcome, own: &Outcome) -> String {
@@ -109,7 +109,7 @@ impl KafkaNodes {
 
 impl Drop for KafkaNodes {
     fn drop(&mut self) {
-        // The script prints the nodes that it couldn't stop.
+        // The exit status is ignored, because the script itself prints any node that it couldn't stop.
         let _ = Command::new("bash")
             .args([&self.script, &self.folder])
             .arg("down")

@@ -1,4 +1,4 @@
-//! Runs all tests of the campaign and summarizes them.
+//! Runs a chaos campaign, which is a series of `klamm verify` runs with different faults, and summarizes the results.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,7 +12,7 @@ use super::plan::{PlannedRun, full, short};
 use super::verify_run::{Kind, Klamm, Outcome};
 use crate::columns::{columns, thousands};
 
-/// The pause between a recovered cluster and the next fault.
+/// The pause between the cluster's recovery and the next fault.
 const EVERY: &str = "1s";
 /// Records per second.
 const RATE: &str = "1500";
@@ -27,19 +27,19 @@ const CHURN: &str = "7s";
 pub(crate) struct Campaign {
     /// Runs the long campaign, which takes hours, instead of the short one.
     pub(crate) full: bool,
-    /// The names of the runs. Empty for all runs.
+    /// The names of the runs to execute. If empty, all runs are executed.
     pub(crate) only: Vec<String>,
-    /// The folder for the files of all runs. Without it, only those of failed runs are kept.
+    /// The folder for the files of all runs. If `None`, only the files of failed runs are kept.
     pub(crate) out: Option<PathBuf>,
 }
 
-/// Runs all tests, also after a failure.
+/// Executes all runs of the campaign. A failed run doesn't stop the later runs.
 pub(crate) fn campaign(root: &Path, campaign: &Campaign) -> anyhow::Result<()> {
     let klamm = Klamm::find(root)?;
     let faults = klamm.faults()?;
     let can: Vec<String> = faults
         .iter()
-        // `swap` needs a second binary. `tests/upgrade` runs it.
+        // Skip the `swap` fault, which needs the binary of another release. `tests/upgrade` covers it.
         .filter(|(name, lacking)| lacking.is_none() && name != "swap")
         .map(|(name, _)| name.clone())
         .collect();
@@ -70,14 +70,15 @@ pub(crate) fn campaign(root: &Path, campaign: &Campaign) -> anyhow::Result<()> {
         .unwrap_or_else(|| std::env::temp_dir().join(format!("klamm-chaos-{}", std::process::id())));
     let mut done = Vec::new();
     for run in &runs {
-        // Unwritten data of other programs, such as a compiler, could delay the nodes' syncs for more than 10 s. The
-        // nodes would then take their disks offline.
+        // Flush the page cache first. Dirty pages of other programs, such as a compiler, could delay the nodes' syncs
+        // for more than 10 s. The nodes would then treat their disks as stalled and take them offline.
         ensure!(Command::new("sync").status()?.success(), "sync failed");
         let (out, began) = (folder.join(&run.name), Instant::now());
         let mut outcome = klamm.verify(&arguments(run), &out)?;
-        // A run with fewer faults was interrupted, so it doesn't count as passed.
+        // A run that injected fewer faults than planned was interrupted, so it doesn't count as passed.
         outcome.passed &= outcome.faults() >= u64::from(run.faults);
-        // `klamm verify` continues on a cluster that refuses transactions. These clusters must serve them.
+        // Require committed transactions. `klamm verify` skips its transactional clients if the cluster refuses
+        // transactions, but the campaign's clusters must support them.
         outcome.passed &= outcome.transactions() > 0;
         if outcome.passed && campaign.out.is_none() {
             fs::remove_dir_all(&out)?;
@@ -96,7 +97,7 @@ pub(crate) fn campaign(root: &Path, campaign: &Campaign) -> anyhow::Result<()> {
         }
         return Ok(());
     }
-    bail!("a promise was broken; the runs that failed are in {}", folder.display())
+    bail!("chaos runs failed: their files are in {}", folder.display())
 }
 
 fn arguments(run: &PlannedRun) -> Vec<String> {

@@ -1,7 +1,8 @@
 //! `cargo xtask chaos`: runs `klamm verify` with every kind of fault that this machine supports.
 //!
-//! * `plan`: the list of runs with their seeds. It is pure. `campaign`: runs them. `verify_run`: a single run.
-//! * `against`: the same load and faults for Apache Kafka and for Klamm.
+//! - `plan`: computes the list of runs with their seeds, without any I/O.
+//! - `campaign`: executes the planned runs. `verify_run`: executes a single run.
+//! - `against`: applies the same load and faults to Apache Kafka and to Klamm.
 
 mod against;
 mod campaign;

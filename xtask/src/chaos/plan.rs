@@ -1,16 +1,16 @@
-//! The list of runs. Kinds of faults that this machine doesn't support are left out.
+//! Plans the `klamm verify` runs of a chaos campaign. Kinds of faults that this machine doesn't support are left out.
 
-/// A power cut of all nodes loses unsynced data on every replica. So its runs need `flush.messages=1` and contain no
-/// other faults.
+/// A power cut of all nodes loses unsynced data on every replica. A run with this fault therefore needs
+/// `flush.messages=1`, and contains no other kind of fault.
 const POWER_ALL: &str = "power-all";
-/// The short run with most kinds of faults. Its nodes are secured.
+/// The name of the short campaign's run that combines most kinds of faults. Its nodes use TLS, SCRAM and ACLs.
 const EACH: &str = "each";
-/// The long run with secured nodes.
+/// The name of the long campaign's run whose nodes use TLS, SCRAM and ACLs.
 const SECURED: &str = "secured";
-/// The number of faults of each kind in the long campaign. There are more kills.
+/// The number of faults of each kind in the long campaign. The kind `kill` gets `FULL_KILLS` faults instead.
 const FULL: u32 = 20;
 const FULL_KILLS: u32 = 200;
-/// The seed of the first run. Each run has the next higher one.
+/// The seed of the first run. Each later run uses the previous run's seed plus one.
 const FIRST_SEED: u64 = 1;
 
 /// A run of `klamm verify`.

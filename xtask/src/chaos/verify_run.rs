@@ -26,7 +26,7 @@ impl Klamm {
         })
     }
 
-    /// All kinds of faults. For unsupported ones, the second value is the reason.
+    /// Lists all kinds of faults by name. If this machine doesn't support a kind, the name comes with the reason.
     pub(super) fn faults(&self) -> anyhow::Result<Vec<(String, Option<String>)>> {
         let output = Command::new(&self.program)
             .args(["verify", "--list-faults", "--output", "json"])
@@ -35,7 +35,9 @@ impl Klamm {
             .with_context(|| format!("{} can't be started", self.program.display()))?;
         ensure!(output.status.success(), "klamm verify --list-faults: {}", output.status);
         let listed: Value = serde_json::from_slice(&output.stdout)?;
-        let faults = listed.as_array().context("the output isn't a list")?;
+        let faults = listed
+            .as_array()
+            .context("the output of --list-faults isn't a JSON array")?;
         faults
             .iter()
             .map(|fault| {
@@ -45,7 +47,8 @@ impl Klamm {
             .collect()
     }
 
-    /// Runs `klamm verify` and writes its files to `out`. Its arguments and its progress are shown.
+    /// Runs `klamm verify` and writes its files to `out`. The command line and the progress are printed to standard
+    /// error.
     pub(super) fn verify(&self, arguments: &[String], out: &Path) -> anyhow::Result<Outcome> {
         if out.exists() {
             fs::remove_dir_all(out).with_context(|| format!("can't remove {}", out.display()))?;
@@ -63,7 +66,8 @@ impl Klamm {
             .status()
             .with_context(|| format!("{} can't be started", self.program.display()))?;
         if !status.success() {
-            // The log of CI must name the violation, because the run's files don't outlive the machine.
+            // Print the report, so that the CI log shows the violation. The run's files are deleted together with the
+            // CI machine.
             eprint!("{}", fs::read_to_string(out.join(REPORT)).unwrap_or_default());
         }
         // An aborted run has no summary.

@@ -14,7 +14,8 @@ use super::stage::{Stage, VERSION};
 pub(super) struct Binary {
     pub(super) program: PathBuf,
     pub(super) symbols: PathBuf,
-    /// The minor version of the oldest glibc 2 that runs the binary. A static binary needs none.
+    /// The minor version of the oldest glibc 2.x that can run the binary. `None` for a static binary, which needs no
+    /// glibc.
     pub(super) glibc: Option<u32>,
     pub(super) debian_architecture: &'static str,
     pub(super) node_architecture: &'static str,
@@ -22,7 +23,8 @@ pub(super) struct Binary {
 }
 
 impl Binary {
-    /// Splits the binary in `KLAMM_BIN`, or builds a static one first.
+    /// Splits the `klamm` binary into a stripped program and a file of debug info. Uses the binary in `KLAMM_BIN` if
+    /// that is set, and otherwise builds a static binary.
     pub(super) fn prepare(root: &Path, out: &Path) -> Result<Self> {
         let (debian_architecture, node_architecture) = match (OS, ARCH) {
             ("linux", "x86_64") => ("amd64", "x64"),
@@ -53,7 +55,8 @@ impl Binary {
     }
 }
 
-/// The flag applies only to the last crate, so the libraries of `cargo build --release` don't compile again.
+/// Builds a statically linked `klamm`. `cargo rustc` passes the `crt-static` flag only to the final crate, so the
+/// libraries from `cargo build --release` aren't compiled again.
 fn build_static(root: &Path) -> Result<PathBuf> {
     let output = Command::new(env!("CARGO"))
         .args(["rustc", "--release", "--locked", "--package=klamm", "--bin=klamm"])
@@ -73,7 +76,7 @@ fn build_static(root: &Path) -> Result<PathBuf> {
 
 fn needed_glibc(version_info: &str) -> Option<u32> {
     let minor = |word: &str| match word {
-        // Packed relocations.
+        // This marker means that the binary uses packed relocations, which glibc supports since 2.36.
         "GLIBC_ABI_DT_RELR" => Some(36),
         _ => word.strip_prefix("GLIBC_2.")?.split('.').next()?.parse().ok(),
     };

@@ -39,7 +39,7 @@ pub(crate) fn package(root: &Path, kinds: &[Kind], out: Option<PathBuf>) -> Resu
     } else {
         kinds
     };
-    // All users must be able to read the installed files.
+    // Set the umask to 022, because all users must be able to read the installed files.
     rustix::process::umask(Mode::WGRP | Mode::WOTH);
     let out = std::path::absolute(out.unwrap_or_else(|| root.join("dist")))?;
     fs::create_dir_all(&out).with_context(|| format!("can't create {}", out.display()))?;

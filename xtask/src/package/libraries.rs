@@ -21,7 +21,8 @@ pub(super) fn wheel(stage: &Stage, binary: &Binary) -> Result<PathBuf> {
     let tags: Vec<_> = platforms.iter().map(|name| format!("Tag: py3-none-{name}")).collect();
     stage.fill(&format!("{info}/METADATA"), &[])?;
     stage.fill(&format!("{info}/WHEEL"), &[("@TAGS@", &tags.join("\n"))])?;
-    // Python finds modules in its working directory.
+    // Install the `wheel` tool into the staging directory. `python3 -m wheel` finds it there, because that is its
+    // working directory.
     stage.run(
         "python3",
         &["-m", "pip", "install", "-qq", "--target=.", "wheel==0.45.1"],

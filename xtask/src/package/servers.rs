@@ -25,7 +25,8 @@ pub(super) fn deb(stage: &Stage, binary: &Binary) -> Result<PathBuf> {
     stage.copy("deploy/klamm.service", "root/usr/lib/systemd/system/klamm.service")?;
     stage.copy("deploy/server.properties", "root/usr/share/klamm/server.properties")?;
     stage.copy("LICENSE", "root/usr/share/doc/klamm/copyright")?;
-    // In /usr/bin, the links would conflict with packages of Kafka's own tools.
+    // Put the links for Kafka's tools into /usr/lib/klamm/bin. In /usr/bin, they would conflict with packages of
+    // Kafka's own tools.
     let tools = "root/usr/lib/klamm/bin";
     fs::create_dir_all(stage.path(tools))?;
     stage.run(&binary.program, &["links", tools, "--target=../../../bin/klamm"])?;

@@ -11,7 +11,8 @@ use tempfile::TempDir;
 /// The version of all packages.
 pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// Relative source paths start at the repository's root, all other paths at the temporary directory.
+/// A temporary directory in which a package is assembled. Relative source paths are resolved against the repository's
+/// root, and all other relative paths against the temporary directory.
 #[derive(Debug)]
 pub(super) struct Stage {
     root: PathBuf,
@@ -84,7 +85,7 @@ fn copy_tree(source: &Path, target: &Path) -> Result<()> {
     }
     fs::create_dir_all(target.parent().context("the target has no folder")?)?;
     fs::copy(source, target)?;
-    // The modes in a clone depend on the umask of its owner.
+    // Set fixed permissions, because the permissions in a git clone depend on the umask of the user who cloned it.
     let is_program = metadata.permissions().mode() & 0o100 != 0;
     let mode = if is_program { 0o755 } else { 0o644 };
     Ok(fs::set_permissions(target, Permissions::from_mode(mode))?)

@@ -71,7 +71,7 @@ impl RecordFormat {
         Ok(Self { elements })
     }
 
-    /// The format that prints only a record's value, or with `with_key` its key, a tab and its value.
+    /// The default format, which prints a record's value. With `with_key`, it prints the key, a tab and the value.
     pub(super) fn plain(with_key: bool) -> Self {
         let elements = if with_key {
             vec![

@@ -27,7 +27,7 @@ pub(super) const OPTIONS: &[OptionSpec] = &[
     value("metrics", "m1,m2", "Prefixes of metric names."),
 ];
 
-/// Pairs of an option and the subscription's configuration that it sets.
+/// Maps each command-line option to the configuration key that it sets in a subscription.
 const CONFIGS: [(&str, &str); 3] = [("interval", "interval.ms"), ("match", "match"), ("metrics", "metrics")];
 
 pub(super) async fn run(options: &Options) -> Result<ExitCode> {
@@ -63,7 +63,7 @@ async fn act(options: &Options, connection: &Connection) -> Result<()> {
         return change(options, &mut brokers).await;
     }
     let names = config_resources(&mut brokers, ResourceType::ClientMetrics).await?;
-    let mut names = names.context("this cluster can't list client metrics")?;
+    let mut names = names.context("can't list client metrics: the cluster lacks ListConfigResources")?;
     names.sort();
     if options.has("list") {
         return write_line(&names.join("\n"));

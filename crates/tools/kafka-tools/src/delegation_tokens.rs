@@ -1,4 +1,5 @@
-//! `kafka-delegation-tokens` (`DelegationTokenCommand`). A token's HMAC is its password, and is part of the output.
+//! `kafka-delegation-tokens` (`DelegationTokenCommand`). The output includes each token's HMAC, which is the token's
+//! password.
 
 use std::process::ExitCode;
 

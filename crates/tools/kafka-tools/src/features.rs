@@ -1,4 +1,5 @@
-//! `kafka-features` (`FeatureCommand`): describes features, and upgrades, downgrades or disables named ones.
+//! `kafka-features` (`FeatureCommand`): describes the cluster's features, and upgrades, downgrades or disables those
+//! given with `--feature`.
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;

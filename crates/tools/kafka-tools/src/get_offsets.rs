@@ -140,7 +140,8 @@ fn skipped(place: &TopicPartition, reason: &str) {
     ));
 }
 
-/// The timestamp for ListOffsets, where negative numbers have special meanings.
+/// Converts the value of `--time` to a ListOffsets timestamp. Negative timestamps stand for special offsets, such as
+/// the latest or the earliest.
 fn timestamp(text: &str) -> Result<i64> {
     match text {
         "latest" => Ok(LATEST),

@@ -30,7 +30,6 @@ pub(super) const OPTIONS: &[OptionSpec] = &[
 
 const TYPES: [&str; 4] = ["Classic", "Consumer", "Share", "Streams"];
 
-/// The filter that decides which groups are listed.
 #[derive(Debug)]
 struct Filter<'a> {
     kind: Option<&'static str>,
@@ -109,7 +108,7 @@ fn table(groups: &[&ListedGroup]) -> String {
     let mut lines = vec![padded([("GROUP", column), ("TYPE", column), ("PROTOCOL", column)])];
     for group in groups {
         let kind = TYPES.iter().find(|kind| kind.eq_ignore_ascii_case(&group.kind));
-        // Like in Kafka's tool, rows end with a space and the header doesn't.
+        // As in Kafka's tool, each row ends with a space, but the header doesn't.
         lines.push(padded([
             (group.group.as_str(), column),
             (kind.copied().unwrap_or_default(), column),

@@ -62,7 +62,7 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode> {
     let topics = words(options.value("topic-list")?);
     let asked = words(options.value("broker-list")?);
     let asked: Result<BTreeSet<i32>, _> = asked.iter().map(|id| id.parse()).collect();
-    let asked = asked.context("--broker-list takes broker ids")?;
+    let asked = asked.context("--broker-list must be a comma-separated list of broker ids")?;
     let mut brokers = Brokers::reach(&connection).await?;
     let known = brokers.ids();
     let unknown: Vec<i32> = asked.iter().filter(|id| !known.contains(id)).copied().collect();

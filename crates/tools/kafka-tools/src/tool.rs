@@ -12,14 +12,14 @@ use super::tool_table::{LIKE_ARGPARSE, TOOLS, Tool, UNSERVED};
 use crate::toolkit::kafka_words::message_of;
 use crate::toolkit::options::{Options, UsageError, usage};
 
-/// The text for `klamm --help`, because clap doesn't know these tools.
+/// The section of `klamm --help` about Kafka's tools. They aren't clap subcommands, so clap can't list them.
 pub const HELP: &str = "Kafka's own tools are included, with Kafka's options and output: `klamm kafka-topics …`, or a link of that \
 name to this program.\nThey are kafka-acls, -broker-api-versions, -client-metrics, -cluster, -configs, -console-consumer, -console-producer, \
 -consumer-groups, -consumer-perf-test, -delegation-tokens, -delete-records, -dump-log, -e2e-latency, -features, -get-offsets, -groups, -leader-election, \
 -log-dirs, -metadata-quorum, -producer-perf-test, -reassign-partitions, -run-class, -topics, -transactions, \
 -verifiable-consumer and -verifiable-producer.";
 
-/// The release of Kafka whose tools these imitate.
+/// The Kafka release that these tools imitate.
 const KAFKA_VERSION: &str = "4.3.1";
 const RUN_CLASS: &str = "kafka-run-class";
 
@@ -36,7 +36,8 @@ pub struct Called {
     arguments: Vec<OsString>,
 }
 
-/// Finds the tool by the program's name or its first argument. `None`: the arguments are for `klamm` itself.
+/// Finds the tool that the program's name or its first argument names. Returns `None` if neither is a tool, so the
+/// arguments are for `klamm` itself.
 pub fn called(arguments: impl IntoIterator<Item = OsString>) -> Option<Called> {
     let mut arguments = arguments.into_iter();
     let program = arguments.next()?;

@@ -1,4 +1,5 @@
-//! The scripts in Kafka's `bin` directory: the tools that Klamm has, and the reason for each one that it lacks.
+//! Lists the scripts in Kafka's `bin` directory: those that Klamm implements, and those that it doesn't, each with the
+//! reason.
 
 use std::process::ExitCode;
 
@@ -13,7 +14,7 @@ use super::{
 };
 use crate::toolkit::options::{OptionSpec, Options};
 
-/// A tool that Klamm has.
+/// A Kafka tool that Klamm implements.
 #[derive(Debug)]
 pub(super) struct Tool {
     pub(super) name: &'static str,
@@ -202,8 +203,8 @@ pub(super) const TOOLS: &[Tool] = &[
     },
 ];
 
-/// The tools that behave like Java's argparse4j parser. They print their help to standard output and exit with 0. They
-/// also refuse arguments that aren't options.
+/// The tools whose Kafka versions parse their arguments with Java's argparse4j. These tools print their help to
+/// standard output and exit with 0. They also reject arguments that aren't options.
 pub(super) const LIKE_ARGPARSE: [&str; 3] = [
     "kafka-producer-perf-test",
     "kafka-verifiable-consumer",

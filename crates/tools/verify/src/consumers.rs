@@ -1,4 +1,4 @@
-//! Consumers without a group. Each reads all partitions from offset 0 during the run.
+//! Consumers without a group. Each reads all partitions from offset 0 while the producers are writing.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -69,7 +69,8 @@ impl Consumers {
         })
     }
 
-    /// A message that names a consumer and a partition that it hasn't read up to `ends`. `None` if all have caught up.
+    /// Describes the first consumer that hasn't read a partition up to its offset in `ends`. Returns `None` if all
+    /// consumers have caught up.
     pub(super) fn behind(&self, ends: &[u64]) -> Option<String> {
         self.positions.iter().enumerate().find_map(|(reader, positions)| {
             let (partition, position, end) = first_behind(positions, ends)?;
@@ -104,14 +105,14 @@ pub(super) fn next_offset(message: &BorrowedMessage<'_>) -> u64 {
 }
 
 /// Waits for reader threads to exit after they have read everything. A thread that hangs is noted in the history, but
-/// doesn't fail the run. Unanswered requests end at the socket timeout, so such a hang is librdkafka's fault, not the
-/// cluster's.
+/// doesn't fail the test. Such a hang is librdkafka's fault, because a request that the cluster doesn't answer would
+/// fail at the socket timeout.
 pub(super) fn join_closing<T>(what: &str, threads: Vec<JoinHandle<T>>, recorder: &Recorder) -> Result<Vec<T>> {
     join(what, threads, |text| recorder.record(Event::Note { text }))
 }
 
-/// Waits for the threads' results, at most [`END_WITHIN`], so that a run always ends with a verdict. `on_late` gets a
-/// message for each thread that is still running.
+/// Waits for the threads' results, but at most [`END_WITHIN`], so that a stuck thread can't keep the test from
+/// reporting its verdict. `on_late` is called with a message for each thread that is still running.
 pub(super) fn join<T>(what: &str, threads: Vec<JoinHandle<T>>, on_late: impl Fn(String)) -> Result<Vec<T>> {
     let deadline = Instant::now() + END_WITHIN;
     let mut ended = Vec::new();
@@ -142,7 +143,8 @@ impl ClientContext for Quiet {
 impl ConsumerContext for Quiet {}
 
 /// Notes in the history that a consumer's offset was out of range. With `auto.offset.reset=error`, librdkafka reports
-/// this once and then stops reading the partition. It recovers from all other errors by itself.
+/// this error once and then stops reading the partition. Other errors are ignored, because librdkafka recovers from
+/// them by itself.
 pub(super) fn note_refusal(recorder: &Recorder, reader: u16, error: &KafkaError) {
     if error.rdkafka_error_code() == Some(RDKafkaErrorCode::AutoOffsetReset) {
         let error = error.to_string();
@@ -150,7 +152,7 @@ pub(super) fn note_refusal(recorder: &Recorder, reader: u16, error: &KafkaError)
     }
 }
 
-/// A consumer at offset 0 of every partition.
+/// Creates a consumer without a group, and assigns it every partition of the test topic at offset 0.
 pub(super) fn assigned_consumer(plan: &Plan) -> Result<BaseConsumer<Quiet>> {
     let mut config = plan.consumer("klamm-verify-without-group");
     config.set("auto.offset.reset", "error");

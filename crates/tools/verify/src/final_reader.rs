@@ -14,8 +14,8 @@ use super::recorder::Recorder;
 
 /// The time limit for one ListOffsets request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
-/// The time limit for getting the end offsets, including retries. Right after a failover, a leader doesn't know its
-/// high watermark yet (KIP-207).
+/// The time limit for getting the end offsets, including retries. Right after a failover, the new leader rejects
+/// ListOffsets until its high watermark has caught up (KIP-207).
 const ENDS_WITHIN: Duration = Duration::from_secs(60);
 /// The reader gives up after this time without a record.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(30);
@@ -43,8 +43,8 @@ pub(super) fn note_ends(plan: &Plan, recorder: &Recorder) -> Result<Vec<u64>> {
     Ok(ends)
 }
 
-/// Reads all records below the end offsets. Records that can't be read are missing in the history, so the check
-/// reports them.
+/// Reads all records below the end offsets. A record that can't be read is missing from the history, so the history
+/// check reports it.
 pub(super) fn read_back(plan: &Plan, recorder: &Recorder, reader: u16, ends: &[u64]) -> Result<()> {
     let consumer = assigned_consumer(plan)?;
     let mut runs = ReadRuns::new(recorder.clone(), reader, plan.run);
@@ -58,8 +58,8 @@ pub(super) fn read_back(plan: &Plan, recorder: &Recorder, reader: u16, ends: &[u
                 let Some((left, end)) = left.get_mut(at).zip(ends.get(at)) else {
                     continue;
                 };
-                // Add the record even if it is beyond the end offset. No producer is running, so the history check must
-                // see such an unexpected record.
+                // Add the record to the history even if it is beyond the end offset. All producers have stopped, so
+                // such a record is unexpected, and the history check must be able to report it.
                 runs.add(&message);
                 *left = *left && next_offset(&message) < *end;
             }

@@ -1,7 +1,7 @@
-//! Group members that commit the offsets of consumed records, and requests for the committed offsets.
+//! Runs group members that commit the offsets of the records they consume, and fetches the groups' committed offsets.
 //!
-//! Each commit contains one partition. With several partitions, librdkafka reports success even if some of them
-//! failed.
+//! Each commit request contains only one partition. With several partitions, librdkafka reports success even if the
+//! commit failed for some of them.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -87,7 +87,8 @@ impl GroupMembers {
         self.stay.store(true, Ordering::Relaxed);
     }
 
-    /// A message that names a group and a partition whose end offset it hasn't committed. `None` if all have caught up.
+    /// Describes the first group that hasn't committed a partition's offset in `ends`. Returns `None` if all groups
+    /// have caught up.
     pub(super) fn behind(&self, ends: &[u64]) -> Option<String> {
         self.committed.iter().enumerate().find_map(|(group, committed)| {
             let (partition, offset, end) = first_behind(committed, ends)?;
@@ -100,15 +101,16 @@ impl GroupMembers {
     /// Stops the members. They leave their groups.
     pub(super) fn finish(self, recorder: &Recorder) -> Result<()> {
         self.stop.store(true, Ordering::Relaxed);
-        join_closing("group's member", self.threads, recorder)?
+        join_closing("group member", self.threads, recorder)?
             .into_iter()
             .collect()
     }
 }
 
 /// Commits offset 0 of every partition before the groups have members, so that members never look up the earliest
-/// offset. That lookup has a bug in librdkafka 2.12: a late response from a paused former leader resets the position to
-/// the start. With these commits, the check can also treat every position reset as a violation.
+/// offset. That lookup has a bug in librdkafka 2.12. A late response from a paused former leader resets the consumer's
+/// position to the start of the partition. Since no member ever lacks a committed offset, the history check can also
+/// treat every position reset as a violation.
 fn commit_beginnings(plan: &Plan) -> Result<()> {
     for group in 0..plan.groups {
         let consumer: BaseConsumer<Quiet> = plan.connection.create(&plan.consumer(&plan.group(group)), Quiet)?;
@@ -126,7 +128,7 @@ fn commit_beginnings(plan: &Plan) -> Result<()> {
 }
 
 /// Adds the committed offsets of all groups to the history. A group whose coordinator is unavailable is skipped,
-/// because that violates no guarantee.
+/// because an unavailable coordinator violates no guarantee.
 pub(super) fn note_committed(plan: &Plan, recorder: &Recorder) -> Result<()> {
     for group in 0..plan.groups {
         let consumer: BaseConsumer<Quiet> = plan.connection.create(&plan.consumer(&plan.group(group)), Quiet)?;
@@ -163,7 +165,7 @@ struct Member {
     recorder: Recorder,
     reader: u16,
     runs: Mutex<ReadRuns>,
-    /// Partitions that were assigned or revoked since the member's loop last emptied this list.
+    /// Partitions that were assigned or revoked. `Consuming::run` empties this list after each poll.
     moved: Mutex<Vec<i32>>,
 }
 
@@ -178,8 +180,8 @@ impl Member {
 }
 
 impl ClientContext for Member {
-    /// Copies librdkafka's log to the history. Only that log shows position resets, which explain why offsets go
-    /// back.
+    /// Copies librdkafka's log lines to the history. Only these lines show when librdkafka resets a position, which
+    /// explains why a member reads earlier offsets again.
     fn log(&self, _level: RDKafkaLogLevel, facility: &str, message: &str) {
         let text = format!("reader {}: {facility} {message}", self.reader);
         self.recorder.record(Event::Note { text });
@@ -215,8 +217,9 @@ struct Identity {
 }
 
 impl Identity {
-    /// Creates a new client for every join. In librdkafka 2.12, a client that unsubscribes during a revocation may
-    /// later send an incomplete ConsumerGroupHeartbeat, which the coordinator must refuse.
+    /// Creates a consumer. A member uses a new consumer each time it joins the group. In librdkafka 2.12, a consumer
+    /// that unsubscribes during a revocation may later send an incomplete ConsumerGroupHeartbeat, which the coordinator
+    /// must reject.
     fn client(&self) -> Result<BaseConsumer<Member>> {
         let context = Member {
             recorder: self.recorder.clone(),
@@ -241,8 +244,9 @@ impl Consuming {
         Ok(self.consumer.subscribe(&[&self.identity.plan.topic])?)
     }
 
-    /// `turn` is the member's number in its group. It decides when the member leaves, so that members don't leave
-    /// together.
+    /// Consumes records and commits their offsets until `stop` is set. With `Plan::churn`, the member periodically
+    /// leaves and rejoins its group. The period depends on `turn`, the member's number in its group, so that members
+    /// don't all leave at once.
     fn run(mut self, stop: &AtomicBool, turn: u16) -> Result<()> {
         let mut read: BTreeMap<i32, u64> = BTreeMap::new();
         let mut last = Instant::now();
@@ -256,7 +260,7 @@ impl Consuming {
                 self.consumer.context().runs().flush();
                 read.clear();
                 let next = self.identity.client()?;
-                // Dropping the old client leaves the group.
+                // Dropping the old consumer makes it leave the group.
                 drop(std::mem::replace(&mut self.consumer, next));
                 self.join()?;
                 leaves = deadline_in(churn.saturating_mul(u32::from(turn) + 1));
@@ -282,7 +286,8 @@ impl Consuming {
                 context.runs().flush();
                 for (partition, offset) in std::mem::take(&mut read) {
                     if self.commit(partition, offset)? == CommitOutcome::NotAcked {
-                        // The commit wasn't acknowledged, so retry it next time, unless the partition is revoked first.
+                        // The commit wasn't acknowledged. Retry it with the next periodic commit, unless the partition
+                        // is revoked first.
                         read.insert(partition, offset);
                     }
                 }

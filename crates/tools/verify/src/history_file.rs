@@ -16,7 +16,6 @@ pub(super) const HISTORY_FILE: &str = "history.jsonl.gz";
 /// The first bytes of every gzip file.
 const GZIP: [u8; 2] = [0x1f, 0x8b];
 
-/// Writes a history.
 #[derive(Debug)]
 pub(super) struct HistoryWriter {
     out: GzEncoder<BufWriter<File>>,
@@ -24,7 +23,6 @@ pub(super) struct HistoryWriter {
 }
 
 impl HistoryWriter {
-    /// Creates the file.
     pub(super) fn create(path: &Path) -> Result<Self> {
         let file = File::create(path).with_context(|| format!("can't write {}", path.display()))?;
         Ok(Self {
@@ -34,7 +32,7 @@ impl HistoryWriter {
         })
     }
 
-    /// Writes an event.
+    /// Appends an event as one line of JSON.
     pub(super) fn write(&mut self, entry: &Entry) -> Result<()> {
         self.line.clear();
         serde_json::to_writer(&mut self.line, entry)?;
@@ -42,7 +40,7 @@ impl HistoryWriter {
         self.out.write_all(&self.line).context("can't write the history")
     }
 
-    /// Completes the file.
+    /// Writes the gzip trailer and flushes the file.
     pub(super) fn finish(self) -> Result<()> {
         let mut file = self.out.finish().context("can't write the history")?;
         file.flush().context("can't write the history")

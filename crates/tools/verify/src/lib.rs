@@ -1,16 +1,15 @@
 //! `klamm verify`: runs clients against a cluster, optionally with faults, and checks that no acknowledged record was
 //! lost.
 //!
-//! The crate `history` checks the guarantees against a history, which is the log of all events of a run. This crate
-//! contains the clients (librdkafka), the fault injection and the output files.
+//! A run is one execution of the command, and its history is the log of all its events. The crate `history` checks the
+//! guarantees against that log. This crate contains the clients (librdkafka), the fault injection and the output files.
 //!
-//! * `producers`, `consumers`, `group_members`, `final_reader`: client threads. They send every operation to the
+//! * `producers`, `consumers`, `group_members`, `final_reader`: client threads. They report each operation to
 //!   `recorder`.
-//! * `transactions`: transactional writers, and copy jobs that consume their records and produce copies. They use a
-//!   second topic.
+//! * `transactions`: transactional writers, and jobs that consume and copy their records. They use a second topic.
 //! * `recorder`: a thread that writes the history, checks each event, and collects statistics over time.
 //! * `chaos`: fault injection into a test cluster, into Docker Compose, or by the user's commands.
-//! * `run`: a run from the creation of the topic to the verdict. `summary` and `report` present it.
+//! * `run`: the steps of a run, from creating the topic to the verdict. `summary` and `report` present the results.
 //! * `stored`: checks a stored history again.
 
 mod chaos;

@@ -1,4 +1,4 @@
-//! The settings of a run, and librdkafka's properties for them.
+//! The settings of a `klamm verify` run, and the librdkafka properties of its clients.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ const TRANSACTION_STATE_TOPIC: &str = "__transaction_state";
 /// The settings of a run.
 #[derive(Debug, Clone)]
 pub(super) struct Plan {
-    /// The id of the run. It is in every record and in the names of groups.
+    /// The id of this `klamm verify` run. Every record and every group name contains it.
     pub(super) run: u64,
     /// The connection of the producers and consumers.
     pub(super) connection: Connection,
@@ -34,7 +34,8 @@ pub(super) struct Plan {
     pub(super) groups: u16,
     /// The number of members in each group.
     pub(super) members: u16,
-    /// The time after which a member leaves its group and joins it again.
+    /// If set, group members leave and rejoin their groups periodically. Each member's period is a multiple of this
+    /// time.
     pub(super) churn: Option<Duration>,
     /// The records per second of all producers together. `None` for no limit.
     pub(super) rate: Option<u64>,
@@ -65,18 +66,18 @@ impl Plan {
         for (key, value) in &self.properties {
             config.set(key, value);
             if key == "debug" {
-                // Both librdkafka and the `rdkafka` crate filter log lines by level. This makes the crate pass all
-                // lines.
+                // Both librdkafka and the `rdkafka` crate filter log lines by level. Set the crate's level to debug, so
+                // that it doesn't drop librdkafka's debug lines.
                 config.set_log_level(RDKafkaLogLevel::Debug);
             }
         }
         config
     }
 
-    /// The properties of an idempotent producer. Producers differ in codec and batch size. Each sends one request at a
-    /// time, because of a bug in librdkafka 2.12 (issue 4953). If one of several in-flight requests is refused,
-    /// librdkafka bumps the producer epoch for all partitions. It then resends records that other partitions have
-    /// already written.
+    /// The properties of an idempotent producer. Producers differ in codec and batch size. Each producer sends one
+    /// request at a time, because of a bug in librdkafka 2.12 (issue 4953). If one of several in-flight requests is
+    /// refused, librdkafka bumps the producer epoch for all partitions. It then resends records that other partitions
+    /// have already appended, which duplicates these records.
     pub(super) fn producer(&self, number: u16) -> ClientConfig {
         const CODECS: [&str; 5] = ["none", "lz4", "zstd", "snappy", "gzip"];
         const LINGERS_MS: [&str; 4] = ["5", "0", "20", "1"];
@@ -127,7 +128,8 @@ impl Plan {
         match group % 3 {
             0 => classic("cooperative-sticky"),
             1 => {
-                // The brokers control the session timeout and the heartbeat interval.
+                // With this protocol, the brokers set the session timeout and the heartbeat interval, so the client
+                // doesn't.
                 config.set("group.protocol", "consumer");
             }
             _ => classic("range"),

@@ -26,9 +26,10 @@ const IN_FLIGHT: usize = 1_000;
 const IN_FLIGHT_OF_ALL: usize = 90_000;
 /// The pause between two rounds of a producer's send loop. Each round sends bursts of records.
 const PAUSE: Duration = Duration::from_millis(4);
-/// A delayed producer makes up for at most this much lost sending time, so that it doesn't send a flood of records.
+/// The most time that a delayed producer catches up on. Without this limit, it would send a flood of records after a
+/// long delay.
 const BACKLOG: Duration = Duration::from_millis(100);
-/// The most records in a burst, which goes to one partition.
+/// The maximum number of records in a burst. All records of a burst are sent to the same partition.
 const BURST_MAX: u32 = 50;
 /// The number of records in each round of the send loop if there is no rate limit. Records for a partition with too
 /// many unacknowledged records are skipped.
@@ -91,7 +92,7 @@ fn client(plan: &Plan, answers: &Arc<Answers>) -> Result<ThreadedProducer<Contex
     plan.connection.create(&plan.producer(answers.producer), context)
 }
 
-/// The delivery reports of a producer.
+/// Collects a producer's delivery reports and adds them to the history.
 #[derive(Debug)]
 struct Answers {
     recorder: Recorder,
@@ -101,7 +102,8 @@ struct Answers {
     open: Mutex<Option<Open>>,
 }
 
-/// Consecutive acknowledgements that aren't in the history yet, because later ones may join the same event.
+/// Consecutive acknowledgements that aren't in the history yet, because later acknowledgements may be merged into the
+/// same event.
 #[derive(Debug)]
 struct Open {
     us: u64,
@@ -182,8 +184,9 @@ impl Answers {
     }
 }
 
-/// Whether the error proves that a record isn't in the log. Only a refusal of the request itself proves that. After
-/// other errors, an earlier attempt may have been written and its response lost.
+/// Whether the error proves that a record isn't in the log. This is only true of errors that reject the request itself,
+/// so that every attempt must have failed. After any other error, an earlier attempt may have been written and its
+/// response lost.
 fn is_refusal(error: &KafkaError) -> bool {
     matches!(
         error.rdkafka_error_code(),
@@ -238,7 +241,8 @@ struct Sending {
     recorder: Recorder,
     client: ThreadedProducer<Context>,
     answers: Arc<Answers>,
-    /// The sequence number of this producer's next record, by partition.
+    /// The number of this producer's next record, by partition. It identifies the record in the history, and isn't
+    /// Kafka's idempotence sequence number.
     next: Vec<u64>,
     random: SmallRng,
     value: Vec<u8>,
@@ -279,8 +283,8 @@ impl Sending {
         }
     }
 
-    /// Sends `count` records to a random partition. If that partition has too many unacknowledged records, the burst is
-    /// skipped, so that it doesn't block the other partitions.
+    /// Sends `count` records to a random partition. The burst is skipped if that partition has too many unacknowledged
+    /// records, so that an unavailable partition doesn't block the others.
     fn burst(&mut self, count: u32) {
         let partition = self.random.random_range(0..self.plan.partitions);
         let Some(waiting) = self.answers.waiting(partition) else {

@@ -7,7 +7,8 @@ use rdkafka::message::BorrowedMessage;
 
 use super::recorder::Recorder;
 
-/// The most consecutive records that are combined into one history event, so that reads reach the history soon.
+/// The maximum number of consecutive records in one history event. The limit makes sure that reads reach the history
+/// soon.
 const RUN_MAX: u32 = 1_000;
 
 /// Combines the consecutive records that one reader consumes into events for the history.

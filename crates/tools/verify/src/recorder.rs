@@ -1,8 +1,8 @@
-//! The thread that receives all events of a run. It writes them to the history, checks them as they arrive, and updates
-//! the progress counters.
+//! The thread that receives all events of a `klamm verify` run. It writes them to the history, checks them as they
+//! arrive, and updates the progress counters.
 //!
-//! The order of events matters. A record's `Sent` event is queued before the record is given to librdkafka, so the
-//! event of a read can't come first.
+//! The order of events matters. A record's `Sent` event is queued before the record is given to librdkafka, so a `Read`
+//! event for that record can't precede it.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use history::{Entry, Event, Ledger, Timeline, TransactionEvent};
 use super::history_file::HistoryWriter;
 use super::plan::Plan;
 
-/// The length of the queue. Clients wait while it is full.
+/// The capacity of the event queue to the recorder's thread. Clients block while the queue is full.
 const QUEUE: usize = 100_000;
 
 /// Counters for the progress of the run.
@@ -30,8 +30,8 @@ pub(super) struct Counters {
     pub(super) faults: AtomicU64,
     /// The number of `Acked` events, by producer.
     acked_by: Vec<AtomicU64>,
-    /// The number of `Read` events, by consumer or group. Members of a group share a counter, because some may
-    /// have no partition.
+    /// The number of `Read` events, by consumer or group. The members of a group share a counter, because a member
+    /// without assigned partitions reads nothing and would look stuck.
     read_by: Vec<AtomicU64>,
     /// For each reader, the index of its counter in `read_by`.
     reader_places: Vec<usize>,
@@ -57,7 +57,8 @@ impl Counters {
         clients.map(|count| count.load(Ordering::Relaxed)).collect()
     }
 
-    /// A message that names a client whose count hasn't grown since `before`, an earlier result of `progress`.
+    /// Describes the first client that has made no progress since `before`, which is an earlier result of `progress`.
+    /// Returns `None` if every client has made progress.
     pub(super) fn idle_since(&self, before: &[u64]) -> Option<String> {
         let now = self.progress();
         let idle = now.iter().zip(before).position(|(now, before)| now <= before)?;
@@ -95,7 +96,7 @@ pub(super) struct Recording {
 }
 
 impl Recorder {
-    /// Starts a history.
+    /// Creates the history file and starts the recorder's thread.
     pub(super) fn start(path: &Path, plan: &Plan) -> Result<(Self, Recording)> {
         let writer = HistoryWriter::create(path)?;
         let (sender, receiver) = sync_channel(QUEUE);
@@ -169,7 +170,7 @@ impl Recorded {
         }
     }
 
-    /// Adds an event.
+    /// Checks an event against the guarantees and adds it to the statistics.
     pub(super) fn record(&mut self, entry: &Entry) -> Result<()> {
         self.ledger.record(entry)?;
         self.timeline.record(entry);

@@ -1,4 +1,4 @@
-//! A run: creates the topic, runs clients and faults, stops them, and collects the results.
+//! Drives one run of `klamm verify`: creates the topic, runs clients and faults, stops them, and collects the results.
 
 use std::path::Path;
 use std::sync::atomic::Ordering;
@@ -167,8 +167,8 @@ impl Run<'_> {
             .map(|duration| part(elapsed.as_secs_f64(), duration.as_secs_f64()));
         let acked = counters.acked.load(Ordering::Relaxed) as f64;
         let by_records = enough.records.map(|records| part(acked, records as f64));
-        // Cap the progress by faults at 99 %, so that it can't end the run. The fault injector ends the run after the
-        // last fault.
+        // The run ends when this fraction reaches 1. Cap the share of injected faults at 99 %, because the run must go
+        // on until the injector has finished the last fault.
         let faults = counters.faults.load(Ordering::Relaxed) as f64;
         let by_faults = enough.faults.map(|all| part(faults, f64::from(all)).min(0.99));
         [by_time, by_records, by_faults]

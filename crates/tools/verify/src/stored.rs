@@ -7,7 +7,7 @@ use anyhow::Result;
 use super::history_file::{HISTORY_FILE, read_history};
 use super::recorder::Recorded;
 
-/// Reads a history file, or the one in the folder of a run.
+/// Reads and checks a history. `path` is either a history file or the `--out` folder of an earlier run.
 pub(super) fn read(path: &Path) -> Result<Recorded> {
     let file = if path.is_dir() {
         path.join(HISTORY_FILE)

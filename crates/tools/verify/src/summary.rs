@@ -19,10 +19,10 @@ pub(super) struct Summary {
     /// Whether all checked guarantees held and at least one record was acknowledged.
     pub(super) passed: bool,
     pub(super) verdict: String,
-    /// The settings of the run. They are missing for a stored history.
+    /// The settings of the run. `None` when a stored history is checked with `--check`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) run: Option<RunSettings>,
-    /// Why the run had no transactions.
+    /// The reason why no transactional clients were run, if there is one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) without_transactions: Option<String>,
     pub(super) properties: Vec<PropertySummary>,
@@ -102,8 +102,8 @@ pub(super) struct FaultSummary {
     pub(super) lasted_s: Option<f64>,
     /// The time between the end of the fault and all replicas being in sync.
     pub(super) whole_after_s: Option<f64>,
-    /// The longest period without an acknowledgement that overlaps the fault. `gap_partition` is the affected
-    /// partition.
+    /// The longest period without an acknowledgement, among the periods that overlap the fault. `gap_partition` is the
+    /// partition in which it occurred.
     pub(super) gap_ms: f64,
     pub(super) gap_partition: Option<u32>,
 }
@@ -214,8 +214,8 @@ impl Summary {
         lines.join("\n")
     }
 
-    /// The summary's lines about transactions, including nodes that were killed during one. If transactions weren't
-    /// checked, the lines give the reason.
+    /// The summary's lines about transactions, including how often nodes were killed during a transaction. If
+    /// transactions weren't checked, the lines give the reason.
     pub(super) fn transaction_lines(&self) -> Vec<String> {
         let Some(totals) = &self.totals.transactions else {
             let reason = self.without_transactions.iter();

@@ -68,7 +68,7 @@ impl TestCluster {
             .is_some_and(|cluster| lock(cluster).nodes().iter().any(NodeProcess::has_swapped))
     }
 
-    /// Keeps the nodes' files for an analysis.
+    /// Keeps the nodes' files after the run, so that they can be inspected.
     pub(super) fn keep(&self) {
         if let Some(cluster) = &self.cluster {
             lock(cluster).keep();

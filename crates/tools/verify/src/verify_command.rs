@@ -34,8 +34,8 @@ use super::transactions::check_support;
 const DURATION: Duration = Duration::from_secs(60);
 /// The default number of nodes in a test cluster.
 const OWN_NODES: u16 = 3;
-/// These settings delay acknowledgements until records are synced to disk. `TOPIC_FLUSH` is set on the run's topic.
-/// `BROKER_FLUSH` is set on the brokers, because `__consumer_offsets` can only be configured there.
+/// These settings delay acknowledgements until records are synced to disk. `TOPIC_FLUSH` is set on the test topic.
+/// `BROKER_FLUSH` is set on the brokers, because only a broker setting can configure `__consumer_offsets`.
 const TOPIC_FLUSH: &str = "flush.messages";
 const BROKER_FLUSH: &str = "log.flush.interval.messages=1";
 
@@ -66,7 +66,7 @@ pub struct VerifyArgs {
     /// Number of members in each group
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u16).range(1..=100))]
     members: u16,
-    /// Time after which members leave their group and rejoin it, one after the other, as in 5s
+    /// Make group members leave and rejoin their group at staggered multiples of this time, as in 5s
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     churn: Option<Duration>,
     /// Don't run the transactional writers and copy jobs, which add a light load on a second topic
@@ -84,14 +84,14 @@ pub struct VerifyArgs {
     /// Directory for the history, the summary and the report [default: klamm-verify-RUN]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Check a stored history file, or the one in the directory of a run, without a cluster; --out writes its report
-    /// again
+    /// Check a stored history without a cluster. HISTORY is a history file or the directory of an earlier run. With
+    /// --out, the report is written again
     #[arg(long, value_name = "HISTORY")]
     check: Option<PathBuf>,
     /// Property of librdkafka; can be repeated
     #[arg(short = 'X', long = "property", value_name = "KEY=VALUE", value_parser = parse_pair)]
     properties: Vec<(String, String)>,
-    /// List the faults that this machine supports, and what the others need
+    /// List the faults that this machine supports, and what the unsupported faults need
     #[arg(long)]
     list_faults: bool,
     #[command(flatten)]
@@ -127,7 +127,7 @@ struct ChaosArgs {
     /// Seed for the choice of faults; it is printed, so that a run can be repeated [default: random]
     #[arg(long)]
     seed: Option<u64>,
-    /// Pause between a recovered cluster (all replicas in sync) and the next fault
+    /// Pause between the cluster's recovery (all replicas in sync) and the next fault
     #[arg(long, value_parser = parse_duration, default_value = "5s")]
     every: Duration,
     /// End the run after this number of faults
@@ -139,7 +139,7 @@ struct ChaosArgs {
     /// Time limit for the cluster to recover after a fault, until all replicas are in sync
     #[arg(long, value_parser = parse_duration, default_value = "90s")]
     whole_within: Duration,
-    /// Inject faults into services of Docker Compose; the file is optional, as Compose finds it by default
+    /// Inject faults into the services of a Docker Compose file [default: the file that Compose finds]
     #[arg(long, value_name = "FILE", num_args = 0..=1)]
     #[expect(clippy::option_option, reason = "given or not, with a file or not")]
     compose: Option<Option<PathBuf>>,
@@ -148,7 +148,8 @@ struct ChaosArgs {
 }
 
 impl ChaosArgs {
-    /// The options for the test cluster's nodes. The chosen faults decide whether they need own disks or fake clocks.
+    /// The options for the test cluster's nodes. The chosen faults decide whether each node needs its own disk or a
+    /// fake clock.
     fn node_options(&self, trail: Trail, security: Option<&LocalSecurity>) -> NodeOptions {
         let any = |kinds: &[FaultKind]| self.chaos.iter().any(|kind| kinds.contains(kind));
         NodeOptions {
@@ -189,15 +190,15 @@ impl VerifyArgs {
         let mut progress = Progress::begin();
         let own = self.start_test_cluster(&out, &stop, &mut progress)?;
         let admin = own.connection(&self.connection, ADMIN)?;
-        // A client's refused login only causes a warning, because exiting during the run would leave injected faults in
+        // If a client's login is refused, only warn, because exiting during the run would leave injected faults in
         // place. Wrong credentials are caught earlier, by the command's first request.
         let clients = own.connection(&self.connection, APP)?.on_refusal(OnRefusal::Warn);
         let mut plan = self.plan(run, clients);
         check_plan(&plan)?;
         let state = || ClusterState::new(admin.clone());
         if let Some(cluster) = &own.cluster {
-            // Wait until all nodes are in the metadata, because a node can be ready before the others know of it. A
-            // topic that is created earlier could get fewer replicas than the run needs.
+            // Wait until all nodes are in the metadata, because a node can be ready before the other nodes have applied
+            // its registration. A topic that is created before that could get fewer replicas than the test needs.
             let nodes = lock(cluster).layout().servers().len();
             state()?.wait_until_whole(&[], nodes, self.chaos.whole_within, || stop.requested())?;
         }
@@ -264,8 +265,8 @@ impl VerifyArgs {
         removed.with_context(|| format!("can't remove {}", scratch.display()))
     }
 
-    /// Whether acknowledgements must wait for disk syncs, because only synced records survive a power cut of all nodes.
-    /// Returns false if the user has set `flush.messages`.
+    /// Whether the test must make acknowledgements wait for disk syncs. That is needed for `power-all`, because only
+    /// synced records survive a power cut of all nodes. Returns false if the user has set `flush.messages` explicitly.
     fn needs_synced_acknowledgements(&self) -> bool {
         let says = self.topic_config.iter().any(|(name, _)| name == TOPIC_FLUSH);
         self.chaos.chaos.contains(&FaultKind::PowerAll) && !says
@@ -425,7 +426,8 @@ impl VerifyArgs {
         }))
     }
 
-    /// Deletes the topic and the data after a successful run. After a failure, they are kept for debugging.
+    /// Deletes the test topic and the test cluster's data after a successful run. After a failure, both are kept for
+    /// debugging.
     fn clean_up(&self, own: &TestCluster, runner: &Run<'_>, summary: &Summary, progress: &mut Progress) -> Result<()> {
         if let Some(cluster) = &own.cluster {
             let mut cluster = lock(cluster);
@@ -448,13 +450,16 @@ impl VerifyArgs {
 
 fn parse_other_binary(text: &str) -> Result<PathBuf> {
     let path = std::fs::canonicalize(text)?;
-    ensure!(path.is_file(), "it isn't a file");
-    ensure!(path != std::env::current_exe()?, "it is the running binary");
+    ensure!(path.is_file(), "the path isn't a file");
+    ensure!(
+        path != std::env::current_exe()?,
+        "the path is the running binary: give the binary of another release"
+    );
     Ok(path)
 }
 
 fn make_folder(path: &Path) -> Result<()> {
-    std::fs::create_dir_all(path).with_context(|| format!("can't make {}", path.display()))
+    std::fs::create_dir_all(path).with_context(|| format!("can't create {}", path.display()))
 }
 
 fn write_files(out: &Path, summary: &Summary, timeline: &Timeline) -> Result<()> {

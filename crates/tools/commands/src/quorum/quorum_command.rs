@@ -1,5 +1,5 @@
-//! The commands of `klamm quorum` that talk to the cluster. The binary adds `recover`, which changes a stopped node's
-//! files.
+//! The `klamm quorum` subcommands that connect to the cluster. The `klamm` binary defines one more, `recover`, which
+//! changes the files of a stopped node.
 
 use anyhow::Result;
 use clap::Subcommand;
@@ -11,9 +11,9 @@ use super::remove::RemoveArgs;
 /// Commands for the metadata quorum.
 #[derive(Debug, Subcommand)]
 pub enum QuorumCommand {
-    /// Show voters and observers with their directory ids, log ends and lag.
+    /// Show voters and observers with their directory ids, log end offsets and lag.
     Describe(DescribeArgs),
-    /// Make an observer of the quorum a voter.
+    /// Promote an observer of the quorum to a voter.
     #[command(alias = "add-controller")]
     Add(AddArgs),
     /// Remove a voter from the quorum.

@@ -12,7 +12,7 @@ use wire::messages::RemoveRaftVoterRequest;
 /// `klamm quorum remove`.
 #[derive(Debug, Args)]
 pub struct RemoveArgs {
-    /// The voter's node id; it may be down, and it may be the leader
+    /// The node id of the voter to remove. The voter may be down, and it may be the leader
     node: i32,
     /// The voter's directory id, if the quorum lists several for this node
     #[arg(long, value_name = "ID")]

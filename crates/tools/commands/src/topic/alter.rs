@@ -20,7 +20,7 @@ use super::topic_command::parse_config;
 pub struct AlterArgs {
     /// The topic
     name: String,
-    /// The new number of partitions, which can only grow. Keys then map to other partitions than before
+    /// The new number of partitions, which can only grow. Adding partitions changes which partition a key maps to
     #[arg(short, long, value_parser = clap::value_parser!(i32).range(1..))]
     partitions: Option<i32>,
     /// A configuration to set; may be given more than once
@@ -55,7 +55,8 @@ impl AlterArgs {
             bail!("nothing to alter: give --partitions, --config or --delete-config");
         }
         let mut cluster = self.connection.connect().await?;
-        // Configurations come first, because they can be reverted and added partitions can't.
+        // Configurations are changed first, because a configuration change can be reverted, while added partitions
+        // can't be removed.
         if configs {
             self.alter_configs().await?;
         }

@@ -51,8 +51,8 @@ impl DescribeArgs {
             }
             topics.retain(|topic| !topic.partitions.is_empty());
         }
-        // Warn if no controller is active, because the filters may then miss partitions. Dead brokers count as leaders
-        // and as in sync until a controller fences them.
+        // Warn if no controller is active, because the filters may then miss partitions. The metadata lists a dead
+        // broker as leader and as in-sync replica until a controller fences that broker.
         let is_current =
             !filtered || !matches!(describe_quorum(&mut cluster).await, Err(error) if is_leaderless(&error));
         if !is_current {
@@ -70,7 +70,8 @@ impl DescribeArgs {
     }
 }
 
-/// Formats a topic. The first line has the format of `kafka-topics`, because scripts search for it.
+/// Formats a topic. The first line has the same format as in `kafka-topics`, because scripts search the output for that
+/// line.
 fn render(topic: &TopicDescription) -> String {
     let configs: Vec<String> = topic
         .configs

@@ -41,7 +41,7 @@ pub struct PasswordArgs {
     /// SCRAM-SHA-256 or SCRAM-SHA-512 [default: both for a new user, else the user's current mechanisms]
     #[arg(long, value_parser = parse_mechanism)]
     mechanism: Option<ScramMechanism>,
-    /// Iterations of the hash function, 4096 to 16384 [default: as before, or 4096]
+    /// Iterations of the hash function, 4096 to 16384 [default: the user's current number, else 4096]
     #[arg(long)]
     iterations: Option<u32>,
     #[command(flatten)]

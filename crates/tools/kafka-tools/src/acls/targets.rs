@@ -1,4 +1,5 @@
-//! The resources and entries that the options of `kafka-acls` name, in the text form of Java's classes.
+//! Builds resource patterns and ACL entries from the options of `kafka-acls`. They are printed as Kafka's Java classes
+//! print them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -87,7 +88,8 @@ pub(super) fn patterns(options: &Options) -> Result<Vec<Pattern>> {
     Ok(patterns.collect())
 }
 
-/// The resource patterns to change, each with its ACL entries. A command line without a principal gives no entries.
+/// Returns the resource patterns to change, each with its ACL entries. The sets of entries are empty if the command
+/// line has no principal.
 pub(super) fn targets(options: &Options) -> Result<Vec<(Pattern, BTreeSet<Entry>)>> {
     let mut targets = Vec::new();
     for pattern in patterns(options)? {
@@ -228,7 +230,8 @@ mod tests {
                 "x WRITE DESCRIBE"
             ]
         );
-        // A resource without entries would make --remove delete all its ACLs.
+        // `--producer` grants nothing on the group or the cluster, so both must be left out. For a resource that is
+        // listed without entries, `--remove` would delete all ACLs.
         assert_eq!(
             granted("--producer --topic t --group g --cluster").unwrap(),
             ["t WRITE CREATE DESCRIBE"]

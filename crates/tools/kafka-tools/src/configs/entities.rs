@@ -1,5 +1,5 @@
-//! The entities whose configurations are shown or changed, from `--entity-type` and `--entity-name` or from `--topic`
-//! and similar options.
+//! Parses the options that select the entities whose configurations are shown or changed. These are either
+//! `--entity-type` and `--entity-name`, or shorthands such as `--topic`.
 
 use admin::configs::ResourceType;
 use anyhow::{Result, bail};
@@ -18,7 +18,8 @@ pub(super) enum EntityType {
     Groups,
 }
 
-/// The options that name an entity of a type, in the order in which Kafka's tool evaluates them.
+/// The shorthand options that select an entity by name, such as `--topic NAME`. They are listed in the order in which
+/// Kafka's tool evaluates them.
 const BY_NAME: [(&str, EntityType); 7] = [
     ("topic", EntityType::Topics),
     ("client", EntityType::Clients),
@@ -50,7 +51,8 @@ impl EntityType {
         }
     }
 
-    /// Like Kafka's tool, forms the singular by removing the last letter, even in "client-metric".
+    /// The singular of the type's name. Like Kafka's tool, this just removes the final "s", so "client-metrics" becomes
+    /// "client-metric".
     pub(super) fn singular(self) -> &'static str {
         self.name().trim_end_matches('s')
     }
@@ -66,7 +68,8 @@ impl EntityType {
         }
     }
 
-    /// Whether the type has defaults for all its entities.
+    /// Whether the type has a default entity (`--entity-default`), whose settings are the defaults for all entities of
+    /// the type.
     fn has_default(self) -> bool {
         matches!(self, Self::Clients | Self::Users | Self::Brokers | Self::Ips)
     }

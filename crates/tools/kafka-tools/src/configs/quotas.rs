@@ -66,7 +66,7 @@ pub(super) async fn describe(entities: &Entities, connection: &Connection) -> Re
     Ok(())
 }
 
-/// The quotas of exactly these entities.
+/// Fetches the quotas of `entities`. The filter is strict, so it excludes entities that also have another entity type.
 async fn quotas(cluster: &mut Cluster, entities: &Entities) -> Result<Quotas> {
     const EXACT: i8 = 0;
     const DEFAULT: i8 = 1;
@@ -149,7 +149,7 @@ pub(super) async fn alter(
     Ok(())
 }
 
-/// Refuses keys that an entity of this type can't have.
+/// Fails if an added or deleted configuration key isn't valid for the entity type.
 fn check(entities: &Entities, added: &BTreeMap<String, String>, deleted: &[String]) -> Result<()> {
     let kind = entities.first();
     let keys = added.keys().chain(deleted).map(String::as_str);

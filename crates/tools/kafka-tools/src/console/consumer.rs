@@ -114,11 +114,15 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
                 return Ok(ExitCode::SUCCESS);
             }
         }
-        (Some(topic), _) => consumer.subscribe(&[topic]).context("subscribing failed")?,
+        (Some(topic), _) => consumer
+            .subscribe(&[topic])
+            .with_context(|| format!("subscribing to {topic} failed"))?,
         (None, include) => {
-            // librdkafka takes POSIX extended regular expressions.
+            // `--include` is passed on unchanged, so librdkafka interprets it as a POSIX extended regular expression.
             let pattern = format!("^({})$", include.unwrap_or_default());
-            consumer.subscribe(&[&pattern]).context("subscribing failed")?;
+            consumer
+                .subscribe(&[&pattern])
+                .with_context(|| format!("subscribing to the pattern {pattern} failed"))?;
         }
     }
     let mut count = 0;
@@ -211,7 +215,7 @@ fn group(options: &Options, properties: &[(String, String)]) -> Result<Option<St
         ));
     }
     let group = named.first().map(|name| (*name).to_owned());
-    // Subscribing to a pattern needs a group. Like Kafka's tool, this one makes up a name.
+    // Subscribing to a pattern needs a group. If none is given, generate a group id, as Kafka's tool does.
     let of_pattern = || format!("console-consumer-{}", rand::random::<u32>() % 100_000);
     Ok(group.or_else(|| options.has("include").then(of_pattern)))
 }
@@ -261,7 +265,8 @@ async fn assign(
             None => return Ok(false),
         },
     };
-    // librdkafka pauses for half a second when a partition is assigned before its leader is known.
+    // Fetch the leaders first, because librdkafka pauses for half a second when a partition is assigned before its
+    // leader is known.
     consumer
         .fetch_metadata(Some(topic), connection.timeout())
         .with_context(|| format!("finding the leaders of {topic} failed"))?;
@@ -312,7 +317,8 @@ fn note_timeout() {
     note("Error processing message, terminating consumer process: org.apache.kafka.common.errors.TimeoutException");
 }
 
-/// Prints records until the requested end, or until a signal. Returns the tool's exit code.
+/// Prints records until `--max-messages` is reached, `--timeout-ms` expires, or a signal arrives. Returns the tool's
+/// exit code.
 async fn read(
     options: &Options,
     formatter: &MessageFormatter,
@@ -331,7 +337,8 @@ async fn read(
         }
         let received = tokio::select! {
             biased;
-            // The signal branches must come first. While records keep arriving, later branches are never polled.
+            // The signal branches must come first. While records keep arriving, the branches after `recv` are never
+            // polled.
             _ = terminated.recv() => break Ok(ExitCode::from(143)),
             _ = interrupted.recv() => break Ok(ExitCode::from(130)),
             received = consumer.recv() => received,
@@ -357,13 +364,13 @@ async fn read(
                 *count += 1;
                 if gathered.is_full() {
                     gathered.flush(consumer)?;
-                    // Yield so that signals are noticed. The runtime has only this thread to process them.
+                    // Yield so that the runtime can deliver signals. The runtime has no other thread that could do so.
                     tokio::task::yield_now().await;
                 }
             }
             Err(error) if is_passing(&error) || is_missing(&error) => {}
             Err(error) if !in_group && is_group_refused(&error) => {}
-            Err(error) => break Err(error).context("reading failed"),
+            Err(error) => break Err(error).context("reading records failed"),
         }
     };
     gathered.flush(consumer)?;

@@ -80,7 +80,7 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
     old_command_config("producer.config", "config file"),
 ];
 
-/// Pairs of an option and the producer property that it sets.
+/// Maps each command-line option to the producer property that it sets.
 const NAMED: [(&str, &str); 9] = [
     ("batch-size", "batch.size"),
     ("max-partition-memory-bytes", "batch.size"),
@@ -162,7 +162,7 @@ fn config(options: &Options, connection: &Connection, mut properties: Vec<(Strin
         properties.push(("compression.type".to_owned(), codec.to_owned()));
     }
     client_properties::apply(&mut config, &properties)?;
-    // Like Java, enable idempotence unless another property conflicts with it.
+    // Like Kafka's Java producer, enable idempotence unless another property conflicts with it.
     let given = |name: &str| {
         properties
             .iter()
@@ -189,7 +189,7 @@ fn send_all(options: &Options, reader: &LineReader, producer: &ThreadedProducer<
         let Some((_, line)) = lines.next_line()? else {
             return Ok(());
         };
-        // Like Java, replace bytes that aren't UTF-8, and end a line at a carriage return, too.
+        // Like Kafka's tool, replace bytes that aren't UTF-8, and also treat a carriage return as the end of a line.
         for line in String::from_utf8_lossy(&line).split('\r') {
             number += 1;
             send(topic, &reader.read(line, number)?, producer)?;

@@ -113,7 +113,8 @@ async fn execute(options: &Options, connection: &Connection) -> Result<()> {
     }
 }
 
-/// An error to print with the Java exception's name in front. Kafka's tool prints wrapped exceptions that way.
+/// Marks an error that is printed with the name of the Java exception as a prefix. Kafka's tool prints wrapped
+/// exceptions that way.
 #[derive(Debug, thiserror::Error)]
 #[error("{0:#}")]
 pub(super) struct Wrapped(pub(super) Error);

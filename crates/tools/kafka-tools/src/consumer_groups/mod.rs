@@ -1,6 +1,7 @@
 //! `kafka-consumer-groups` (`ConsumerGroupCommand`).
 //!
-//! Like Apache Kafka's tool, Klamm's version prints errors of the cluster to standard output and exits with 0.
+//! Like Apache Kafka's tool, this tool prints errors that the cluster returns to standard output, and still exits
+//! with 0.
 
 mod checks;
 mod command;

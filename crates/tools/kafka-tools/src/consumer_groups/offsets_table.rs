@@ -12,7 +12,7 @@ use anyhow::Result;
 use super::described::{DescribedGroup, announce, described};
 use crate::toolkit::columns::{MISSING, padded, width};
 
-/// One partition of one group.
+/// A row of the offsets table, which describes one partition for one group.
 #[derive(Debug)]
 struct Row {
     place: TopicPartition,
@@ -43,8 +43,8 @@ pub(super) async fn describe_offsets(
     Ok(())
 }
 
-/// The table's rows. Assigned partitions come first, starting with the member that has the most partitions.
-/// Unassigned partitions follow.
+/// Builds the rows of the offsets table. Assigned partitions come first, starting with the member that has the most
+/// partitions. Unassigned partitions with a committed offset follow.
 async fn rows(group: &DescribedGroup, brokers: &mut Brokers, connection: &Connection) -> Result<Vec<Row>> {
     let committed = committed_offsets(brokers, &group.group).await?;
     let mut owned: Vec<(BTreeSet<TopicPartition>, [String; 3])> = Vec::new();

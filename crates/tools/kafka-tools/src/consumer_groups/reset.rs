@@ -68,7 +68,7 @@ fn is_unknown(error: &anyhow::Error) -> bool {
 }
 
 impl Reset<'_> {
-    /// Determines the new offsets of a group, and commits them with `--execute`.
+    /// Computes the new offsets of a group, and commits them if `--execute` is given.
     async fn group(&mut self, group: &str) -> Result<Offsets> {
         let committed = committed_offsets(&mut self.brokers, group).await?;
         let committed: Offsets = committed.into_iter().map(|(place, at)| (place, at.offset)).collect();
@@ -162,7 +162,7 @@ impl Reset<'_> {
             };
             return self.within(wanted).await;
         }
-        // --to-current keeps the committed offset, or takes the end if there is none.
+        // `--to-current` keeps the committed offset. A partition without a committed offset is reset to its end offset.
         let mut offsets: Offsets = committed.clone();
         offsets.retain(|place, _| places.contains(place));
         let others = places

@@ -13,10 +13,10 @@ use anyhow::{Context as _, Result, bail};
 /// The new offsets of each group.
 pub(super) type Plan = BTreeMap<String, BTreeMap<TopicPartition, i64>>;
 
-/// The CSV library of Kafka's tool quotes words longer than this, even if they don't need quotes.
+/// The CSV library of Kafka's tool quotes any cell longer than this, even if the cell doesn't need quotes.
 const UNQUOTED_MAX: usize = 24;
 
-/// Reads a file. Lines without a group belong to the only group on the command line.
+/// Reads the CSV file of `--from-file`. A line may omit the group if the command line names exactly one group.
 pub(super) fn read_plan(path: &Path, groups: &[&str]) -> Result<Plan> {
     let plan = parse_plan(&read_text(path)?, groups).with_context(|| path.display().to_string())?;
     if plan.is_empty() {
@@ -25,8 +25,8 @@ pub(super) fn read_plan(path: &Path, groups: &[&str]) -> Result<Plan> {
     Ok(plan)
 }
 
-/// Parses the CSV text. It also accepts what spreadsheets save: a header, semicolons or tabs, and empty rows or
-/// trailing cells.
+/// Parses the CSV text. Also accepts the variations that spreadsheets save: a header row, semicolons or tabs as
+/// separators, empty rows, and empty trailing cells.
 fn parse_plan(text: &str, groups: &[&str]) -> Result<Plan> {
     let mut plan = Plan::new();
     let text = text.replace("\r\n", "\n");
@@ -60,7 +60,8 @@ fn add(plan: &mut Plan, cells: &[&str], groups: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// Parses a whole number. It refuses the spreadsheet notation `1.23457E+11`, because that has lost digits.
+/// Parses a whole number. The spreadsheet notation `1.23457E+11` is rejected, because a number in that form has lost
+/// digits.
 fn number<T: FromStr>(text: &str, what: &str) -> Result<T> {
     match text.parse() {
         Ok(number) => Ok(number),
@@ -77,7 +78,7 @@ fn is_header(cells: &[String]) -> bool {
     name(cells.next(), "offset") && name(cells.next(), "partition")
 }
 
-/// Splits a line into cells. A separator within quotes doesn't split, and two quotes there stand for one.
+/// Splits a line into cells. Inside a quoted cell, a separator is plain text, and a doubled quote stands for one quote.
 fn cells(line: &str) -> Vec<String> {
     // Detect the separator from the line. That is safe, because topic names contain none of these characters.
     let separator = [',', ';', '\t'].into_iter().find(|separator| line.contains(*separator));

@@ -1,8 +1,8 @@
 //! Parses the values of `--to-datetime` and `--by-duration` like Java's `SimpleDateFormat` and `Duration`.
 //!
-//! The crate `chrono` computes the dates, since the binary contains it anyway. The syntax is parsed here, because
-//! Java's syntax differs from ISO 8601 and from the libraries. In Java, `.5` means 5 ms, and each part of a duration
-//! may have its own sign.
+//! The date arithmetic uses `chrono`, which the binary already depends on. The syntax is parsed by hand, because Java's
+//! syntax differs from ISO 8601 and from what Rust's date libraries accept. In Java, `.5` in a time of day means 5 ms,
+//! and each part of a duration may have its own sign.
 
 use anyhow::{Context as _, Result, bail};
 use chrono::NaiveDate;

@@ -11,7 +11,7 @@ use super::decoder::Decoder;
 use super::segment::{Findings, Segment, base_offset, optional_long};
 use crate::toolkit::options::Options;
 
-/// The parts of a log to print.
+/// The options that control how much of a `.log` file is printed.
 #[derive(Debug)]
 pub(super) struct LogDump {
     is_deep: bool,
@@ -154,7 +154,7 @@ fn write_metadata(header: &BatchHeader, record: &Record, out: &mut impl Write) -
         write!(
             out,
             " controlType: UNKNOWN({})",
-            kind.context("invalid control key")?.id()
+            kind.context("a control record has an invalid key")?.id()
         )?;
     }
     Ok(())

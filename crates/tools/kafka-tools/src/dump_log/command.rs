@@ -1,4 +1,4 @@
-//! The options of `kafka-dump-log`, and the choice of a reader for each file.
+//! Defines the options of `kafka-dump-log`, and dumps each file according to its extension.
 
 use std::io::{self, BufWriter, Write as _};
 use std::path::{Path, PathBuf};

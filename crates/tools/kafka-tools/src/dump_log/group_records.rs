@@ -43,7 +43,8 @@ pub(super) fn decode(offset: i64, key: &[u8], value: Option<&[u8]>) -> Result<(S
     record_text(key, data, value, decode_value)
 }
 
-/// The JSON text of a record's key and value, in any internal topic. `key_data` holds the fields of the decoded key.
+/// Formats the key and value of a record of any internal topic as JSON text. `key_data` holds the fields of the decoded
+/// key.
 pub(super) fn record_text(
     key: &[u8],
     key_data: Object,
@@ -60,7 +61,7 @@ pub(super) fn record_text(
     Ok((key.to_string(), Some(value)))
 }
 
-/// The text in place of the key and value of a record whose type is unknown.
+/// The message that is printed instead of the key and value when a record's type is unknown.
 pub(super) fn unknown_type(kind: i16, offset: i64) -> (String, Option<String>) {
     (
         format!("Unknown record type {kind} at offset {offset}, skipping."),

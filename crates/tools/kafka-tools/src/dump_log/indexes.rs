@@ -11,7 +11,8 @@ use records::{Batch, NO_TIMESTAMP};
 use super::segment::{Findings, Segment, base_offset};
 use crate::toolkit::options::Options;
 
-/// An index file. Each entry is an offset with a position or a timestamp.
+/// The contents of an index file. Each entry pairs an offset with a file position (`.index`) or a timestamp
+/// (`.timeindex`).
 struct Index<T> {
     base: i64,
     entries: Vec<(i64, T)>,
@@ -23,7 +24,8 @@ impl<T> Index<T> {
         let base = base_offset(path)?;
         let bytes = fs::read(path)?;
         let entries = bytes.chunks_exact(entry_bytes).map(decode).enumerate();
-        // Stop at a zero offset, except in the first entry. Kafka preallocates an active segment's indexes with zeroes.
+        // Stop at the first relative offset of zero, unless it is in the first entry. Kafka preallocates the indexes of
+        // an active segment, so their unused part is filled with zeroes.
         let entries = entries.take_while(|(at, (relative, _))| *at == 0 || *relative != 0);
         let entries = entries.map(|(_, (relative, value))| (base.saturating_add(relative.into()), value));
         Ok(Self {

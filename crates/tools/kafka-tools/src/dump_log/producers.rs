@@ -26,7 +26,8 @@ pub(super) fn dump_aborted(path: &Path, out: &mut impl Write) -> Result<()> {
     Ok(())
 }
 
-/// Prints a line for each entry of the snapshot. A producer has one entry for each of its remembered batches.
+/// Prints a line for each entry of a producer snapshot. The snapshot has one entry for each recent batch that the
+/// broker keeps to detect duplicates.
 pub(super) fn dump_snapshot(path: &Path, out: &mut impl Write) -> Result<()> {
     let producers = decode_snapshot(&fs::read(path)?).unwrap_or_else(|error| {
         note(&format!("Snapshot is corrupt: {error}"));

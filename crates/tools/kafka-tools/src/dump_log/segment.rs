@@ -10,11 +10,11 @@ use anyhow::{Context as _, Result, ensure};
 use bytes::Buf as _;
 use records::{BATCH_HEADER_BYTES, Batch, BatchHeader, LOG_OVERHEAD_BYTES};
 
-/// The size of a batch header up to and including the magic byte. If no more bytes than this remain in a file, Kafka
-/// treats that as the end of the log.
+/// The size of a batch header up to and including the magic byte. Kafka stops reading a log file when at most this many
+/// bytes remain.
 const UP_TO_MAGIC_BYTES: u64 = 17;
 
-/// The offset in the name of a segment's file.
+/// Parses the segment's base offset from the file name.
 pub(super) fn base_offset(path: &Path) -> Result<i64> {
     let offset = path
         .file_name()
@@ -22,7 +22,7 @@ pub(super) fn base_offset(path: &Path) -> Result<i64> {
     offset.context("the file's name must start with its base offset, as in 00000000000000000000.log")
 }
 
-/// A log file, up to the size that it had when it was opened.
+/// An open `.log` file. Bytes that are appended after it was opened are ignored.
 #[derive(Debug)]
 pub(super) struct Segment {
     file: File,
@@ -66,8 +66,8 @@ impl Segment {
     }
 }
 
-/// The problems found in one file, grouped by the heading that they are printed under. As in Kafka, they go to standard
-/// error and don't change the exit code.
+/// The problems found in one file, grouped by the heading that they are printed under. As in Kafka, the problems are
+/// printed to standard error and don't change the exit code.
 #[derive(Debug, Default)]
 pub(super) struct Findings(BTreeMap<&'static str, Vec<String>>);
 

@@ -17,7 +17,7 @@ const EXISTING: &str = "Cannot execute because there is an existing partition as
     and create a new partition assignment in addition to the existing one. The --additional flag can also be used to change the \
     throttle by resubmitting the current reassignment.";
 
-/// The default `--timeout` of Kafka's tool.
+/// How long the tool retries to start moves between log directories. This is the default `--timeout` of Kafka's tool.
 const START_MOVES_MS: u64 = 10_000;
 const PAUSE: Duration = Duration::from_millis(100);
 const REPLICA_NOT_AVAILABLE: i16 = 9;
@@ -75,7 +75,8 @@ pub(super) async fn execute(state: &mut ClusterState, plan: &[PlannedReplicas], 
     start_directory_moves(state, plan, Duration::from_millis(timeout_ms)).await
 }
 
-/// Starts moves between directories. The request is repeated while a broker hasn't created its new replica yet.
+/// Starts to move replicas between log directories. A broker that hasn't created its new replica yet answers
+/// REPLICA_NOT_AVAILABLE, so the request is retried until `timeout`.
 async fn start_directory_moves(state: &mut ClusterState, plan: &[PlannedReplicas], timeout: Duration) -> Result<()> {
     let mut pending = planned_directories(plan);
     let until = Instant::now() + timeout;
@@ -126,7 +127,7 @@ fn terse_list(head: &str, refused: &BTreeMap<TopicPartition, Error>) -> Error {
     Error::new(Terse(format!("{head}{}", lines.collect::<String>())))
 }
 
-/// Refuses the plans that Kafka's tool refuses before it sends any request.
+/// Validates the plan before any request is sent, with the same checks as Kafka's tool.
 fn check(plan: &[PlannedReplicas]) -> Result<()> {
     if plan.is_empty() {
         bail!("Partition reassignment list cannot be empty");
@@ -190,7 +191,7 @@ pub(super) async fn cancel(state: &mut ClusterState, plan: &[PlannedReplicas], o
             names.join(",")
         ))?;
     }
-    // Kafka's tool prints no line feed here.
+    // Kafka's tool prints no line feed after this message.
     write_bytes("None of the specified partition moves are active.")?;
     if options.has("preserve-throttles") {
         return Ok(());

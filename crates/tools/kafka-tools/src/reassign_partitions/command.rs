@@ -65,7 +65,7 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
     ),
 ];
 
-/// Runs the tool. Errors of the cluster and of the plan go to standard output, with exit code 1.
+/// Runs the tool. An error from the cluster or an invalid plan is printed to standard output, and the exit code is 1.
 pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     checks::check(options)?;
     match execute(options).await {
@@ -114,7 +114,7 @@ pub(super) struct ClusterState {
 }
 
 impl ClusterState {
-    /// All partitions of a topic with their replicas, if there is such a topic.
+    /// Returns the replicas of each partition of the topic, or `None` if the topic doesn't exist.
     pub(super) fn topic(&self, name: &str) -> Option<BTreeMap<i32, Vec<i32>>> {
         let mut topics = self.metadata.topics.iter();
         let topic = topics.find(|topic| topic.name.as_ref().is_some_and(|found| found.as_str() == name))?;
@@ -157,7 +157,8 @@ impl ClusterState {
         Ok(current)
     }
 
-    /// The current directory of each replica, and the future one if it is moving.
+    /// Asks those of `brokers` that are alive for the log directory of each replica. For a replica that is moving
+    /// between directories, the result also has the future directory.
     pub(super) async fn directories(&mut self, brokers: &BTreeSet<i32>) -> Result<Directories> {
         let mut found = Directories::new();
         for broker in brokers {

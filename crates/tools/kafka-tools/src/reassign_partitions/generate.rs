@@ -1,7 +1,7 @@
 //! `kafka-reassign-partitions --generate`: proposes a plan that distributes topics over given brokers.
 //!
-//! Apache Kafka's tool starts at a random broker. Klamm's version chooses the least loaded brokers, so repeating the
-//! command gives the same plan.
+//! Apache Kafka's tool starts to assign replicas at a random broker. This tool chooses the least loaded brokers
+//! instead, so repeating the command gives the same plan.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -81,7 +81,7 @@ fn read_topics(path: &Path) -> Result<Vec<String>> {
     Ok(topics)
 }
 
-/// The live brokers among these, with their racks.
+/// Returns the rack of each broker in `brokers` that is alive. Without `rack_aware`, every rack is `None`.
 fn racks(state: &ClusterState, brokers: &BTreeSet<i32>, rack_aware: bool) -> Result<BTreeMap<i32, Option<String>>> {
     let live = state
         .metadata

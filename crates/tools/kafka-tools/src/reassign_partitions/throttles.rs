@@ -55,7 +55,7 @@ pub(super) async fn clear(state: &mut ClusterState, plan: &[PlannedReplicas]) ->
     alter_configs(&mut state.brokers, &changes, false).await
 }
 
-/// The source and destination brokers of a partition.
+/// The brokers that a reassignment moves a partition from and to.
 #[derive(Debug, Default, Clone)]
 struct Move {
     sources: BTreeSet<i32>,
@@ -99,7 +99,7 @@ pub(super) async fn set(
     write_line(&format!("The inter-broker throttle limit was set to {rate} B/s"))
 }
 
-/// Throttles moves between directories, on brokers with a target directory in the plan.
+/// Sets the throttle for moves between log directories, on each broker for which the plan specifies a log directory.
 pub(super) async fn set_between_directories(
     state: &mut ClusterState,
     plan: &[PlannedReplicas],

@@ -63,7 +63,8 @@ fn partition_lines(
     lines.join("\n")
 }
 
-/// One line for each replica with a target directory in the plan, and whether all their moves are done.
+/// Returns a status line for each replica that has a target directory in the plan. The flag is true if none of these
+/// replicas is still moving.
 fn directory_lines(plan: &[PlannedReplicas], directories: &Directories) -> (String, bool) {
     let mut done = true;
     let lines = planned_directories(plan).into_iter().map(|((broker, place), target)| {

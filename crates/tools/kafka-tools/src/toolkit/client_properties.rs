@@ -1,4 +1,5 @@
-//! Passes Java's client properties from a file and the command line to librdkafka, where most have the same names.
+//! Reads Java client properties from a file and the command line, and passes them to librdkafka. Most properties have
+//! the same name in both clients.
 
 use std::path::Path;
 use std::time::Duration;
@@ -11,7 +12,8 @@ use rdkafka::config::ClientConfig;
 
 use super::options::Options;
 
-/// The names of the option for a file of properties, and for a single property.
+/// The alternative names of the option that specifies a file of client properties. `PROPERTY_OPTIONS` has those of the
+/// option that sets a single property.
 const FILE_OPTIONS: [&str; 3] = ["command-config", "producer.config", "consumer.config"];
 const PROPERTY_OPTIONS: [&str; 4] = [
     "producer-props",
@@ -36,7 +38,7 @@ pub(crate) fn read(options: &Options) -> Result<Vec<(String, String)>> {
     Ok(properties)
 }
 
-/// A connection with the TLS and SASL of these properties.
+/// Creates a `Connection` that uses the TLS and SASL settings in `properties`.
 pub(crate) fn connection(bootstrap: &str, timeout: Duration, properties: &[(String, String)]) -> Result<Connection> {
     Connection::to(bootstrap.to_owned(), timeout).with_security(&properties.iter().cloned().collect())
 }

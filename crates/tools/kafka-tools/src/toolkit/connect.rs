@@ -45,7 +45,7 @@ pub(crate) fn connection(options: &Options) -> Result<Connection> {
     connection_with(options, &[])
 }
 
-/// The connection for a tool that has older names for `--command-config`.
+/// Like `connection`, for a tool that also accepts `old_names` as deprecated names of `--command-config`.
 pub(crate) fn connection_with(options: &Options, old_names: &[&str]) -> Result<Connection> {
     if options.has(BOOTSTRAP_CONTROLLER.name) {
         bail!(

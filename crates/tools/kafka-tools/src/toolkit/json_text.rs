@@ -1,4 +1,5 @@
-//! JSON objects whose fields keep their order, as in the output of Kafka's tools. serde_json's own objects are sorted.
+//! Builds JSON objects whose fields stay in insertion order, to match the output of Kafka's tools. serde_json's own
+//! objects sort their fields.
 
 use std::fmt;
 
@@ -28,7 +29,7 @@ impl Object {
         self.with_json(name, format_args!("[{}]", objects.join(",")))
     }
 
-    /// Adds a value whose text is JSON already.
+    /// Adds a field whose value is already serialized as JSON.
     pub(crate) fn with_json(mut self, name: &str, json: impl fmt::Display) -> Self {
         self.0.push(format!("\"{name}\":{json}"));
         self

@@ -21,8 +21,8 @@ pub(crate) fn note_advice(error: &Error) {
     }
 }
 
-/// The error's text without its advice. The advice is for Klamm's own commands, and names options that these tools
-/// lack.
+/// The error's text without the `CONNECT_ADVICE` suffix. That advice is meant for Klamm's own commands, and mentions
+/// options that Kafka's tools lack.
 fn without_advice(error: &Error) -> String {
     let text = format!("{error:#}");
     text.strip_suffix(CONNECT_ADVICE).unwrap_or(&text).trim_end().to_owned()
@@ -41,7 +41,7 @@ pub(crate) fn message(code: i16, said: Option<&str>) -> String {
     said.map_or_else(|| words(code).1.to_owned(), str::to_owned)
 }
 
-/// The exception's name, and the message for the error code.
+/// Formats an error code as Java prints its exception: the class name, a colon, and the result of `message`.
 pub(crate) fn exception(code: i16, said: Option<&str>) -> String {
     format!("{}: {}", exception_name(code), message(code, said))
 }
@@ -51,8 +51,8 @@ pub(crate) fn exception_name(code: i16) -> String {
     format!("org.apache.kafka.common.errors.{}", words(code).0)
 }
 
-/// Java's exception for an error code and its default message (`org.apache.kafka.common.protocol.Errors`). Only codes
-/// that the tools can receive are listed.
+/// Returns the name of Java's exception for an error code, and the exception's default message
+/// (`org.apache.kafka.common.protocol.Errors`). Only codes that the tools can receive are listed.
 fn words(code: i16) -> (&'static str, &'static str) {
     #[expect(clippy::wildcard_enum_match_arm, reason = "the tools don't receive the other codes")]
     match ErrorCode::from_code(code) {

@@ -1,12 +1,13 @@
 //! Parses options like Kafka's tools (joptsimple): `--name value`, `--name=value`, and the same with a single dash.
 //!
-//! Other arguments keep their order. Some tools take a command such as `describe`, with options before and after it.
+//! Arguments that aren't options are kept in their order. Some tools take a subcommand such as `describe`, and accept
+//! options both before and after it.
 
 use std::str::FromStr;
 
 use anyhow::{Error, Result};
 
-/// The argument of an option.
+/// Whether an option takes values, and how many.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Takes {
     Nothing,
@@ -78,7 +79,8 @@ const COMMON: [OptionSpec; 2] = [
     flag("version", "Display Kafka version."),
 ];
 
-/// An invalid command line. The tool prints the message to standard error, followed by its options.
+/// The error for an invalid command line. The tool prints the message to standard error, followed by the list of its
+/// options.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(crate) struct UsageError(String);
@@ -98,7 +100,6 @@ pub(crate) struct Options {
 }
 
 impl Options {
-    /// Parses the arguments.
     pub(crate) fn parse(specs: &'static [OptionSpec], arguments: Vec<String>) -> Result<Self> {
         let mut options = Self {
             found: Vec::new(),
@@ -159,7 +160,7 @@ impl Options {
         found.filter_map(|(_, value)| value.as_deref())
     }
 
-    /// The value of the option. Several values are an error.
+    /// The value of the option. Fails if the option was given with more than one value.
     pub(crate) fn value<'a>(&'a self, name: &'a str) -> Result<Option<&'a str>> {
         let mut values = self.values(name);
         let first = values.next();
@@ -203,7 +204,7 @@ impl Options {
         self.line.join(" ")
     }
 
-    /// Refuses the command line unless it has all of these options.
+    /// Fails unless every option in `names` was given.
     pub(crate) fn require(&self, names: &[&str]) -> Result<()> {
         let missing = names.iter().find(|name| !self.has(name));
         missing.map_or(Ok(()), |name| {
@@ -223,7 +224,8 @@ impl Options {
         }
     }
 
-    /// Like [`Self::one_of`], with the error message that Kafka's tools have for their actions.
+    /// Like [`Self::one_of`], but fails with the message that Kafka's tools print when no action or several actions are
+    /// given.
     pub(crate) fn one_action<'a>(&self, actions: &[&'a str]) -> Result<&'a str> {
         self.one_of(actions).map_err(|_| {
             let actions = actions.join(", --");
@@ -241,7 +243,7 @@ impl Options {
         })
     }
 
-    /// Refuses each option in `names` unless an option in `with` is given, too.
+    /// Fails if an option in `names` was given without any of the options in `with`.
     pub(crate) fn only_with(&self, names: &[&str], with: &[&str]) -> Result<()> {
         let alone = names.iter().find(|name| self.has(name) && !self.has_any(with));
         alone.map_or(Ok(()), |name| {
@@ -276,7 +278,7 @@ fn spec_of(specs: &[OptionSpec], name: &str) -> Option<OptionSpec> {
         .copied()
 }
 
-/// The list of options, one per line.
+/// Formats the list of options for the help text, one option per line.
 pub(crate) fn usage(specs: &[OptionSpec]) -> String {
     let shown = |spec: &OptionSpec| match spec.takes {
         Takes::Nothing => format!("--{}", spec.name),

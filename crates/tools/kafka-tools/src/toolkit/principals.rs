@@ -1,4 +1,4 @@
-//! Principals in options, as `type:name`.
+//! Parses the principals in option values, which have the form `type:name`.
 
 use anyhow::{Context as _, Result};
 use wire::protocol::StrBytes;
@@ -13,7 +13,7 @@ pub(crate) struct KafkaPrincipal {
     pub(crate) name: StrBytes,
 }
 
-/// All values of the option.
+/// Parses each value of `option` as a principal.
 pub(crate) fn principals(options: &Options, option: &str) -> Result<Vec<KafkaPrincipal>> {
     let parsed = options.values(option).map(|text| {
         let halves = text.trim().split_once(':');

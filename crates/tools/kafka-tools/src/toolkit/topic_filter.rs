@@ -3,14 +3,14 @@
 use anyhow::{Context as _, Result};
 use regex::Regex;
 
-/// Like Kafka's `IncludeList`: commas separate alternatives, and the whole name must match.
+/// A regular expression that selects topics. As in Kafka's `IncludeList`, commas separate alternatives, and the whole
+/// name must match.
 #[derive(Debug)]
 pub(crate) struct TopicFilter {
     pattern: Regex,
 }
 
 impl TopicFilter {
-    /// Parses the expression.
     pub(crate) fn parse(text: &str) -> Result<Self> {
         let quote = |letter: char| matches!(letter, '"' | '\'');
         let text = text.trim().replace(',', "|").replace(' ', "");
@@ -25,7 +25,6 @@ impl TopicFilter {
         Self::parse(".*")
     }
 
-    /// Whether the topic matches.
     pub(crate) fn includes(&self, topic: &str) -> bool {
         self.pattern.is_match(topic)
     }

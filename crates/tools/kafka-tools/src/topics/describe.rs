@@ -16,7 +16,7 @@ use super::listing::{ensure_found, matching};
 use crate::toolkit::columns::joined;
 use crate::toolkit::options::Options;
 
-/// Selects the topics and partitions to print.
+/// The filters of `--describe`, which select the topics and partitions to print.
 #[derive(Debug)]
 struct Shown {
     under_replicated: bool,

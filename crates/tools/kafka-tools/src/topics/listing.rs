@@ -25,7 +25,7 @@ pub(super) async fn matching(cluster: &mut Cluster, options: &Options) -> Result
     Ok(names.filter(|name| filter.includes(name)).collect())
 }
 
-/// Refuses a `--topic` without any match, unless `--if-exists` is given.
+/// Fails if no topic matches `--topic`, unless `--if-exists` is given.
 pub(super) fn ensure_found(found: &[String], options: &Options) -> Result<()> {
     let asked = options.value("topic")?.unwrap_or_default();
     if !asked.is_empty() && found.is_empty() && !options.has("if-exists") {

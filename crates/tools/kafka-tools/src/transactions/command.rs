@@ -72,8 +72,8 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
         Command::ForceTerminate => coordinators::terminate(brokers, options, connection.timeout()).await,
     };
     match done {
-        // These errors go to standard error, and only standard output must match Kafka's tool (TOOL-2). So the message
-        // can name the operation and the error code.
+        // Report a broker's error with Klamm's own message, which names the operation and the error code. The message
+        // goes to standard error, and only standard output must match Kafka's tool (TOOL-2).
         Err(error) if error.is::<Refusal>() => Err(anyhow!("{error:#}")),
         done => done.map(|()| ExitCode::SUCCESS),
     }

@@ -104,7 +104,8 @@ pub(super) async fn description(brokers: &mut Brokers, id: &str) -> Result<Optio
     .await
 }
 
-/// Starts a new instance of the producer. This aborts the open transaction and fences the old instance.
+/// Sends InitProducerId for the transactional id, as a restarted producer would. The coordinator then aborts the open
+/// transaction and fences the running producer.
 pub(super) async fn terminate(brokers: &mut Brokers, options: &Options, timeout: Duration) -> Result<()> {
     let id = required_text(options, "transactionalId")?;
     let request = InitProducerIdRequest::default()

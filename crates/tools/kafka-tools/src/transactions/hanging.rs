@@ -13,7 +13,7 @@ use super::producers::selected_producers;
 use crate::toolkit::options::Options;
 
 const MINUTE_MS: i64 = 60_000;
-/// The default of `transaction.max.timeout.ms`.
+/// The default of `--max-transaction-timeout`, which equals the default of the broker's `transaction.max.timeout.ms`.
 const TIMEOUT_MINUTES: i32 = 15;
 const STATE_TOPIC: &str = "__transaction_state";
 const HEAD: [&str; 8] = [
@@ -65,8 +65,8 @@ async fn coordinated(
     brokers: &mut Brokers,
     producers: BTreeSet<ProducerId>,
 ) -> Result<BTreeSet<(ProducerId, TopicPartition)>> {
-    // If a partition of `__transaction_state` has no leader, no broker lists its transactions. They would be reported
-    // as hanging, although they may be committed.
+    // Fail if a partition of `__transaction_state` has no leader, because no broker lists that partition's
+    // transactions. These transactions would be reported as hanging, although they may be committed.
     for ((topic, index), leader) in current_leaders(brokers).await? {
         ensure!(
             topic != STATE_TOPIC || leader >= 0,

@@ -1,7 +1,7 @@
 //! `kafka-transactions` (`TransactionsCommand`, KIP-664).
 //!
-//! `command` has the options. `coordinators` asks transaction coordinators about transactional ids. `producers` asks
-//! replicas about their producers. `hanging` compares the answers of both.
+//! `command` defines the options. `coordinators` asks transaction coordinators about transactional ids. `producers`
+//! asks replicas about their producers. `hanging` compares the coordinators' answers with the replicas' answers.
 
 mod command;
 mod coordinators;

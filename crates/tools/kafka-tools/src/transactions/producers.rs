@@ -15,7 +15,7 @@ use wire::messages::{BrokerId, DescribeProducersRequest, WriteTxnMarkersRequest}
 use super::command::{or_none, print_table, required_number, required_text};
 use crate::toolkit::options::Options;
 
-/// Partitions by broker and topic.
+/// Partition numbers, grouped by broker id and then by topic.
 type Replicas = BTreeMap<i32, BTreeMap<String, Vec<i32>>>;
 
 /// The replicas that `--topic`, `--partition` and `--broker-id` select. Without `--broker-id`, the leaders are
@@ -112,8 +112,8 @@ pub(super) async fn abort(brokers: &mut Brokers, options: &Options) -> Result<()
     let marker = WritableTxnMarker::default()
         .with_producer_id(producer.producer_id)
         .with_producer_epoch(i16::try_from(producer.producer_epoch)?)
-        // The coordinator epoch is -1 if the producer has no transaction marker yet. Send 0 in that case. It is the
-        // lowest valid epoch, so it fences no coordinator.
+        // The coordinator epoch is -1 if the partition has no transaction marker for this producer yet. Send 0 in that
+        // case, because it is the lowest valid epoch and so fences no coordinator.
         .with_coordinator_epoch(producer.coordinator_epoch.max(0))
         .with_transaction_result(false)
         .with_topics(vec![topic]);

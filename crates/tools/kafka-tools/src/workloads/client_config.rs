@@ -1,4 +1,4 @@
-//! librdkafka's configuration from the properties of a Java client, with Java's defaults.
+//! Builds librdkafka's configuration from the properties of a Java client, and applies the Java client's defaults.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ pub(super) fn deprecated(options: &Options, old: &str, new: &str) -> Result<()> 
     Ok(())
 }
 
-/// Properties under Java's names. A later one overrides an earlier one.
+/// Client properties with the names that the Java client uses. If a key occurs twice, the later value wins.
 #[derive(Debug, Default)]
 pub(super) struct JavaProperties(Vec<(String, String)>);
 
@@ -46,7 +46,7 @@ impl JavaProperties {
         Self::default()
             .with("isolation.level", "read_uncommitted")
             .with("allow.auto.create.topics", "true")
-            // By default librdkafka pauses for a second whenever its queue is full.
+            // By default, librdkafka stops fetching for a second whenever its local queue of fetched records is full.
             .with("fetch.queue.backoff.ms", "10")
     }
 
@@ -57,7 +57,8 @@ impl JavaProperties {
         self
     }
 
-    /// Adds the user's properties: the file, then the command line, then `--bootstrap-server`.
+    /// Adds the user's properties. The command line overrides the properties file, and `--bootstrap-server` overrides
+    /// both.
     pub(super) fn with_given(mut self, options: &Options) -> Result<Self> {
         self.0.extend(client_properties::read(options)?);
         Ok(self.with("bootstrap.servers", options.value("bootstrap-server")?))
@@ -86,8 +87,8 @@ impl JavaProperties {
         self.with("enable.idempotence", is_possible.then_some("true"))
     }
 
-    /// Checks that a broker is reachable, because librdkafka would retry forever. Returns the connection and
-    /// librdkafka's configuration.
+    /// Returns the connection and librdkafka's configuration, after checking that a broker is reachable. librdkafka
+    /// itself would retry an unreachable cluster forever.
     pub(super) fn reach(&self, runtime: &Runtime) -> Result<(Connection, ClientConfig)> {
         let bootstrap = self
             .get("bootstrap.servers")

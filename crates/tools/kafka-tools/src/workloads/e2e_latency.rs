@@ -1,4 +1,4 @@
-//! `kafka-e2e-latency` (`EndToEndLatency`): sends one record at a time and waits until a consumer has it.
+//! `kafka-e2e-latency` (`EndToEndLatency`): sends one record at a time and waits until a consumer has received it.
 
 use std::process::ExitCode;
 use std::sync::mpsc::sync_channel;
@@ -50,7 +50,7 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
     ),
 ];
 
-/// The required options, in the order of the deprecated positional arguments.
+/// The required options. The deprecated positional arguments give their values in this order.
 const REQUIRED: [&str; 5] = [
     "bootstrap-server",
     "topic",

@@ -13,7 +13,7 @@ use rdkafka::message::BorrowedMessage;
 
 use crate::console::consumer::is_missing;
 
-/// The longest wait for a record between two checks of deadlines and signals.
+/// The timeout of one poll for records. Deadlines and signals are checked between polls.
 pub(super) const POLL: Duration = Duration::from_millis(100);
 
 /// Called before a rebalance changes the assignment.
@@ -48,11 +48,13 @@ pub(super) fn subscribe(
         unreachable: UnreachableNote::default(),
     };
     let consumer: BaseConsumer<Listener> = connection.create(config, listener)?;
-    consumer.subscribe(&[topic]).context("subscribing failed")?;
+    consumer
+        .subscribe(&[topic])
+        .with_context(|| format!("subscribing to {topic} failed"))?;
     Ok(consumer)
 }
 
-/// The next record. `None` after the timeout, a rebalance or a temporary error.
+/// Polls for the next record. Returns `None` after the timeout, a rebalance or a temporary error.
 pub(super) fn poll<C: ConsumerContext>(
     consumer: &BaseConsumer<C>,
     timeout: Duration,
@@ -63,6 +65,6 @@ pub(super) fn poll<C: ConsumerContext>(
         Err(KafkaError::PartitionEOF(_)) => Ok(None),
         // After `max.poll.interval.ms` is exceeded, the member rejoins the group by itself.
         Err(KafkaError::MessageConsumption(RDKafkaErrorCode::PollExceeded)) => Ok(None),
-        polled => polled.context("reading failed"),
+        polled => polled.context("reading records failed"),
     }
 }

@@ -1,11 +1,11 @@
-//! The mean and the percentiles of latencies, in bounded memory.
+//! Computes the mean and the percentiles of latencies in bounded memory.
 
 use std::time::Duration;
 
 use anyhow::Result;
 use hdrhistogram::Histogram;
 
-/// Longer latencies count as one day in the percentiles.
+/// The histogram's upper bound, one day. Longer latencies are recorded as this value in the percentiles.
 const MAX_MS: u64 = 86_400_000;
 
 /// A histogram of latencies. As in Kafka's tools, percentiles are whole milliseconds. They are exact up to 32 seconds.

@@ -57,14 +57,15 @@ impl Payloads {
     }
 }
 
-/// Splits like Java's `Scanner`: a delimiter at the start or the end makes no empty payload.
+/// Splits `text` into payloads like Java's `Scanner`. A delimiter at the start or the end doesn't produce an empty
+/// payload.
 fn split(text: &str, delimiter: &str) -> Result<Vec<String>> {
     let delimiter = Regex::new(delimiter).context("--payload-delimiter isn't a valid regular expression")?;
     let mut parts = delimiter.split(text).map(str::to_owned).peekable();
     parts.next_if(String::is_empty);
     let mut payloads: Vec<String> = parts.collect();
     payloads.pop_if(|last| last.is_empty());
-    ensure!(!payloads.is_empty(), "the file has no payloads");
+    ensure!(!payloads.is_empty(), "--payload-file contains no payloads");
     Ok(payloads)
 }
 

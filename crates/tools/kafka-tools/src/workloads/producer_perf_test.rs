@@ -146,7 +146,7 @@ struct Stats {
 
 impl Stats {
     fn add(&mut self, sent: &Sent, outcome: Outcome) {
-        /// The number of errors that are printed. More lines with the same error wouldn't help.
+        /// Only this many errors are printed, because more lines with the same error wouldn't help.
         const ERRORS_SHOWN: u64 = 5;
         if let Err(error) = outcome {
             self.failed += 1;

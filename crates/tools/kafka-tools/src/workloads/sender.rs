@@ -15,7 +15,7 @@ use tokio::runtime::Runtime;
 
 use super::client_config::{JavaProperties, PATIENCE};
 
-/// The pause while waiting for room in the queue, for the last results, or for the time of the next record.
+/// The polling interval while waiting for room in the queue, for outstanding delivery reports, or for the throttle.
 const PAUSE: Duration = Duration::from_millis(1);
 
 /// The partition and offset of an acknowledged record, or the error.
@@ -45,7 +45,8 @@ impl<T: Send + Sync> ProducerContext for Reports<T> {
     }
 }
 
-/// A producer. Each record carries a tag of type `T`, which is reported exactly once with the record's result.
+/// A producer in which each record carries a tag of type `T`. The callback receives each tag exactly once, with the
+/// record's result.
 pub(super) struct Sender<T: Send + Sync + 'static>(ThreadedProducer<Reports<T>>);
 
 impl<T: Send + Sync> Sender<T> {
@@ -60,8 +61,8 @@ impl<T: Send + Sync> Sender<T> {
         Self::with_config(&connection, &config, topic, report)
     }
 
-    /// Like [`Self::new`], but takes a librdkafka configuration. If that has a transactional id, this also initializes
-    /// transactions.
+    /// Like [`Self::new`], but takes a librdkafka configuration. If `config` has a transactional id, this function also
+    /// initializes transactions.
     pub(super) fn with_config(
         connection: &Connection,
         config: &ClientConfig,
@@ -74,7 +75,8 @@ impl<T: Send + Sync> Sender<T> {
         };
         let sender = Self(connection.create(config, reports)?);
         // Fetch metadata twice, because librdkafka closes its bootstrap connection after the first response. The second
-        // response makes librdkafka request a producer id at once. Without it, the first records wait up to 500 ms.
+        // response makes librdkafka request a producer id at once. Otherwise the first records would wait up to 500 ms
+        // for that id.
         for _ in 0..2 {
             sender.0.client().fetch_metadata(Some(topic), PATIENCE)?;
         }
@@ -106,9 +108,10 @@ impl<T: Send + Sync> Sender<T> {
         }
     }
 
-    /// Waits for all results, which takes `delivery.timeout.ms` at most.
+    /// Waits until every queued record has been acknowledged or has failed, which takes `delivery.timeout.ms` at most.
     pub(super) fn flush(&self) {
-        // The timeout is zero, because a waiting flush would also report results on this thread, out of order.
+        // Flush with a zero timeout. A blocking flush would run delivery callbacks on this thread as well as on the
+        // producer's thread, so results could be reported out of order.
         while self.0.flush(Duration::ZERO).is_err() {
             park_timeout(PAUSE);
         }

@@ -44,7 +44,8 @@ impl Transactions {
                 .map_or(Ok(TIMEOUT_MS), str::parse)
                 .with_context(|| format!("{key} isn't a number"))
         };
-        // Unlike Java, librdkafka refuses a `delivery.timeout.ms` above `transaction.timeout.ms`.
+        // Cap `delivery.timeout.ms` at `transaction.timeout.ms`, because librdkafka, unlike the Java client, rejects a
+        // larger value.
         let delivery = time("delivery.timeout.ms")?.min(time("transaction.timeout.ms")?);
         config.set("delivery.timeout.ms", delivery.to_string());
         config.set("transactional.id", &self.id);

@@ -55,8 +55,8 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
     }));
     let reported = Arc::clone(&pending);
     let consumer = subscribe(&connection, &config, topic, move |consumer, rebalance| {
-        // Offsets are committed before their partitions are revoked. An error from a closed standard output is ignored
-        // here, because printing the next record reports it.
+        // Commit the pending offsets before the rebalance revokes their partitions. An error from a closed standard
+        // output is ignored here, because printing the next record fails with the same error.
         let _ = reported
             .lock()
             .flush(consumer)
@@ -73,8 +73,8 @@ pub(crate) fn run(options: &Options, runtime: &Runtime) -> Result<ExitCode> {
         }
         pending.lock().flush(&consumer)?;
     }
-    // Kafka's tool prints `shutdown_requested` when the JVM exits. So without a signal, that event comes after the
-    // consumer has shut down.
+    // Kafka's tool prints `shutdown_requested` when the JVM begins to exit. After a signal, that event comes before
+    // `shutdown_complete`. Without a signal, it comes last.
     let code = signal.exit_code();
     if code.is_some() {
         print(event("shutdown_requested"))?;
@@ -128,7 +128,7 @@ fn print_rebalance(rebalance: &Rebalance<'_>) -> Result<()> {
     ))
 }
 
-/// The records since the last `records_consumed` event.
+/// A summary of the records that were consumed since the last `records_consumed` event.
 struct Pending {
     topic: String,
     commits: bool,
@@ -165,7 +165,7 @@ impl Pending {
         Ok(())
     }
 
-    /// Prints the summary of the records and commits their offsets.
+    /// Prints a `records_consumed` event for the pending records. Also commits their offsets if `commits` is set.
     fn flush(&mut self, consumer: &BaseConsumer<Listener>) -> Result<()> {
         let partitions = std::mem::take(&mut self.partitions);
         if partitions.is_empty() {

@@ -32,7 +32,8 @@ impl BrokenSyncs {
         for line in lines.by_ref() {
             let line = line?;
             if line.contains("attached") {
-                // strace prints a line for each call. The lines must be read, because a full pipe would block it.
+                // strace prints a line for each traced call. Keep reading these lines, because strace would block on a
+                // full pipe.
                 std::thread::Builder::new()
                     .name("strace".to_owned())
                     .spawn(move || lines.for_each(drop))?;

@@ -18,7 +18,7 @@ pub(crate) struct Commands {
     /// Command that kills a broker at once, like SIGKILL; {node} is the broker's id
     #[arg(long, value_name = "COMMAND")]
     kill_command: Option<String>,
-    /// Command that shuts a broker down in a controlled way, like SIGTERM, and waits for its end
+    /// Command that shuts a broker down in a controlled way, like SIGTERM, and waits until the broker has exited
     #[arg(long, value_name = "COMMAND")]
     stop_command: Option<String>,
     /// Command that starts a killed or stopped broker
@@ -52,7 +52,7 @@ impl Commands {
     }
 }
 
-/// Brokers that are controlled by commands.
+/// Brokers that are killed, stopped, paused and started through the user's shell commands.
 #[derive(Debug)]
 pub(crate) struct CommandNodes {
     commands: Commands,
@@ -92,7 +92,7 @@ impl Nodes for CommandNodes {
         let command = self
             .commands
             .of(action)
-            .context("there is no command for this action")?;
+            .with_context(|| format!("there is no command for the action {action:?}"))?;
         run_command(Command::new("sh").args(["-c", &command.replace(PLACEHOLDER, &node.to_string())]))
     }
 }

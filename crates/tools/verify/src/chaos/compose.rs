@@ -64,8 +64,9 @@ impl ComposeNodes {
     }
 }
 
-/// Finds the service of each broker by the number in its name: `n2`, `kafka-2` and `broker2` belong to broker 2. If the
-/// numbers don't match the broker ids, the services are sorted by name and assigned in that order.
+/// Matches brokers to Compose services by the number at the end of a service's name. For example, `n2`, `kafka-2` and
+/// `broker2` belong to broker 2. If the numbers don't match the broker ids, the services are sorted by name and
+/// assigned in that order.
 fn services_of(brokers: &[i32], services: &[&str]) -> Result<Vec<(i32, String)>> {
     let number = |name: &str| {
         let digits = name.chars().rev().take_while(char::is_ascii_digit).count();
@@ -114,7 +115,7 @@ impl Nodes for ComposeNodes {
             .services
             .iter()
             .find(|(id, _)| *id == node)
-            .with_context(|| format!("no service for node {node}"))?;
+            .with_context(|| format!("the compose file has no service for node {node}"))?;
         let command = match action {
             Action::Kill => "kill",
             Action::Stop => "stop",

@@ -10,7 +10,7 @@ use processes::DiskRole;
 /// A kind of fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(crate) enum FaultKind {
-    /// SIGKILL and a restart a moment later: one node, two, or all at once
+    /// SIGKILL of one, two or all nodes at once, and a restart a moment later
     Kill,
     /// SIGKILL of the same node ten times, every few seconds
     KillAgain,
@@ -27,15 +27,15 @@ pub(crate) enum FaultKind {
     Power,
     /// Power cut of all nodes at once; the topic has flush.messages=1 unless --topic-config changes it (root, xfsprogs)
     PowerAll,
-    /// Full data disk of one node, two or all for a few seconds, or a full metadata disk (root)
+    /// The data disk of one, two or all nodes is full for a few seconds, or a metadata disk is full (root)
     DiskFull,
-    /// Failing syncs on a node until it exits; its disk works again after the restart (root, strace)
+    /// A node's disk syncs fail until the node exits; its disk works again after the restart (root, strace)
     FsyncError,
-    /// The wall clock of one node or all jumps an hour ahead or back for a few seconds (faketime)
+    /// The wall clock of one node or of all nodes jumps an hour ahead or back for a few seconds (faketime)
     Clock,
     /// SIGKILL of one node and a restart with empty directories and the same id
     Wipe,
-    /// Restore of one node from a copy that is a few seconds old
+    /// One node's directories are replaced by a copy that is a few seconds old
     Restore,
     /// SIGTERM or SIGKILL of one node and a restart with another release: an upgrade to this binary, or a
     /// downgrade to --other-binary
@@ -49,8 +49,8 @@ impl FaultKind {
             .map_or_else(String::new, |value| value.get_name().to_owned())
     }
 
-    /// The actions that start and end this fault, or `None` if it needs more than process control. Faults with such
-    /// actions also work with the user's shell commands and with Docker Compose.
+    /// The process actions that start and end this fault, or `None` if the fault needs more than process control. A
+    /// fault that has such actions can also be injected through the user's shell commands or Docker Compose.
     pub(super) fn on_processes(self) -> Option<[Action; 2]> {
         match self {
             Self::Kill | Self::KillAgain => Some([Action::Kill, Action::Start]),
@@ -92,7 +92,7 @@ impl FaultKind {
 pub(crate) enum Action {
     /// SIGKILL.
     Kill,
-    /// SIGTERM, and a wait for the process to exit.
+    /// Send SIGTERM and wait for the process to exit.
     Stop,
     /// Start the process.
     Start,
@@ -124,7 +124,7 @@ pub(crate) enum Action {
     Copy,
     /// Replace the directories of a stopped node by their copy.
     Restore,
-    /// Change the binary of a stopped node.
+    /// Switch a stopped node to the binary of the other release.
     SwapBinary,
 }
 
@@ -182,7 +182,8 @@ pub(crate) struct Fault {
     pub(crate) nodes: Vec<i32>,
 }
 
-/// The roles of nodes when a fault begins.
+/// Which nodes are the leader, the controller and the coordinator when a fault begins. The schedule chooses the fault's
+/// targets by these roles.
 #[derive(Debug, Clone)]
 pub(crate) struct Roles {
     pub(crate) nodes: Vec<i32>,

@@ -18,7 +18,6 @@ use super::network::Network;
 pub(crate) struct FaultSupport {
     fault: String,
     can: bool,
-    /// The description of the fault.
     about: String,
     /// Why this machine can't inject this kind of fault.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -26,7 +25,7 @@ pub(crate) struct FaultSupport {
 }
 
 impl FaultSupport {
-    /// Tests all kinds of faults. `scratch` is an empty folder.
+    /// Tests which kinds of faults this machine can inject. `scratch` is an empty directory for the trials.
     pub(crate) fn all(scratch: &Path, trail: &Trail) -> Vec<Self> {
         let lacking = |result: Result<()>| result.err().map(|error| format!("{error:#}"));
         let disks = lacking(disks(scratch, trail));

@@ -1,4 +1,5 @@
-//! The thread that injects faults. After each fault, it waits until all replicas are in sync and then pauses.
+//! The thread that injects faults. After each fault, the thread waits until all replicas are in sync, and then pauses
+//! before the next fault.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,7 +19,7 @@ use crate::plan::Plan;
 use crate::recorder::Recorder;
 use crate::transactions::Placement;
 
-/// The interval in which the stop flag is checked.
+/// How often a waiting injector checks the stop flag.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// Kafka's internal topic for consumer groups.
 const OFFSETS_TOPIC: &str = "__consumer_offsets";
@@ -33,7 +34,7 @@ pub(crate) struct Injector {
     /// The pause between the cluster's recovery and the next fault.
     pub(crate) every: Duration,
     pub(crate) whole_within: Duration,
-    /// The number of faults, or `None` for no limit.
+    /// The number of faults to inject, or `None` for no limit.
     pub(crate) faults: Option<u32>,
 }
 
@@ -45,7 +46,7 @@ pub(crate) struct Injecting {
 }
 
 impl Injecting {
-    /// Whether the injector has ended: all faults are done, or one failed.
+    /// Whether the injector thread has exited, either because all faults are done or because a fault has failed.
     pub(crate) fn is_finished(&self) -> bool {
         self.thread.is_finished()
     }
@@ -105,7 +106,8 @@ impl Injector {
         self.schedule.next(&roles)
     }
 
-    /// Runs the fault's actions at their planned times. After a stop request, it runs only those that undo the fault.
+    /// Runs the fault's actions at their planned times. Once `stop` is set or an action has failed, only the actions
+    /// that undo the fault are run.
     fn inject(&mut self, number: u32, fault: &Fault, mut placement: Placement, stop: &AtomicBool) -> Result<()> {
         self.recorder.record(Event::FaultBegan {
             fault: number,
@@ -157,8 +159,8 @@ impl Injector {
             .wait_until_whole(&self.state, &[OFFSETS_TOPIC], brokers, self.whole_within, asked)
         {
             Ok(()) => self.recorder.record(Event::Whole { fault: number }),
-            // The injector was told to stop during the wait. That isn't a failure, because the run waits for in-sync
-            // replicas again at its end.
+            // The injector was asked to stop while it waited for the replicas to get in sync. That isn't a failure,
+            // because `klamm verify` waits for them again before it ends.
             Err(_) if asked() => return true,
             Err(error) => {
                 let what = format!("after fault {number} ({}): {error:#}", fault.name);
@@ -166,7 +168,8 @@ impl Injector {
                 return false;
             }
         }
-        // Read the committed offsets now. All replicas are in sync, so no outdated coordinator can answer.
+        // Read the groups' committed offsets now. All replicas are in sync, so the response can't come from a former
+        // coordinator with stale offsets.
         if let Err(error) = note_committed(&self.plan, &self.recorder) {
             let text = format!("reading the committed offsets failed: {error:#}");
             self.recorder.record(Event::Note { text });
@@ -174,13 +177,14 @@ impl Injector {
         self.clients_make_progress(number, fault, stop)
     }
 
-    /// Whether every client makes progress after the cluster has recovered.
+    /// Waits until every client has made progress since the cluster recovered. If a client is still idle after
+    /// `whole_within`, records `Event::Stalled` and returns false.
     fn clients_make_progress(&self, number: u32, fault: &Fault, stop: &AtomicBool) -> bool {
         let before = self.recorder.counters.progress();
         let deadline = deadline_in(self.whole_within);
         while let Some(idle) = self.recorder.counters.idle_since(&before) {
             if wait(CHECK_INTERVAL, stop) {
-                // A stop was requested. The checks at the end of the run still find any stuck client.
+                // The injector was asked to stop. The final checks of `klamm verify` still find any stuck client.
                 return true;
             }
             if deadline.is_some_and(|deadline| Instant::now() > deadline) {

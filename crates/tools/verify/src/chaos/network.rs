@@ -1,5 +1,6 @@
-//! A private network for the nodes. Each node has a network namespace, with one link to a bridge in another
-//! namespace. Links are cut and packets dropped only there, so the machine's own network isn't affected.
+//! A private network for the nodes. Each node has its own network namespace, with one link to a bridge in another
+//! namespace. Faults cut links and drop packets only inside these namespaces, so the machine's own network isn't
+//! affected.
 //!
 //! ```text
 //! node 1 ── eth0 198.18.x.1 ──┐
@@ -24,14 +25,15 @@ const HTTP_PORT: u16 = 9644;
 /// The last byte of this process's IP address in the private network.
 const OWN_HOST: u8 = 254;
 
-/// The network namespaces of the test cluster's nodes and of their bridge. They are removed when this is dropped.
+/// The network namespaces of the test cluster's nodes and of their bridge. Dropping this value deletes the namespaces.
 #[derive(Debug)]
 pub(crate) struct Network {
     /// The prefix of all namespace and link names.
     tag: String,
     subnet: [u8; 3],
     nodes: u8,
-    /// The list of things to clean up after this run. It must be dropped last, after the namespaces that it lists.
+    /// Lists the namespaces and the link in a file, so that they can be removed if this process is killed. This handle
+    /// keeps the file until `drop` has deleted the namespaces.
     trail: Trail,
 }
 
@@ -44,7 +46,8 @@ impl Network {
         let id = std::process::id();
         let network = Self {
             tag: format!("kv{id}"),
-            // 198.18.0.0/15 has 512 subnets, so parallel runs rarely choose the same one.
+            // Derive the subnet from the process id. 198.18.0.0/15 has 512 subnets, so concurrent tests rarely get the
+            // same one.
             subnet: [198, 18 + u8::from(id % 2 == 1), (id / 2 % 256) as u8],
             nodes,
             trail: trail.clone(),

@@ -1,15 +1,15 @@
-//! The trait for nodes that faults can affect.
+//! The `Nodes` trait, through which the injector applies faults to a cluster's nodes.
 
 use anyhow::Result;
 
 use super::fault::{Action, FaultKind};
 
-/// Nodes that faults can affect.
+/// A way to control the nodes of a cluster, for example to kill, pause and start them.
 pub(crate) trait Nodes: Send {
     /// The ids of the nodes.
     fn ids(&self) -> Vec<i32>;
 
-    /// Nodes with a separate disk for the metadata log, which can be filled.
+    /// The nodes that keep the metadata log on a separate disk, which a `disk-full` fault can fill.
     fn metadata_disks(&self) -> Vec<i32> {
         Vec::new()
     }

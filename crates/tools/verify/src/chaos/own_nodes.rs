@@ -1,4 +1,4 @@
-//! Injects faults into processes that this command has started.
+//! Injects faults into the node processes that `klamm verify` has started itself.
 
 use std::process::ExitStatus;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -53,8 +53,8 @@ impl OwnNodes {
         }
     }
 
-    /// Makes syncs fail and waits for the node to exit. The node must exit, because the failure hits its only
-    /// directory, or the directory of its metadata log.
+    /// Makes the node's disk syncs fail and waits for the node to exit. The node must exit, because the syncs fail in
+    /// all its directories, including the one with the metadata log.
     fn fail_syncs(&self, node: i32) -> Result<()> {
         let pid = self.cluster().node(node)?.pid();
         let broken = BrokenSyncs::of(pid.with_context(|| format!("node {node} isn't running"))?)?;

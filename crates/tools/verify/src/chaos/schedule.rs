@@ -1,8 +1,8 @@
 //! Chooses faults. The same seed gives the same faults in the same order.
 //!
-//! The target is chosen as a role: the leader of a partition, the active controller, or a group's coordinator. When
-//! the fault begins, the role is replaced by the node that has it. Each kind of fault occurs once before any is
-//! repeated.
+//! A fault's target is chosen as a role: the leader of a partition, the active controller, or a group's coordinator.
+//! The fault is applied to the node that has this role when the fault begins. Each kind of fault occurs once before any
+//! kind is repeated.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use super::fault::{Action, Cut, Fault, FaultKind, Roles, Step};
 
 /// The number of kills in `kill-again`.
 const KILLS_AGAIN: u32 = 10;
-/// The jump of a clock in seconds.
+/// How far a `clock` fault moves the wall clock, in seconds.
 const CLOCK_JUMP: i64 = 3_600;
 
 /// How the node that a fault affects is selected.
@@ -31,7 +31,7 @@ enum Target {
     All,
 }
 
-/// A seeded random generator of the faults of a run.
+/// Generates the sequence of faults for a chaos test from a random seed.
 #[derive(Debug)]
 pub(crate) struct Schedule {
     random: StdRng,
@@ -74,7 +74,7 @@ impl Schedule {
         self.random.random_range(0..groups.max(1))
     }
 
-    /// Chooses a fault. `None` if there are no kinds or no nodes.
+    /// Chooses the next fault. Returns `None` if no kind of fault is enabled or there are no nodes.
     pub(crate) fn next(&mut self, roles: &Roles) -> Option<Fault> {
         let kind = self.next_kind()?;
         let mut fault = self.one(kind, roles)?;
@@ -153,7 +153,7 @@ impl Schedule {
             FaultKind::Pause => draft("pause", &[Action::Pause], Action::Resume, Duration::from_secs(3)),
             FaultKind::PauseLong => draft("pause", &[Action::Pause], Action::Resume, Duration::from_secs(30)),
             FaultKind::Power | FaultKind::PowerAll => {
-                // Nodes are frozen first, so that all lose power at the same moment.
+                // Pause all target nodes before the first power cut, so that they all stop writing at the same moment.
                 let begin = [Action::Pause, Action::PowerOff];
                 draft("cut the power of", &begin, Action::PowerOn, downtime)
             }
@@ -331,7 +331,8 @@ fn restored(target: &str, node: i32, goes_on: Duration, down: Duration) -> Draft
     }
 }
 
-/// The steps that cut and restore a link repeatedly. Some cuts are long enough to be detected, others aren't.
+/// The steps that repeatedly cut and restore the node's links to its peers. Some cuts last long enough for the cluster
+/// to detect them, and others don't.
 fn flapping(node: i32, hold: Duration, random: &mut StdRng) -> Vec<Step> {
     let mut steps = Vec::new();
     let mut at = Duration::ZERO;

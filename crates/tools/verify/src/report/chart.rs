@@ -18,7 +18,7 @@ const LOG_LEAST: f64 = 0.1;
 pub(super) enum Scale {
     /// Linear, from 0.
     Linear,
-    /// Logarithmic. It fits values that are mostly small but sometimes very large.
+    /// Logarithmic, for values that are mostly small but sometimes very large.
     Logarithmic,
 }
 
@@ -72,7 +72,7 @@ fn draw(svg: &mut String, curve: &Curve, axis: &Axis, frame: &Frame, bucket_us: 
         let letter = if drawing { 'L' } else { 'M' };
         let _ = write!(path, "{letter}{x:.1} {:.1} ", axis.y(*value));
         if !drawing && curve.values.get(at as usize + 1).is_none_or(Option::is_none) {
-            // A single point between two gaps needs a short line to be visible.
+            // A single point between two gaps would be invisible, so draw it as a short line.
             let _ = write!(path, "h1 ");
         }
         drawing = true;

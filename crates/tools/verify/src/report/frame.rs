@@ -16,7 +16,8 @@ pub(super) const TOP: f64 = 18.0;
 pub(super) const BOTTOM: f64 = 22.0;
 /// The approximate number of ticks on the time axis.
 const MARKS: f64 = 10.0;
-/// The minimum distance between two fault numbers on a chart. A number that would be closer is left out.
+/// The minimum distance between two fault numbers on a chart. A fault's number is omitted if it would be closer to the
+/// previous one.
 const NUMBER_WIDTH: f64 = 14.0;
 
 /// The time axis.

@@ -147,7 +147,8 @@ fn latency(timeline: &Timeline) -> Vec<Curve> {
     ]
 }
 
-/// The timeline's buckets up to the end of the run. Later reads are left out of the charts.
+/// The timeline's buckets up to `Timeline::end_us`. Later buckets contain only the reads of the final check, which the
+/// charts leave out.
 fn buckets(timeline: &Timeline) -> impl Iterator<Item = &Bucket> {
     let count = timeline.end_us().div_ceil(timeline.bucket_us().max(1)) as usize;
     timeline.buckets().iter().take(count)

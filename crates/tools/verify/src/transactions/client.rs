@@ -1,7 +1,9 @@
-//! The loop of a transactional client. A writer produces new records, and a copy job consumes them and produces copies.
-//! Each transaction is committed, aborted, or abandoned by a simulated producer crash.
+//! The loop of a transactional client, which is either a writer or a copy job. A writer produces new records, and a
+//! copy job consumes them and produces copies. Each transaction is committed, aborted, or abandoned by a simulated
+//! producer crash.
 //!
-//! After any error the client starts a new instance under its transactional id, as a restarted application does.
+//! After any error, the client starts a new producer instance with the same transactional id, as a restarted
+//! application does.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -22,11 +24,13 @@ use crate::recorder::Recorder;
 const RECORDS_MAX: u32 = 6;
 /// The maximum number of records that a client consumes for one transaction.
 const READS_MAX: usize = 1_000;
-/// The longest time that a client spends consuming for one transaction, in milliseconds. It sets the transaction rate.
+/// The longest time that a client spends consuming for one transaction, in milliseconds. This time determines how many
+/// transactions a client runs per second.
 const READ_MS_MAX: u64 = 300;
 /// The pause after an error.
 const BACKOFF: Duration = Duration::from_millis(100);
-/// The `transaction.timeout.ms` of the transaction that is left open at the end of the run. It is librdkafka's minimum.
+/// The `transaction.timeout.ms` of the transaction that `leave_orphan` leaves open at the end of the run. One second is
+/// the lowest value that librdkafka accepts.
 const ORPHAN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Flags that tell all transactional clients to stop.
@@ -88,8 +92,8 @@ impl Client {
         })
     }
 
-    /// Runs the client until its work is done. The consumer is then closed on another thread, because librdkafka has no
-    /// time limit for closing.
+    /// Runs the client until its work is done. The consumer is then closed on another thread, because closing a
+    /// librdkafka consumer can block without a time limit.
     pub(super) fn run(mut self) -> Result<()> {
         let result = self.run_instances();
         // If the thread can't be spawned, the client is dropped on this thread instead.
@@ -133,7 +137,8 @@ impl Client {
             } else if let Some(id) = self.copy(instance)? {
                 id
             } else if self.reader.unfinished().is_empty() {
-                // `resume` fetches the committed offsets, so the history also gets the last transaction's offsets.
+                // Call `resume` once more, because it fetches the committed offsets. That adds the offsets that the
+                // last transaction committed to the history.
                 self.resume()?;
                 self.recorder.transaction(TransactionEvent::CopiedAll(self.number));
                 return Ok(Exit::Done);
@@ -212,7 +217,8 @@ impl Client {
         Ok(())
     }
 
-    /// Makes the fenced producer instance try to commit. Sometimes a fenced writer sends another record first.
+    /// Makes the zombie, a frozen producer instance that its successor has fenced, try to commit its transaction. A
+    /// writer's zombie sometimes sends another record first.
     fn wake_zombie(&mut self) {
         let Some((mut zombie, id)) = self.zombie.take() else {
             return;
@@ -229,8 +235,8 @@ impl Client {
         zombie.kill();
     }
 
-    /// Kills the producer during a transaction, and starts no successor. `read_committed` consumers then reach the end
-    /// only if the coordinator aborts the transaction after its timeout.
+    /// Kills the producer during a transaction, and starts no successor. `read_committed` consumers can then reach the
+    /// end of the partition only if the coordinator aborts the transaction when it times out.
     fn leave_orphan(&mut self) -> Result<()> {
         let mut instance = Instance::new(&self.plan, &self.recorder, self.number, ORPHAN_TIMEOUT)?;
         match instance

@@ -36,7 +36,7 @@ pub(super) struct Instance {
 }
 
 impl Instance {
-    /// Creates the producer. It fences older instances only in [`Self::initialize`].
+    /// Creates the producer. Older instances aren't fenced until [`Self::initialize`] is called.
     pub(super) fn new(plan: &Plan, recorder: &Recorder, client: u16, timeout: Duration) -> Result<Self> {
         let delivery_failed = Arc::default();
         let deliveries = Deliveries {
@@ -56,7 +56,8 @@ impl Instance {
         })
     }
 
-    /// Gets the next epoch of the client's transactional id.
+    /// Initializes transactions. This bumps the producer epoch of the client's transactional id, which fences older
+    /// instances.
     pub(super) fn initialize(&self, client: u16) -> Result<()> {
         // Open a connection first. Without one, librdkafka delays its search for the coordinator.
         self.producer.client().fetch_metadata(Some(&self.topic), SLOW_CALL)?;
@@ -102,7 +103,7 @@ impl Instance {
         Ok(())
     }
 
-    /// Adds the reader's positions to the transaction.
+    /// Adds the reader's positions to the transaction, as the offsets to commit for the reader's group.
     pub(super) fn send_offsets(&mut self, id: TransactionId, reader: &Reader) -> Result<()> {
         let (offsets, group) = (reader.offsets()?, reader.group()?);
         self.recorder
@@ -120,8 +121,8 @@ impl Instance {
         Ok(())
     }
 
-    /// Simulates a crash: closes the connections and leaves the transaction open. The closing runs on another thread,
-    /// because librdkafka may wait for a frozen broker.
+    /// Simulates a crash: closes the connections and leaves the transaction open. The producer is closed on another
+    /// thread, because librdkafka may block on a frozen broker while it closes.
     pub(super) fn kill(self) {
         // If the thread can't be spawned, the producer is dropped on this thread instead.
         let _ = std::thread::Builder::new().spawn(move || drop(self));

@@ -8,7 +8,8 @@ use history::{Event, TransactionEvent};
 use super::setup::{COPY_JOBS, PARTITIONS, WRITERS, name};
 use crate::plan::Plan;
 
-/// The roles of nodes at one moment. By default no role is known.
+/// A snapshot of which nodes are transaction coordinators and partition leaders. In the default value, none of them is
+/// known.
 #[derive(Debug, Default)]
 pub(crate) struct Placement {
     /// The transaction coordinator of each client, if known.
@@ -38,7 +39,8 @@ impl Placement {
         self.coordinators.get(client)?.filter(|_| fault % 2 == 1)
     }
 
-    /// The history event for killing a node, with the node's roles in the transactions.
+    /// Builds the history event for the kill of `node`. The event lists the clients that the node coordinates and the
+    /// partitions that it leads.
     pub(crate) fn kill_of(&self, node: i32) -> Event {
         Event::Transaction(TransactionEvent::NodeKilled {
             coordinates: on_node(0.., &self.coordinators, node),

@@ -17,8 +17,8 @@ use crate::recorder::Recorder;
 
 /// The time limit for fetching the group's offsets, and for a seek.
 const OFFSETS_WITHIN: Duration = Duration::from_secs(5);
-/// How many times `resume` fetches the group's offsets until the response must contain the probe offset that `resume`
-/// has committed. `PAUSE` is the time between two fetches.
+/// How often `resume` fetches the group's offsets while it waits for the probe offset that it has committed. `resume`
+/// fails after this many fetches. `PAUSE` is the time between two fetches.
 const PROBE_FETCHES: u32 = 20;
 const PAUSE: Duration = Duration::from_millis(25);
 
@@ -130,9 +130,9 @@ impl Reader {
 
     /// Seeks to the group's committed offsets, once no open transaction can change them.
     ///
-    /// A coordinator that is cut off from its peers still returns stale offsets, in Kafka too. To detect that, the
-    /// reader commits the current time as the offset of a partition that it doesn't read. It trusts only a response
-    /// that contains this probe offset.
+    /// A coordinator that is cut off from its peers still answers, with stale offsets, as it does in Kafka. To detect
+    /// that, the reader commits a probe: the current time, as the offset of a partition that it doesn't read. The
+    /// reader trusts only an OffsetFetch response that contains this probe offset.
     pub(super) fn resume(&mut self) -> Result<()> {
         let (spare, probe) = (i32::try_from(self.positions.len())?, self.recorder.us());
         self.consumer.commit(&self.list([(spare, probe)])?, CommitMode::Async)?;
@@ -166,8 +166,8 @@ impl Reader {
         (0..=last).map(offset_of).collect()
     }
 
-    /// Seeks to the offsets instead of assigning the partitions again. librdkafka 2.12 can fail an assertion if the
-    /// assignment changes twice in quick succession.
+    /// Moves the consumer to `offsets`. It seeks instead of assigning the partitions again, because librdkafka 2.12 can
+    /// fail an assertion if the assignment changes twice in quick succession.
     fn seek(&mut self, offsets: Vec<u64>) -> Result<()> {
         for ((partition, position), offset) in (0_i32..).zip(&mut self.positions).zip(offsets) {
             if *position != offset {

@@ -20,12 +20,14 @@ pub(super) const OUTPUTS: Range<u32> = INPUTS.end..PARTITIONS;
 pub(super) const WRITERS: Range<u16> = 0..2;
 /// The clients that copy records in transactions. Each copies all input partitions.
 pub(super) const COPY_JOBS: Range<u16> = WRITERS.end..4;
-/// The transaction timeout, as in Kafka Streams. Long faults exceed it.
+/// The transaction timeout, equal to the default of Kafka Streams. A long fault lasts longer than this, so transactions
+/// time out during it.
 pub(super) const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to wait for the cluster to create `__transaction_state`.
 const COORDINATOR_WITHIN: Duration = Duration::from_secs(30);
 /// The default replication factor of `__transaction_state`. A cluster with fewer brokers may never create the topic,
-/// but returns the same error as one that is still creating it. So the wait is shorter for such a cluster.
+/// but it returns the same error as a cluster that is still creating it. So `check_support` waits only
+/// `SMALL_CLUSTER_WITHIN` for a cluster with fewer brokers.
 const DEFAULT_REPLICAS: usize = 3;
 const SMALL_CLUSTER_WITHIN: Duration = Duration::from_secs(5);
 

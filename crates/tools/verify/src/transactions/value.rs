@@ -3,13 +3,14 @@
 use anyhow::{Result, ensure};
 use history::{Identity, RecordId, TransactionId};
 
-/// The value of the final record of each partition, written outside any transaction. It tells readers that they have
-/// reached the end, because consumers never receive transaction markers.
+/// The value of the final record of each partition, written outside any transaction. This record shows readers that
+/// they have reached the end. The end offset can't show that, because the log may end with transaction markers, which
+/// consumers never receive.
 pub(super) const END: &[u8] = b"end";
 /// The size of every record value except `END`.
 const BYTES: usize = 100;
 
-/// The value of a record.
+/// Encodes the run's id and the record's id into a record value.
 pub(super) fn encode(run: u64, record: RecordId) -> Vec<u8> {
     let identity = Identity {
         run,

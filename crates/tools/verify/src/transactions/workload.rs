@@ -18,8 +18,8 @@ use crate::consumers::join;
 use crate::plan::Plan;
 use crate::recorder::Recorder;
 
-/// The time limit for writing the `END` records, and for each record when the topic is read back. It is well above the
-/// transaction timeout.
+/// The time limit for writing the `END` records, and for receiving the next record when the topic is read back. It is
+/// well above the transaction timeout.
 const GIVE_UP_AFTER: Duration = Duration::from_secs(60);
 
 /// The running clients.
