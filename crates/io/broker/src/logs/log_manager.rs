@@ -349,7 +349,8 @@ impl LogManager {
         }
     }
 
-    pub(super) fn forget(&self, at: usize) {
+    /// Decrements the partition count of directory `at`.
+    pub(crate) fn forget(&self, at: usize) {
         if let Some(count) = self.partitions.lock().get_mut(at) {
             *count = count.saturating_sub(1);
         }

@@ -10,7 +10,7 @@
 use std::collections::HashSet;
 
 use storage::{Checkpoint, CheckpointEntry, OpenInput};
-use types::{Offset, TimestampMs, TopicIdPartition, TopicPartition};
+use types::{Offset, TimestampMs, TopicIdPartition, TopicName, TopicPartition};
 
 use super::LogManager;
 
@@ -50,6 +50,22 @@ impl LogManager {
         let unopened = self.unopened.lock();
         let mut places = unopened.range((id, 0)..=(id, usize::MAX));
         places.find(|(_, log)| !log.is_open).map(|((_, at), _)| *at)
+    }
+
+    /// Resets the checkpointed offsets of the unopened logs that `is_replaced` selects, and returns their directories.
+    /// These logs belong to deleted topics, so their offsets must not apply to a new topic of the same name.
+    pub(crate) fn reset_unopened(&self, is_replaced: impl Fn(&TopicIdPartition, &TopicName) -> bool) -> Vec<usize> {
+        let mut directories = Vec::new();
+        for ((id, at), log) in self.unopened.lock().iter_mut() {
+            if is_replaced(id, &log.partition.topic) {
+                log.input.recovery_point = Offset::ZERO;
+                log.input.high_watermark = Offset::ZERO;
+                log.input.log_start_offset = Offset::ZERO;
+                log.cleaned = None;
+                directories.push(*at);
+            }
+        }
+        directories
     }
 
     /// Whether the directory holds an unopened log.

@@ -123,17 +123,16 @@ impl ReplicaManager {
             let (logs, now) = (Arc::clone(&self.logs), self.shared.clock.now());
             let replicas = Arc::clone(self);
             let make = move || {
-                // First remove deleted replicas from the checkpoint files, so that a new log of the same name doesn't
-                // get their offsets. A failure is only logged. If the disk is full, creating the logs fails too, and is
-                // retried later.
-                let forgotten = replicas.forget_removed(directory);
                 let make = |wanted: WantedLog| {
-                    let log = logs.create(directory, &wanted.name, wanted.id, wanted.config, now);
+                    // Create no log while the checkpoint files may still list a deleted replica of the same name. After
+                    // a kill, the old log start offset would apply to the new log, and delete its records.
+                    let forgotten = replicas
+                        .forget_removed(directory)
+                        .inspect_err(|_| logs.forget(directory));
+                    let log =
+                        forgotten.and_then(|()| logs.create(directory, &wanted.name, wanted.id, wanted.config, now));
                     (wanted.id, log)
                 };
-                if let Err(error) = forgotten {
-                    tracing::warn!(%error, "failed to remove deleted replicas from the checkpoint files");
-                }
                 wanted.into_iter().map(make).collect::<Vec<_>>()
             };
             let making = self.pool_of(directory).run(make);
@@ -182,13 +181,18 @@ impl ReplicaManager {
         if missing.is_empty() {
             return wanted;
         }
+        let is_replaced = |id: &TopicIdPartition, topic: &TopicName| {
+            names.get(&(topic, id.partition)).is_some_and(|wanted| wanted != id)
+        };
+        for directory in self.logs.reset_unopened(is_replaced) {
+            self.note_removal(directory);
+        }
         let mut found = self.found.lock();
         // A log found at startup with this name but another topic id belongs to a deleted topic. That old log is closed
         // here, and the new log replaces its directory. Otherwise the later removal of stray logs would delete the new
         // directory (RM-1).
         found.retain(|other, log| {
-            let wanted = names.get(&(&log.topic, other.partition));
-            let is_replaced = wanted.is_some_and(|wanted| wanted != other);
+            let is_replaced = is_replaced(other, &log.topic);
             if is_replaced {
                 self.note_removal(log.directory);
             }
@@ -270,10 +274,11 @@ fn registered(image: &MetadataImage, id: TopicIdPartition) -> Option<(&Partition
 
 #[cfg(test)]
 mod tests {
+    use std::io::ErrorKind;
     use std::path::{Path, PathBuf};
 
     use records::{BatchBuilder, NewRecord};
-    use storage::testing::MemoryFileSystem;
+    use storage::testing::{MemoryFileSystem, Operation};
     use storage::{Checkpoint, CheckpointEntry, FileSystem, read_text};
     use types::{BrokerId, TimestampMs, Uuid};
 
@@ -282,20 +287,17 @@ mod tests {
     use crate::apis::fixture::{LoneBroker, topic_id_of};
     use crate::logs::LogManager;
 
-    /// If the old topic's checkpoint entry remained, its log start offset would hide the new log's first records after
-    /// a kill. The test has many topics, so that the broker needs several jobs to create the logs.
-    #[tokio::test]
-    async fn a_topic_that_was_created_again_while_the_broker_was_down_gets_no_old_checkpoint() {
-        let names: Vec<String> = ('A'..='Z').chain('a'..='z').map(String::from).collect();
-        assert!(2 * names.len() > MADE_AT_ONCE, "each topic has two partitions");
-        let topics: Vec<&str> = names.iter().map(String::as_str).collect();
-        let last = topics.iter().max_by_key(|topic| topic_id_of(topic)).unwrap();
+    const CHECKPOINT: &str = "/one/log-start-offset-checkpoint";
+
+    /// A disk with the log of an earlier topic of this name. The log's checkpointed start offset is 1.
+    fn with_deleted_topic(topic: &str) -> MemoryFileSystem {
         let old = TopicIdPartition {
             topic_id: TopicId(Uuid::from_u128(77)),
             partition: PartitionIndex(0),
         };
-        let (name, now) = (name_of(old, TopicName::new(last)), TimestampMs(1));
-        let files: Arc<dyn FileSystem> = Arc::new(MemoryFileSystem::new());
+        let (name, now) = (name_of(old, TopicName::new(topic)), TimestampMs(1));
+        let disk = MemoryFileSystem::new();
+        let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
         let paths = [PathBuf::from("/one")];
         let logs = LogManager::open(&files, &paths, None, BrokerId(1), &mut || Uuid::from_u128(1)).unwrap();
         let mut log = logs.create(0, &name, old, LogConfig::default(), now).unwrap();
@@ -306,10 +308,55 @@ mod tests {
             offset: Offset(1),
         };
         logs.write_checkpoint(0, Checkpoint::LogStartOffset, &[entry]).unwrap();
-        drop((log, logs));
+        disk
+    }
 
-        let _lone = LoneBroker::on_disk(&topics, &["/one"], Arc::clone(&files), BlockingPool::Inline).await;
-        let checkpoint = read_text(&*files, Path::new("/one/log-start-offset-checkpoint")).unwrap();
-        assert_eq!(checkpoint.as_deref(), Some("0\n0\n"));
+    fn has_old_checkpoint(disk: &MemoryFileSystem) -> bool {
+        read_text(disk, Path::new(CHECKPOINT)).unwrap().as_deref()
+            != Some(
+                "0
+0
+",
+            )
+    }
+
+    /// If the old topic's checkpoint entry remained, its log start offset would hide the new log's first records after
+    /// a kill. The test has many topics, so that the broker needs several jobs to create the logs.
+    #[tokio::test]
+    async fn a_topic_that_was_created_again_while_the_broker_was_down_gets_no_old_checkpoint() {
+        let names: Vec<String> = ('A'..='Z').chain('a'..='z').map(String::from).collect();
+        assert!(2 * names.len() > MADE_AT_ONCE, "each topic has two partitions");
+        let topics: Vec<&str> = names.iter().map(String::as_str).collect();
+        let disk = with_deleted_topic(topics.iter().max_by_key(|topic| topic_id_of(topic)).unwrap());
+        let _lone = LoneBroker::on_disk(&topics, &["/one"], Arc::new(disk.clone()), BlockingPool::Inline).await;
+        assert!(!has_old_checkpoint(&disk));
+    }
+
+    /// Starts a broker whose disk is too full for `operation` on `path`, and then frees the disk. Checks that the new
+    /// topic's replica never exists together with the deleted topic's checkpoint entry.
+    async fn create_again_on_a_full_disk(operation: Operation, path: &str) {
+        let disk = with_deleted_topic("a");
+        disk.fail(operation, path, ErrorKind::StorageFull);
+        let lone = LoneBroker::on_disk(&["a"], &["/one"], Arc::new(disk.clone()), BlockingPool::Inline).await;
+        let replicas = &lone.context().replicas;
+        let new = TopicIdPartition {
+            topic_id: topic_id_of("a"),
+            partition: PartitionIndex(0),
+        };
+        assert!(replicas.partition(new).is_none());
+        disk.heal();
+        replicas.make_missing().await;
+        assert!(replicas.partition(new).is_some());
+        assert!(!has_old_checkpoint(&disk));
+    }
+
+    #[tokio::test]
+    async fn a_new_log_waits_until_the_checkpoints_can_be_rewritten() {
+        create_again_on_a_full_disk(Operation::Write, CHECKPOINT).await;
+    }
+
+    #[tokio::test]
+    async fn a_new_log_gets_no_checkpoint_of_an_old_log_that_had_no_room_to_open() {
+        create_again_on_a_full_disk(Operation::Open, "/one/a-0/0000").await;
     }
 }
