@@ -146,15 +146,15 @@ impl ClusterState {
     /// The current leader of a partition.
     pub fn leader(&self, topic: &str, partition: u32) -> Result<i32> {
         let metadata = self.metadata(&[topic])?;
-        let partition = metadata
+        let found = metadata
             .topics
             .iter()
             .flat_map(|topic| &topic.partitions)
             .find(|found| u32::try_from(found.partition_index).is_ok_and(|index| index == partition));
-        partition
+        found
             .map(|partition| partition.leader_id.0)
             .filter(|leader| *leader >= 0)
-            .ok_or_else(|| anyhow!("the requested partition of topic {topic} has no leader"))
+            .ok_or_else(|| anyhow!("partition {topic}-{partition} doesn't exist or has no leader"))
     }
 
     /// The addresses of the partitions' current leaders, in the order of the partitions.
@@ -253,10 +253,10 @@ fn wait_while(
     stop: impl Fn() -> bool,
     mut find_problem: impl FnMut() -> Option<String>,
 ) -> Result<()> {
-    let deadline = deadline_in(within);
+    let (began, deadline) = (Instant::now(), deadline_in(within));
     while let Some(problem) = find_problem() {
         if deadline.is_some_and(|deadline| Instant::now() > deadline) || stop() {
-            bail!("after {} s: {problem}", within.as_secs());
+            bail!("after {} s: {problem}", began.elapsed().min(within).as_secs());
         }
         std::thread::park_timeout(PAUSE);
     }

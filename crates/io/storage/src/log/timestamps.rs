@@ -207,7 +207,8 @@ impl TimeLookup {
         if indexed.is_none_or(|(largest, _)| largest < timestamp) {
             let tail = segment.tail(&self.files)?;
             if tail.largest.is_some_and(|(largest, _)| largest < timestamp) {
-                // Only the batches after the last index entry can contain the timestamp.
+                // Every MaxTimestamp in the segment is below the target. Only a batch whose MaxTimestamp is too low can
+                // still match (TIME-1), so scan just the batches after the last index entry.
                 from = from.max(tail.from);
             }
         }
