@@ -34,7 +34,7 @@ use wire::{FrameError, FrameReader, RequestHeader, decode_body, decode_header, w
 use super::dispatcher::Dispatcher;
 use super::in_flight::{Done, InFlight, Started};
 use super::limits::RequestBudget;
-use crate::apis::ApiFault;
+use crate::apis::{ApiFault, api_name};
 use crate::context::{ApiRequest, ClientConnection, ClientSoftware};
 use crate::metrics::{ApiLabels, BrokerMetrics};
 
@@ -241,7 +241,7 @@ impl Connection {
         let (bytes, is_fetch) = (frame.len(), is(ApiKey::Fetch, &frame));
         let header = decode_header(&mut frame).map_err(|error| End::Fault(error.into()))?;
         self.remember(&header, &frame);
-        let api = self.dispatcher.api_name(header.api_key);
+        let api = api_name(header.api_key);
         self.metrics.requests.get_or_create(&ApiLabels { api }).inc();
         let request = ApiRequest {
             header,

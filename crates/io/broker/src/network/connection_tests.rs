@@ -39,10 +39,6 @@ impl Dispatcher for Scripted {
         }
         .boxed()
     }
-
-    fn api_name(&self, _: i16) -> &'static str {
-        "Scripted"
-    }
 }
 
 impl Scripted {

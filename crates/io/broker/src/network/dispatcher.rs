@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::apis::{Handled, Handling, api_name, dispatch};
+use crate::apis::{Handled, Handling, dispatch};
 use crate::context::{ApiRequest, BrokerContext, ClientConnection};
 
 /// Receives a connection's requests in order, and starts their handlers.
@@ -16,11 +16,6 @@ pub(crate) trait Dispatcher: Debug + Send + Sync + 'static {
     /// Starts a request's handler. The connection polls the returned future once before it reads the next request
     /// (CONN-1).
     fn dispatch(&self, request: ApiRequest) -> Handling;
-
-    /// The API's name for metrics.
-    fn api_name(&self, api_key: i16) -> &'static str {
-        api_name(api_key)
-    }
 }
 
 /// Passes requests to the broker's API table.

@@ -14,7 +14,6 @@ use tokio::time::timeout;
 use types::{ErrorCode, TopicName};
 use wire::messages::find_coordinator_response::Coordinator;
 use wire::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
-use wire::protocol::StrBytes;
 
 use crate::apis::access::{RequestAccess, denied};
 use crate::apis::controller_call::ApiError;
@@ -27,18 +26,10 @@ const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;
 const SHARE: i8 = 2;
 const FIRST_VERSION_WITH_TYPE: i16 = 1;
-const FIRST_VERSION_WITH_MESSAGE: i16 = 1;
 const FIRST_VERSION_WITH_KEYS: i16 = 4;
 const FIRST_VERSION_WITH_SHARE: i16 = 6;
 /// Maximum wait for the creation of the topic. After that, the client has to retry.
 const CREATION_WAIT: Duration = Duration::from_secs(5);
-
-/// The address of a coordinator.
-struct CoordinatorAddress {
-    node: i32,
-    host: StrBytes,
-    port: i32,
-}
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let header = request.header;
@@ -76,40 +67,28 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         let (image, topic) = image.as_ref().map_err(Clone::clone)?;
         coordinator_of(&broker, image, topic, key, &request.client.listener)
     };
-    let mut response = FindCoordinatorResponse::default();
+    let answer = |key: &str| find(key).unwrap_or_else(refusal);
     if version >= FIRST_VERSION_WITH_KEYS {
-        let coordinators = body.coordinator_keys.into_iter().map(|key| {
-            let found = find(&key);
-            let coordinator = Coordinator::default().with_key(key);
-            match found {
-                Ok(found) => coordinator
-                    .with_node_id(found.node.into())
-                    .with_host(found.host)
-                    .with_port(found.port),
-                Err(refused) => coordinator
-                    .with_node_id((-1).into())
-                    .with_port(-1)
-                    .with_error_code(refused.code.code())
-                    .with_error_message(refused.text()),
-            }
-        });
-        response.coordinators = coordinators.collect();
+        let coordinators = body.coordinator_keys.into_iter().map(|key| answer(&key).with_key(key));
+        let response = FindCoordinatorResponse::default().with_coordinators(coordinators.collect());
         return respond(&header, &response);
     }
-    match find(&body.key) {
-        Ok(found) => {
-            response.node_id = found.node.into();
-            response.host = found.host;
-            response.port = found.port;
-        }
-        Err(refused) => {
-            response.node_id = (-1).into();
-            response.port = -1;
-            response.error_code = refused.code.code();
-            response.error_message = refused.text().filter(|_| version >= FIRST_VERSION_WITH_MESSAGE);
-        }
-    }
+    let coordinator = answer(&body.key);
+    let response = FindCoordinatorResponse::default()
+        .with_node_id(coordinator.node_id)
+        .with_host(coordinator.host)
+        .with_port(coordinator.port)
+        .with_error_code(coordinator.error_code)
+        .with_error_message(coordinator.error_message);
     respond(&header, &response)
+}
+
+fn refusal(refused: ApiError) -> Coordinator {
+    Coordinator::default()
+        .with_node_id((-1).into())
+        .with_port(-1)
+        .with_error_code(refused.code.code())
+        .with_error_message(refused.text())
 }
 
 /// Returns the cluster metadata and the name of the coordinator's internal topic. Creates that topic if it is missing.
@@ -166,7 +145,7 @@ fn coordinator_of(
     topic: &str,
     key: &str,
     listener: &str,
-) -> Result<CoordinatorAddress, ApiError> {
+) -> Result<Coordinator, ApiError> {
     let leader = image.topic(topic).and_then(|topic| {
         let partition = topic.partition(partition_for(key, topic.partition_count()))?;
         image
@@ -175,11 +154,11 @@ fn coordinator_of(
     });
     let found = leader.and_then(|leader| {
         let address = leader.listener(listener)?;
-        Some(CoordinatorAddress {
-            node: leader.id.0,
-            host: text(&address.host),
-            port: i32::from(address.port),
-        })
+        let coordinator = Coordinator::default()
+            .with_node_id(leader.id.0.into())
+            .with_host(text(&address.host))
+            .with_port(i32::from(address.port));
+        Some(coordinator)
     });
     found.ok_or_else(|| ApiError::new(ErrorCode::CoordinatorNotAvailable, "the coordinator is not available"))
 }

@@ -5,18 +5,12 @@ use std::collections::BTreeMap;
 
 use metadata::MetadataImage;
 use types::{BrokerId, LeaderEpoch, TopicIdPartition};
+use wire::FetchNodeEndpoint;
 
 /// Collects the addresses of the current leaders that a response refers to.
 #[derive(Debug, Default)]
 pub(crate) struct NamedLeaders {
-    endpoints: BTreeMap<BrokerId, LeaderEndpoint>,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct LeaderEndpoint {
-    pub(crate) host: String,
-    pub(crate) port: u16,
-    pub(crate) rack: Option<String>,
+    endpoints: BTreeMap<BrokerId, FetchNodeEndpoint>,
 }
 
 impl NamedLeaders {
@@ -33,9 +27,10 @@ impl NamedLeaders {
         if let Some(broker) = image.broker(leader)
             && let Some(address) = broker.listener(listener)
         {
-            self.endpoints.entry(leader).or_insert_with(|| LeaderEndpoint {
+            self.endpoints.entry(leader).or_insert_with(|| FetchNodeEndpoint {
+                node_id: leader,
                 host: address.host.clone(),
-                port: address.port,
+                port: i32::from(address.port),
                 rack: broker.rack.clone(),
             });
         }
@@ -43,7 +38,7 @@ impl NamedLeaders {
     }
 
     /// The addresses of the leaders, one per broker.
-    pub(crate) fn endpoints(self) -> impl Iterator<Item = (BrokerId, LeaderEndpoint)> {
-        self.endpoints.into_iter()
+    pub(crate) fn endpoints(self) -> impl Iterator<Item = FetchNodeEndpoint> {
+        self.endpoints.into_values()
     }
 }

@@ -13,7 +13,7 @@ use access::{Operation, Resource};
 use metadata::MetadataImage;
 use partition::IsolationLevel;
 use tokio::time::{Instant, timeout_at};
-use types::{ErrorCode, Offset, PartitionIndex, TopicId, TopicIdPartition, TopicName};
+use types::{ErrorCode, Offset, PartitionIndex, TopicId, TopicName};
 use wire::messages::FetchRequest;
 use wire::{FetchPartition, FetchResponse};
 
@@ -241,7 +241,7 @@ impl Reader<'_> {
             let waiter = ReadWaiter::default();
             let mut follows = false;
             for (target, _) in partitions {
-                if let Ok((_, partition)) = self.find(target) {
+                if let Ok(partition) = self.find(target) {
                     partition.wake_on_change(&waiter);
                     follows |= partition.leader_epoch().is_none();
                 }
@@ -291,7 +291,7 @@ impl Reader<'_> {
                 isolation: self.isolation,
             };
             let answer = match self.find(target) {
-                Ok((_, partition)) => self.read_one(target.partition, &partition, &request).await,
+                Ok(partition) => self.read_one(target.partition, &partition, &request).await,
                 Err(error) => FetchPartition {
                     aborted_transactions: Some(Vec::new()),
                     ..FetchPartition::of_error(target.partition, error)
@@ -338,7 +338,7 @@ impl Reader<'_> {
         answer
     }
 
-    fn find(&self, target: &FetchTarget) -> Result<(TopicIdPartition, Arc<Partition>), ErrorCode> {
+    fn find(&self, target: &FetchTarget) -> Result<Arc<Partition>, ErrorCode> {
         if self.claims_replica {
             return Err(ErrorCode::TopicAuthorizationFailed);
         }
@@ -350,12 +350,8 @@ impl Reader<'_> {
             self.access.check(Operation::Read, Resource::topic(name.as_str()))?;
         }
         let id = fetch_response::find_partition(topic?, target)?;
-        let partition = self
-            .broker
-            .replicas
-            .partition(id)
-            .ok_or_else(|| self.broker.replicas.refusal(id))?;
-        Ok((id, partition))
+        let replicas = &self.broker.replicas;
+        replicas.partition(id).ok_or_else(|| replicas.refusal(id))
     }
 }
 

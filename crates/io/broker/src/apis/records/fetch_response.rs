@@ -2,7 +2,7 @@
 
 use metadata::{MetadataImage, TopicImage};
 use types::{ErrorCode, TopicIdPartition};
-use wire::{FetchLeader, FetchNodeEndpoint, FetchPartition, FetchResponse, FetchTopic};
+use wire::{FetchLeader, FetchPartition, FetchResponse, FetchTopic};
 
 use super::current_leader::NamedLeaders;
 use super::fetch_session_cache::FetchTarget;
@@ -68,17 +68,11 @@ pub(crate) fn response(
             }),
         }
     }
-    let node_endpoints = leaders.endpoints().map(|(node_id, endpoint)| FetchNodeEndpoint {
-        node_id,
-        host: endpoint.host,
-        port: i32::from(endpoint.port),
-        rack: endpoint.rack,
-    });
     FetchResponse {
         throttle_time_ms: 0,
         error: ErrorCode::None,
         session_id,
         topics,
-        node_endpoints: node_endpoints.collect(),
+        node_endpoints: leaders.endpoints().collect(),
     }
 }

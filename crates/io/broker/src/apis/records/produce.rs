@@ -38,7 +38,7 @@ use crate::apis::exchange::{ApiFault, Handled, decode, respond, text, timeout, t
 use crate::apis::internal_topics::is_internal;
 use crate::clients::QuotaKind;
 use crate::context::{ApiRequest, BrokerContext};
-use crate::partition::{Appended, Partition, PartitionSettings};
+use crate::partition::{Appended, Partition};
 
 /// From this version on, requests identify topics by id (KIP-516).
 const TOPIC_IDS_SINCE: i16 = 13;
@@ -61,7 +61,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         transactional_id,
         acks,
         timeout_ms,
-        topic_data,
+        mut topic_data,
         ..
     } = decode(&header, request.body)?;
     let deadline = Instant::now() + timeout(timeout_ms).min(WAIT_MAX);
@@ -78,7 +78,6 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
         access,
         frame_bytes: bytes,
     };
-    let mut topic_data = topic_data;
     for topic in &mut topic_data {
         // Copies the topic's name. As a slice of the request's frame, it would keep the frame in memory (PRODUCE-4).
         topic.name = TopicName(text(&topic.name.0));
@@ -104,11 +103,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 
     if acks == Some(Acks::None) {
         throttle();
-        return match topics
-            .iter()
-            .flat_map(|topic| &topic.partitions)
-            .find_map(|part| part.outcome.as_ref().err())
-        {
+        let mut parts = topics.iter().flat_map(|topic| &topic.partitions);
+        return match parts.find_map(|part| part.outcome.as_ref().err()) {
             None => Ok(None),
             Some(failure) => Err(ApiFault::UnacknowledgedFailure(failure.message.clone())),
         };
@@ -145,11 +141,11 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let response = ProduceResponse::default()
         .with_throttle_time_ms(throttle())
         .with_responses(responses.collect());
-    let endpoints = leaders.endpoints().map(|(id, endpoint)| {
+    let endpoints = leaders.endpoints().map(|endpoint| {
         NodeEndpoint::default()
-            .with_node_id(id.0.into())
+            .with_node_id(endpoint.node_id.0.into())
             .with_host(text(&endpoint.host))
-            .with_port(i32::from(endpoint.port))
+            .with_port(endpoint.port)
             .with_rack(endpoint.rack.as_deref().map(text))
     });
     respond(&header, &response.with_node_endpoints(endpoints.collect()))
@@ -349,15 +345,14 @@ impl BatchAppender<'_> {
     }
 
     fn checked(&self, partition: &Partition, records: Option<Bytes>) -> Result<Batch, Failure> {
-        let batch = self
-            .check(&partition.settings(), records.as_ref())
-            .map_err(|failure| match failure.error {
-                ErrorCode::InvalidTimestamp | ErrorCode::InvalidRecord if !failure.records.is_empty() => Failure {
-                    log_start_offset: partition.status().log_start_offset.0,
-                    ..failure
-                },
-                _ => failure,
-            })?;
+        let checked = check_batch(&partition.settings(), records.as_ref(), self.broker.shared.clock.now());
+        let batch = checked.map_err(|failure| match failure.error {
+            ErrorCode::InvalidTimestamp | ErrorCode::InvalidRecord if !failure.records.is_empty() => Failure {
+                log_start_offset: partition.status().log_start_offset.0,
+                ..failure
+            },
+            _ => failure,
+        })?;
         if self.version < ZSTD_SINCE && batch.header.compression() == Ok(Compression::Zstd) {
             // Clients that predate KIP-110 don't support zstd, and couldn't read the batch.
             return Err(Failure::new(
@@ -394,10 +389,6 @@ impl BatchAppender<'_> {
             bytes: Bytes::copy_from_slice(&batch.bytes),
             ..batch
         }
-    }
-
-    fn check(&self, settings: &PartitionSettings, records: Option<&Bytes>) -> Result<Batch, Failure> {
-        check_batch(settings, records, self.broker.shared.clock.now())
     }
 }
 

@@ -3,6 +3,7 @@ use records::{BatchBuilder, NewRecord};
 use super::*;
 use crate::apis::fixture::received;
 use crate::apis::records::produce_checks::RECORDS_NAMED_MAX;
+use crate::partition::PartitionSettings;
 
 fn settings() -> PartitionSettings {
     PartitionSettings {
