@@ -17,11 +17,11 @@ use super::shard_log::InTransaction;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
     /// The shard's log is being replayed.
-    Loading,
+    Loading = 0,
     /// The shard is loaded and serves requests.
-    Active,
+    Active = 1,
     /// This broker no longer leads the shard's partition.
-    Over,
+    Over = 2,
 }
 
 /// State that a shard's task shares with its `ShardHandle`s.
@@ -37,7 +37,7 @@ pub(super) struct ShardState<Kind: CoordinatorKind> {
 impl<Kind: CoordinatorKind> Default for ShardState<Kind> {
     fn default() -> Self {
         Self {
-            phase: AtomicU8::new(0),
+            phase: AtomicU8::new(Phase::Loading as u8),
             deleted_topics: Mutex::default(),
             wake: Notify::new(),
         }
@@ -54,12 +54,7 @@ impl<Kind: CoordinatorKind> ShardState<Kind> {
     }
 
     pub(super) fn set(&self, phase: Phase) {
-        let number = match phase {
-            Phase::Loading => 0,
-            Phase::Active => 1,
-            Phase::Over => 2,
-        };
-        self.phase.store(number, Ordering::Release);
+        self.phase.store(phase as u8, Ordering::Release);
     }
 }
 

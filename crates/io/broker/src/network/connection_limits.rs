@@ -8,7 +8,7 @@ use rpc::Limits;
 
 const MAX: &str = "max.connections";
 const CREATION_RATE: &str = "max.connection.creation.rate";
-const UNLIMITED: i64 = i32::MAX as i64;
+const UNLIMITED: i32 = i32::MAX;
 
 /// The limits for open connections, for all listeners and for each of `listeners`.
 pub fn connection_limits<'a>(configs: &BrokerDefaults, listeners: impl IntoIterator<Item = &'a str>) -> Limits {
@@ -63,7 +63,7 @@ fn count(limit: i64) -> usize {
 
 fn rate(limit: i64) -> Option<f64> {
     let limit = i32::try_from(limit).ok()?;
-    (i64::from(limit) != UNLIMITED).then(|| f64::from(limit))
+    (limit != UNLIMITED).then(|| f64::from(limit))
 }
 
 #[cfg(test)]

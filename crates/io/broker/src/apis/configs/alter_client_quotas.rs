@@ -68,8 +68,8 @@ fn answer(outcomes: impl Iterator<Item = (AlteredEntry, Outcome)>) -> AlterClien
 /// Converts an entry for the controller. Refuses invalid IP addresses.
 fn change(entry: &AlteredEntry) -> Result<ClientQuotaChange, ApiError> {
     for part in &entry.entity {
-        let name = part.entity_name.as_deref().filter(|_| part.entity_type.as_str() == IP);
-        if let Some(name) = name
+        if part.entity_type.as_str() == IP
+            && let Some(name) = part.entity_name.as_deref()
             && name.parse::<IpAddr>().is_err()
         {
             let message = format!("{name} is not a valid IP or resolvable host.");

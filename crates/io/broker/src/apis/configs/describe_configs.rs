@@ -61,10 +61,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
                 .with_error_message(Some(refused.text().unwrap_or_default())),
         }
     });
-    respond(
-        &header,
-        &DescribeConfigsResponse::default().with_results(results.collect()),
-    )
+    let response = DescribeConfigsResponse::default().with_results(results.collect());
+    respond(&header, &response)
 }
 
 fn describe(

@@ -8,7 +8,7 @@ use coordinator::GroupResponse;
 use futures::future::join_all;
 use types::{ErrorCode, PartitionIndex};
 use wire::messages::delete_groups_response::DeletableGroupResult;
-use wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse, GroupId};
+use wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse};
 
 use crate::apis::access::RequestAccess;
 use crate::apis::exchange::{Handled, decode, respond};
@@ -22,11 +22,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let mut outcomes: HashMap<String, ErrorCode> = HashMap::new();
     let mut by_partition: BTreeMap<PartitionIndex, Vec<String>> = BTreeMap::new();
     let mut seen = HashSet::new();
-    let named: Vec<GroupId> = body
-        .groups_names
-        .into_iter()
-        .filter(|group| seen.insert(group.clone()))
-        .collect();
+    let mut named = body.groups_names;
+    named.retain(|group| seen.insert(group.clone()));
     for group in &named {
         let permitted = access.check(Operation::Delete, Resource::group(&group.0));
         match permitted.and_then(|()| broker.groups.partition_of(&group.0)) {
@@ -49,10 +46,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .with_group_id(group)
             .with_error_code(error.code())
     });
-    respond(
-        &header,
-        &DeleteGroupsResponse::default().with_results(results.collect()),
-    )
+    let response = DeleteGroupsResponse::default().with_results(results.collect());
+    respond(&header, &response)
 }
 
 async fn delete(broker: &BrokerContext, partition: PartitionIndex, groups: Vec<String>) -> Vec<(String, ErrorCode)> {

@@ -46,10 +46,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
                 .with_group_id(group.clone())
                 .with_error_code(error.code()),
         });
-    respond(
-        &header,
-        &DescribeGroupsResponse::default().with_groups(groups.collect()),
-    )
+    let response = DescribeGroupsResponse::default().with_groups(groups.collect());
+    respond(&header, &response)
 }
 
 async fn describe(

@@ -50,8 +50,6 @@ fn answer(request: &ApiRequest, alter: impl Fn(&TopicName, i32, &str) -> ErrorCo
             .with_topic_name(topic.clone())
             .with_partitions(partitions.collect())
     });
-    respond(
-        header,
-        &AlterReplicaLogDirsResponse::default().with_results(results.collect()),
-    )
+    let response = AlterReplicaLogDirsResponse::default().with_results(results.collect());
+    respond(header, &response)
 }

@@ -32,10 +32,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let named = header.api_version < 3
         || (is_software_name(&body.client_software_name) && is_software_name(&body.client_software_version));
     if !named {
-        return respond(
-            &header,
-            &ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code()),
-        );
+        let response = ApiVersionsResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
+        return respond(&header, &response);
     }
     respond(&header, &response(&broker.shared.image.load(), header.api_version))
 }

@@ -19,10 +19,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let body: DescribeLogDirsRequest = decode(&header, request.body)?;
     let wanted = RequestedPartitions::new(body.topics);
     let results = (0..broker.replicas.logs().directory_count()).map(|at| directory(&broker, at, &wanted));
-    respond(
-        &header,
-        &DescribeLogDirsResponse::default().with_results(results.collect()),
-    )
+    let response = DescribeLogDirsResponse::default().with_results(results.collect());
+    respond(&header, &response)
 }
 
 pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {

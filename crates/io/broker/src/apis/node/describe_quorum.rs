@@ -28,10 +28,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let version = header.api_version;
     let body: DescribeQuorumRequest = decode(header, request.body.clone())?;
     if !asks_for_the_quorum(&body.topics) {
-        return respond(
-            header,
-            &DescribeQuorumResponse::default().with_topics(unknown(&body.topics)),
-        );
+        let response = DescribeQuorumResponse::default().with_topics(unknown(&body.topics));
+        return respond(header, &response);
     }
     let status = match broker.controllers.quorum_status(WAIT).await {
         Ok(status) => status,

@@ -33,10 +33,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .with_topic(topic.topic)
             .with_partitions(ends)
     });
-    respond(
-        &header,
-        &OffsetForLeaderEpochResponse::default().with_topics(topics.collect()),
-    )
+    let response = OffsetForLeaderEpochResponse::default().with_topics(topics.collect());
+    respond(&header, &response)
 }
 
 fn end(broker: &BrokerContext, topic: &str, asked: &OffsetForLeaderPartition) -> Result<Option<EpochEnd>, ErrorCode> {

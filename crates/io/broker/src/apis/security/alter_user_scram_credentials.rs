@@ -36,10 +36,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .with_error_code(error_code(result.error_code).code())
             .with_error_message(message_of(&result.error_message))
     });
-    respond(
-        &request.header,
-        &AlterUserScramCredentialsResponse::default().with_results(results.collect()),
-    )
+    let response = AlterUserScramCredentialsResponse::default().with_results(results.collect());
+    respond(&request.header, &response)
 }
 
 /// Derives the credential's keys. An invalid credential is passed on without keys, and the controller reports the
@@ -71,8 +69,6 @@ pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {
             .with_error_code(refused.code.code())
             .with_error_message(refused.text())
     });
-    respond(
-        &request.header,
-        &AlterUserScramCredentialsResponse::default().with_results(results.collect()),
-    )
+    let response = AlterUserScramCredentialsResponse::default().with_results(results.collect());
+    respond(&request.header, &response)
 }

@@ -38,10 +38,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .with_error_code(error_code(result.error_code).code())
             .with_error_message(Some(text(&result.error_message)))
     });
-    respond(
-        &request.header,
-        &CreateAclsResponse::default().with_results(results.collect()),
-    )
+    let response = CreateAclsResponse::default().with_results(results.collect());
+    respond(&request.header, &response)
 }
 
 pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {

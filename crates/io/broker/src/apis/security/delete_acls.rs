@@ -41,10 +41,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             .with_error_message(message_of(&result.error_message))
             .with_matching_acls(result.deleted.iter().map(to_response).collect())
     });
-    respond(
-        &request.header,
-        &DeleteAclsResponse::default().with_filter_results(results.collect()),
-    )
+    let response = DeleteAclsResponse::default().with_filter_results(results.collect());
+    respond(&request.header, &response)
 }
 
 pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {

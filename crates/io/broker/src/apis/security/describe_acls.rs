@@ -36,10 +36,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             && left.resource_type == right.resource_type
             && left.pattern_type == right.pattern_type
     });
-    respond(
-        &request.header,
-        &DescribeAclsResponse::default().with_resources(resources.map(to_response).collect()),
-    )
+    let response = DescribeAclsResponse::default().with_resources(resources.map(to_response).collect());
+    respond(&request.header, &response)
 }
 
 fn to_response(of_pattern: &[&Acl]) -> DescribeAclsResource {

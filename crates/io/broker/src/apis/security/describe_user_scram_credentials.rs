@@ -26,10 +26,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let results = times_named
         .into_iter()
         .map(|(user, times)| describe(&image, user, times));
-    respond(
-        &request.header,
-        &DescribeUserScramCredentialsResponse::default().with_results(results.collect()),
-    )
+    let response = DescribeUserScramCredentialsResponse::default().with_results(results.collect());
+    respond(&request.header, &response)
 }
 
 fn describe(image: &MetadataImage, user: &str, times_named: usize) -> DescribeUserScramCredentialsResult {

@@ -10,8 +10,6 @@ use crate::context::{ApiRequest, BrokerContext};
 
 pub(crate) async fn handle(_broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
     let _: SaslHandshakeRequest = decode(&request.header, request.body.clone())?;
-    respond(
-        &request.header,
-        &SaslHandshakeResponse::default().with_error_code(ErrorCode::IllegalSaslState.code()),
-    )
+    let response = SaslHandshakeResponse::default().with_error_code(ErrorCode::IllegalSaslState.code());
+    respond(&request.header, &response)
 }

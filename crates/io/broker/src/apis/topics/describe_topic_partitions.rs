@@ -71,11 +71,7 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     // As in Kafka, topics that the client may not describe come last. If the request is for all topics, they are
     // omitted.
     let denied = denied.iter().filter(|_| !body.topics.is_empty());
-    topics.extend(denied.map(|name| {
-        DescribeTopicPartitionsResponseTopic::default()
-            .with_name(Some(wire_topic(name)))
-            .with_error_code(ErrorCode::TopicAuthorizationFailed.code())
-    }));
+    topics.extend(denied.map(|name| failed(wire_topic(name), ErrorCode::TopicAuthorizationFailed)));
     let response = DescribeTopicPartitionsResponse::default()
         .with_topics(topics)
         .with_next_cursor(page.next);
@@ -84,12 +80,17 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
 
 /// The response to a request with an invalid cursor: INVALID_REQUEST for every requested topic.
 fn refused(body: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsResponse {
-    let topics = body.topics.iter().map(|topic| {
-        DescribeTopicPartitionsResponseTopic::default()
-            .with_name(Some(topic.name.clone()))
-            .with_error_code(ErrorCode::InvalidRequest.code())
-    });
+    let topics = body
+        .topics
+        .iter()
+        .map(|topic| failed(topic.name.clone(), ErrorCode::InvalidRequest));
     DescribeTopicPartitionsResponse::default().with_topics(topics.collect())
+}
+
+fn failed(name: wire::messages::TopicName, error: ErrorCode) -> DescribeTopicPartitionsResponseTopic {
+    DescribeTopicPartitionsResponseTopic::default()
+        .with_name(Some(name))
+        .with_error_code(error.code())
 }
 
 /// One page of the response, with room for `left` more partitions.
@@ -113,10 +114,7 @@ impl Page<'_> {
                 Ok(()) => ErrorCode::UnknownTopicOrPartition,
                 Err(_) => ErrorCode::InvalidTopicException,
             };
-            let absent = DescribeTopicPartitionsResponseTopic::default()
-                .with_name(Some(wire_topic(name)))
-                .with_error_code(code.code());
-            return Some(absent);
+            return Some(failed(wire_topic(name), code));
         };
         if self.left == 0 {
             self.next = Some(cursor(topic, from));

@@ -28,12 +28,10 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
             })
             .collect(),
     };
-    respond(
-        &header,
-        &ListPartitionReassignmentsResponse::default()
-            .with_error_message(None)
-            .with_topics(topics),
-    )
+    let response = ListPartitionReassignmentsResponse::default()
+        .with_error_message(None)
+        .with_topics(topics);
+    respond(&header, &response)
 }
 
 pub(crate) fn refuse(request: &ApiRequest, refused: &ApiError) -> Handled {

@@ -19,10 +19,8 @@ pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> H
     let listings = match list(&broker, &body).await {
         Ok(listings) => listings,
         Err(error) => {
-            return respond(
-                &header,
-                &ListTransactionsResponse::default().with_error_code(error.code()),
-            );
+            let response = ListTransactionsResponse::default().with_error_code(error.code());
+            return respond(&header, &response);
         }
     };
     let visible = listings
