@@ -133,6 +133,16 @@ pub(crate) fn is_process_limit(error: &io::Error) -> bool {
     error.kind() == ErrorKind::OutOfMemory || matches!(error.raw_os_error(), Some(ENFILE | EMFILE))
 }
 
+impl GuardedFile {
+    fn write(&self, call: impl Fn() -> io::Result<()>) -> io::Result<()> {
+        if self.records {
+            self.health.change("write in", None, call)
+        } else {
+            self.health.small_change("write in", None, call)
+        }
+    }
+}
+
 impl File for GuardedFile {
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
         self.health
@@ -145,21 +155,11 @@ impl File for GuardedFile {
     }
 
     fn write_all_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
-        let write = || self.inner.write_all_at(bytes, position);
-        if self.records {
-            self.health.change("write in", None, write)
-        } else {
-            self.health.small_change("write in", None, write)
-        }
+        self.write(|| self.inner.write_all_at(bytes, position))
     }
 
     fn write_all_vectored_at(&self, slices: &[IoSlice<'_>], position: u64) -> io::Result<()> {
-        let write = || self.inner.write_all_vectored_at(slices, position);
-        if self.records {
-            self.health.change("write in", None, write)
-        } else {
-            self.health.small_change("write in", None, write)
-        }
+        self.write(|| self.inner.write_all_vectored_at(slices, position))
     }
 
     fn sync_data(&self) -> io::Result<()> {

@@ -136,6 +136,11 @@ impl LogError {
     pub fn is_full(&self) -> bool {
         matches!(self, Self::Storage { source, .. } if room::is_full(source))
     }
+
+    /// Whether a file or directory is missing. Retention or compaction can remove a segment while a task reads it.
+    pub(crate) fn is_not_found(&self) -> bool {
+        matches!(self, Self::Storage { source, .. } if source.kind() == io::ErrorKind::NotFound)
+    }
 }
 
 /// Turns a temporary error, such as a full disk, into success. Use it for optional writes, such as index entries.

@@ -189,15 +189,18 @@ fn write_group(file: &fs::File, group: &[IoSlice<'_>], position: u64) -> io::Res
     Ok(total)
 }
 
+fn open_file(path: &Path, mode: OpenMode) -> io::Result<fs::File> {
+    fs::OpenOptions::new()
+        .read(true)
+        .write(mode.write)
+        .create(mode.create)
+        .truncate(false)
+        .open(path)
+}
+
 impl FileSystem for RealFileSystem {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
-        let file = fs::OpenOptions::new()
-            .read(true)
-            .write(mode.write)
-            .create(mode.create)
-            .truncate(false)
-            .open(path)?;
-        Ok(Arc::new(RealFile(file)))
+        Ok(Arc::new(RealFile(open_file(path, mode)?)))
     }
 
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
@@ -269,12 +272,7 @@ impl FileSystem for RealFileSystem {
     }
 
     fn lock(&self, path: &Path) -> io::Result<Box<dyn FileLock>> {
-        let file = fs::OpenOptions::new()
-            .read(true)
-            .write(true)
-            .create(true)
-            .truncate(false)
-            .open(path)?;
+        let file = open_file(path, OpenMode::CREATE)?;
         match rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive) {
             Ok(()) => Ok(Box::new(RealLock { _file: file })),
             Err(Errno::WOULDBLOCK) => Err(io::ErrorKind::WouldBlock.into()),

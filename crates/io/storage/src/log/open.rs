@@ -32,7 +32,7 @@ use crate::log_files::LogFiles;
 use crate::segment::ActiveSegment;
 
 /// The log directory's checkpoints for one partition, and how the directory was closed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct OpenInput {
     /// The offset from `recovery-point-offset-checkpoint`, below which all records were synced. Zero when it is
     /// unknown.

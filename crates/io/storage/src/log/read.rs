@@ -302,9 +302,9 @@ impl Log {
     pub fn read(&self, mut request: ReadRequest) -> Result<ReadOutcome, LogError> {
         loop {
             let outcome = self.prepare_read(request)?.run()?;
-            match outcome.continue_at {
-                Some(next) if next > request.from && next < request.up_to => request.from = next,
-                _ => return Ok(outcome),
+            match request.continuation(&outcome) {
+                Some(next) => request = next,
+                None => return Ok(outcome),
             }
         }
     }
@@ -322,9 +322,9 @@ impl Log {
                     None => return Ok(CachedRead::Cold(read)),
                 },
             };
-            match outcome.continue_at {
-                Some(next) if next > request.from && next < request.up_to => request.from = next,
-                _ => return Ok(CachedRead::Found(outcome)),
+            match request.continuation(&outcome) {
+                Some(next) => request = next,
+                None => return Ok(CachedRead::Found(outcome)),
             }
         }
     }

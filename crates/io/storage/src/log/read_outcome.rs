@@ -17,6 +17,16 @@ pub struct ReadRequest {
     pub min_one_batch: bool,
 }
 
+impl ReadRequest {
+    /// Returns the follow-up read, if `outcome` points to a later offset within the wanted range. That happens when
+    /// compaction has left no records between the requested offset and the end of its segment.
+    #[must_use]
+    pub fn continuation(self, outcome: &ReadOutcome) -> Option<Self> {
+        let from = outcome.continue_at?;
+        (from > self.from && from < self.up_to).then_some(Self { from, ..self })
+    }
+}
+
 /// Whole batches, oldest first.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReadOutcome {

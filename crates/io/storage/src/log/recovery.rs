@@ -16,10 +16,11 @@
 
 use std::sync::Arc;
 
-use types::{LeaderEpoch, Offset};
+use types::Offset;
 
 use crate::file_names::LOG;
 use crate::log::Log;
+use crate::log::epoch_cache::EpochCache;
 use crate::log::open::OpenInput;
 use crate::log_error::{LogError, StorageContext, ignore_passing};
 use crate::segment::scan::{SEQUENTIAL_CHUNK_BYTES, SegmentScan};
@@ -227,9 +228,7 @@ impl Log {
     fn derive_closed_epochs(&mut self) -> Result<(), LogError> {
         for segment in self.segments.closed() {
             let scan = SegmentScan::open(&self.files, segment.base_offset, segment.size_bytes)?;
-            for_each_epoch(scan, segment.base_offset, |epoch, start| {
-                self.epochs.assign(epoch, start)
-            })?;
+            assign_epochs(scan, segment.base_offset, &mut self.epochs)?;
         }
         Ok(())
     }
@@ -240,21 +239,15 @@ impl Log {
         let active = self.segments.active();
         let (file, path) = (active.file(self.files.fs())?, active.path().to_owned());
         let scan = SegmentScan::new(file, path, 0, active.size_bytes, active.base_offset);
-        for_each_epoch(scan, active.base_offset, |epoch, start| {
-            self.epochs.assign(epoch, start)
-        })
+        assign_epochs(scan, active.base_offset, &mut self.epochs)
     }
 }
 
-/// Calls `assign` for each batch, with its leader epoch and the end offset of the previous batch (EPOCH-2).
-fn for_each_epoch(
-    mut scan: SegmentScan,
-    base_offset: Offset,
-    mut assign: impl FnMut(LeaderEpoch, Offset),
-) -> Result<(), LogError> {
+/// Adds each batch's leader epoch to `epochs`. A new epoch starts at the end offset of the previous batch (EPOCH-2).
+fn assign_epochs(mut scan: SegmentScan, base_offset: Offset, epochs: &mut EpochCache) -> Result<(), LogError> {
     let mut end = base_offset;
     while let Some(located) = skip_corrupt(scan.next_header())? {
-        assign(located.header.leader_epoch, end);
+        epochs.assign(located.header.leader_epoch, end);
         end = located.header.next_offset();
     }
     Ok(())

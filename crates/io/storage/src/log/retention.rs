@@ -48,7 +48,7 @@ impl DeletionTask {
     pub fn run(self) -> Result<(), LogError> {
         match self.files.sync_names() {
             // The partition's whole directory has been removed since this task was created.
-            Err(LogError::Storage { source, .. }) if source.kind() == ErrorKind::NotFound => return Ok(()),
+            Err(error) if error.is_not_found() => return Ok(()),
             synced => synced?,
         }
         self.renamed.iter().try_for_each(|path| self.files.remove(path))

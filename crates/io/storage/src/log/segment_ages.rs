@@ -31,7 +31,7 @@ impl AgeCheck {
         match self.learn() {
             // Retention or compaction has removed a segment since this task was created, which isn't an error. The next
             // `AgeCheck` reads the ages of the remaining segments.
-            Err(error) if ClosedSegment::is_gone(&error) => Ok(()),
+            Err(error) if error.is_not_found() => Ok(()),
             learned => learned,
         }
     }

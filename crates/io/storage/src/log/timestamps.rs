@@ -278,7 +278,7 @@ fn before(timestamp: TimestampMs) -> i64 {
 /// records are no longer in the log.
 fn unless_gone<T>(result: Result<T, LogError>) -> Result<Option<T>, LogError> {
     match result {
-        Err(error) if ClosedSegment::is_gone(&error) => Ok(None),
+        Err(error) if error.is_not_found() => Ok(None),
         result => result.map(Some),
     }
 }

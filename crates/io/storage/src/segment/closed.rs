@@ -90,10 +90,4 @@ impl ClosedSegment {
     pub(crate) fn learn_first_timestamp(&self, files: &LogFiles) -> Result<(), LogError> {
         self.times.read_first(files, self.base_offset, self.size_bytes)
     }
-
-    /// Whether the error means that the segment's file is gone. Retention or compaction can remove it while a look-up
-    /// runs.
-    pub(crate) fn is_gone(error: &LogError) -> bool {
-        matches!(error, LogError::Storage { source, .. } if source.kind() == std::io::ErrorKind::NotFound)
-    }
 }

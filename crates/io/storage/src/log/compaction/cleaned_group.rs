@@ -151,10 +151,7 @@ impl Log {
             .collect();
         let deletion = self.retire_files(&others)?;
         rename(files.path(base_offset, LOG_SWAP), files.path(base_offset, LOG))?;
-        let installed = ClosedSegment {
-            unsynced: None,
-            ..group.closed.clone()
-        };
+        let installed = group.closed.clone();
         self.segments.replace_closed(first, group.replaced.len(), installed);
         self.durability.on_names_changed();
         // Drop the compacted range's batches from memory. They may hold records of aborted transactions that the new

@@ -125,9 +125,7 @@ impl Cleaning {
             Stage::Write(_) => self.write(bytes),
         };
         match step {
-            Err(LogError::Storage { source, .. }) if source.kind() == io::ErrorKind::NotFound => {
-                Ok(CleaningStep::Overtaken)
-            }
+            Err(error) if error.is_not_found() => Ok(CleaningStep::Overtaken),
             step => step,
         }
     }
