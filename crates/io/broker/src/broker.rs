@@ -83,7 +83,6 @@ pub struct BrokerEnvironment {
 #[derive(Debug)]
 pub struct Broker {
     context: Arc<BrokerContext>,
-    logs: Arc<LogManager>,
     replication: Arc<ReplicationServer>,
     shutdown: watch::Sender<bool>,
     faults: watch::Receiver<Option<Fault>>,
@@ -169,7 +168,7 @@ impl Broker {
         );
         let replicas = ReplicaManager::new(
             Arc::clone(&shared),
-            Arc::clone(&logs),
+            logs,
             fetchers,
             config.defaults.clone(),
             pool.clone(),
@@ -237,7 +236,6 @@ impl Broker {
         });
         let broker = Self {
             context,
-            logs,
             replication,
             shutdown,
             faults: faults_rx,
@@ -282,7 +280,7 @@ impl Broker {
     /// # Errors
     /// A disk error, or a directory belongs to another cluster.
     pub async fn on_registered(&self, epoch: BrokerEpoch, cluster: Option<ClusterId>) -> Result<(), LogManagerError> {
-        let (logs, boot) = (Arc::clone(&self.logs), self.boot_id.clone());
+        let (logs, boot) = (Arc::clone(self.context.replicas.logs()), self.boot_id.clone());
         let written = self.context.replicas.pool().run(move || {
             if let Some(cluster) = cluster {
                 logs.join_cluster(&cluster)?;
@@ -310,7 +308,7 @@ impl Broker {
         let pool = replicas.pool().clone();
         let threads = pool.recovery_threads(per_directory.unwrap_or(1));
         pool.run(move || replicas.close(threads)).await;
-        self.logs.check_usable()
+        self.context.replicas.logs().check_usable()
     }
 }
 

@@ -167,7 +167,7 @@ impl ClientConnection {
         if !wait.is_zero() {
             let until = Instant::now() + wait;
             let mut muted = self.muted_until.lock();
-            *muted = Some(muted.map_or(until, |before| before.max(until)));
+            *muted = (*muted).max(Some(until));
         }
     }
 

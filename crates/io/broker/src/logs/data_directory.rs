@@ -96,6 +96,20 @@ impl DataDirectory {
             open: None,
         }
     }
+
+    /// The opened directory, or `None` if the directory is offline.
+    pub(crate) fn online(&self) -> Option<&OpenDirectory> {
+        self.open.as_ref().filter(|_| !self.health.is_offline())
+    }
+
+    /// The error for this offline directory. `why` says why the broker needs the directory.
+    pub(crate) fn unusable(&self, why: &'static str) -> LogManagerError {
+        LogManagerError::Unusable {
+            path: self.health.path().to_owned(),
+            reason: self.health.reason().to_owned(),
+            why,
+        }
+    }
 }
 
 /// The logs that were found in one data directory at startup.

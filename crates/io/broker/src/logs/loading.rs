@@ -38,7 +38,7 @@ impl LogManager {
         self.settle_moves()?;
         let at_a_time = threads.directories(self.directories.len());
         let Ok(mut directories) = on_threads(at_a_time, &self.directories, |data| {
-            let open = data.open.as_ref().filter(|_| !data.health.is_offline());
+            let open = data.online();
             Ok::<_, Infallible>(open.map(|open| data_directory::load(&open.directory, boot, now, threads.logs())))
         });
         let mut found = FoundLogs::default();
@@ -69,12 +69,9 @@ impl LogManager {
             Ok(())
         })?;
         // If the directories store different broker epochs, one of them was swapped or restored from a backup.
-        found.unclean |= epochs.windows(2).any(|pair| pair.first() != pair.last());
-        found.previous_epoch = epochs
-            .first()
-            .copied()
-            .flatten()
-            .filter(|first| epochs.iter().all(|e| *e == Some(*first)));
+        let agree = epochs.windows(2).all(|pair| pair.first() == pair.last());
+        found.unclean |= !agree;
+        found.previous_epoch = epochs.first().copied().flatten().filter(|_| agree);
         Ok(found)
     }
 }

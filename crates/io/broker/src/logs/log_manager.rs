@@ -121,18 +121,13 @@ impl LogManager {
     /// # Errors
     /// All directories are offline, or the directory with the metadata log is offline.
     pub fn check_usable(&self) -> Result<(), LogManagerError> {
-        let unusable = |directory: &DataDirectory, why| LogManagerError::Unusable {
-            path: directory.health.path().to_owned(),
-            reason: directory.health.reason().to_owned(),
-            why,
-        };
         let metadata = self.metadata.and_then(|at| self.directories.get(at));
         if let Some(directory) = metadata.filter(|directory| directory.health.is_offline()) {
-            return Err(unusable(directory, "it holds the metadata log"));
+            return Err(directory.unusable("it holds the metadata log"));
         }
         match self.directories.last() {
             Some(last) if self.directories.iter().all(|directory| directory.health.is_offline()) => {
-                Err(unusable(last, "no other log directory is online"))
+                Err(last.unusable("no other log directory is online"))
             }
             _ => Ok(()),
         }
@@ -141,13 +136,8 @@ impl LogManager {
     /// The ids of the online directories.
     #[must_use]
     pub fn directory_ids(&self) -> Vec<DirectoryId> {
-        let online = self
-            .directories
-            .iter()
-            .filter(|directory| !directory.health.is_offline());
-        online
-            .filter_map(|directory| Some(directory.open.as_ref()?.id))
-            .collect()
+        let online = self.directories.iter().filter_map(DataDirectory::online);
+        online.map(|open| open.id).collect()
     }
 
     /// The health of all directories.
@@ -210,9 +200,7 @@ impl LogManager {
         mut work: impl FnMut(usize, &LogDirectory, DirectoryId) -> Result<(), LogManagerError>,
     ) -> Result<(), LogManagerError> {
         for (at, data) in self.directories.iter().enumerate() {
-            let Some(open) = data.open.as_ref().filter(|_| !data.health.is_offline()) else {
-                continue;
-            };
+            let Some(open) = data.online() else { continue };
             match work(at, &open.directory, open.id) {
                 Err(LogManagerError::Directory(_) | LogManagerError::Log(_)) if data.health.is_offline() => {}
                 other => other?,
@@ -295,11 +283,8 @@ impl LogManager {
         config: LogConfig,
         now: TimestampMs,
     ) -> Result<Log, LogManagerError> {
-        let created = self.create_in(chosen, partition, id, config, now);
-        if created.is_err() {
-            self.forget(chosen);
-        }
-        created
+        self.create_in(chosen, partition, id, config, now)
+            .inspect_err(|_| self.forget(chosen))
     }
 
     fn create_in(
@@ -313,13 +298,8 @@ impl LogManager {
         let directory = self.open_directory(at)?;
         let (input, cleaned) = self.input_of(at, id, now);
         let path = directory.partition_path(partition);
-        let mut log = match Log::open(
-            directory.shared_file_system(),
-            &path,
-            id.topic_id,
-            config.clone(),
-            input,
-        ) {
+        let open = |config| Log::open(directory.shared_file_system(), &path, id.topic_id, config, input);
+        let mut log = match open(config.clone()) {
             Err(LogError::InconsistentTopicId { found, .. }) => {
                 // The topic was deleted and created again while this broker was down.
                 tracing::info!(
@@ -331,7 +311,7 @@ impl LogManager {
                 for removal in retired {
                     removal?.map_or(Ok(()), DirectoryRemoval::run)?;
                 }
-                Log::open(directory.shared_file_system(), &path, id.topic_id, config, input)?
+                open(config)?
             }
             other => other?,
         };
@@ -358,13 +338,8 @@ impl LogManager {
 
     pub(super) fn open_directory(&self, at: usize) -> Result<&LogDirectory, LogManagerError> {
         let data = &self.directories[at];
-        let open = data.open.as_ref().filter(|_| !data.health.is_offline());
-        open.map(|open| &open.directory)
-            .ok_or_else(|| LogManagerError::Unusable {
-                path: data.health.path().to_owned(),
-                reason: data.health.reason().to_owned(),
-                why: "it holds the partition",
-            })
+        let open = data.online().ok_or_else(|| data.unusable("it holds the partition"))?;
+        Ok(&open.directory)
     }
 
     /// Renames the directories of deleted partitions. The caller runs the returned tasks to delete the files.

@@ -89,7 +89,7 @@ impl LogManager {
         let Some(topic_id) = left.topic_id else { return Ok(()) };
         let mut goes_on = false;
         for (other, data) in self.directories.iter().enumerate() {
-            let Some(open) = data.open.as_ref().filter(|_| other != at && !data.health.is_offline()) else {
+            let Some(open) = data.online().filter(|_| other != at) else {
                 continue;
             };
             // If listing the partitions fails, that directory goes offline. The `any_offline` check below handles this

@@ -81,12 +81,8 @@ impl LogManager {
             return (OpenInput { now, ..log.input }, log.cleaned);
         }
         let new = OpenInput {
-            recovery_point: Offset::ZERO,
-            clean_shutdown: false,
-            distrusts_cache: false,
-            log_start_offset: Offset::ZERO,
-            high_watermark: Offset::ZERO,
             now,
+            ..OpenInput::default()
         };
         (new, None)
     }

@@ -27,7 +27,7 @@ impl SessionLease {
     /// Extends the lease to `until`, unless it is longer already.
     pub(crate) fn renew(&self, until: Instant) {
         let mut lease = self.0.lock();
-        *lease = Some(lease.map_or(until, |known| known.max(until)));
+        *lease = (*lease).max(Some(until));
     }
 
     /// Whether the lease has expired, so that other brokers may have taken over this broker's leaderships. False before

@@ -14,7 +14,6 @@ use types::{BrokerId, FollowId, Offset};
 
 use super::partition::{LogEpochs, Partition, Role, State};
 use super::push_stream::PushStream;
-use super::read::continuation;
 
 /// Each log directory of a follower has two replication streams (lanes) to the leader's broker. A replica at most this
 /// many bytes behind uses the tail lane, the stream for caught-up replicas. A replica that is further behind uses the
@@ -308,7 +307,7 @@ fn read_or_resume(log: &Log, wanted: ReadRequest, cold: Option<ColdRead>) -> Res
         return log.read_cached(wanted);
     };
     let read = cold.read?;
-    match continuation(wanted, &read) {
+    match wanted.continuation(&read) {
         Some(next) => log.read_cached(next),
         None => Ok(CachedRead::Found(read)),
     }

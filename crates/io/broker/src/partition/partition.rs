@@ -33,6 +33,15 @@ pub(super) enum Role {
     Follower(FollowerState),
 }
 
+impl Role {
+    pub(super) fn leader_epoch(&self) -> LeaderEpoch {
+        match self {
+            Self::Leader(leader) => leader.leader_epoch(),
+            Self::Follower(follower) => follower.leader_epoch,
+        }
+    }
+}
+
 /// A replica's log and its data directory.
 #[derive(Debug)]
 pub struct ReplicaDisk {
@@ -246,13 +255,9 @@ impl Partition {
     #[must_use]
     pub fn status(&self) -> PartitionStatus {
         let state = self.lock();
-        let (is_leader, leader_epoch) = match &state.role {
-            Role::Leader(leader) => (true, leader.leader_epoch()),
-            Role::Follower(follower) => (false, follower.leader_epoch),
-        };
         PartitionStatus {
-            is_leader,
-            leader_epoch,
+            is_leader: matches!(state.role, Role::Leader(_)),
+            leader_epoch: state.role.leader_epoch(),
             log_start_offset: state.log.log_start_offset(),
             high_watermark: state.high_watermark(),
             log_end_offset: state.log.log_end_offset(),

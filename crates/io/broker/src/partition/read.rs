@@ -126,7 +126,7 @@ impl Partition {
                     None => pool.run(move || file.run()).await.ok_or(ReadRefusal::NotLeader)??,
                 },
             };
-            read = match continuation(wanted, &outcome) {
+            read = match wanted.continuation(&outcome) {
                 Some(next) => Some(self.plan(next)?),
                 None => return Ok(Some(outcome)),
             };
@@ -269,7 +269,7 @@ impl Partition {
         loop {
             let PlannedRead { prepared, wanted } = planned;
             let read = prepared.run()?;
-            match continuation(wanted, &read) {
+            match wanted.continuation(&read) {
                 Some(next) => planned = self.plan(next)?,
                 None => {
                     let next = read.next_offset;
@@ -278,13 +278,6 @@ impl Partition {
             }
         }
     }
-}
-
-/// Returns the follow-up read, if `outcome` points to a later offset within the wanted range. That happens when
-/// compaction has left no records between the requested offset and the end of its segment.
-pub(super) fn continuation(wanted: storage::ReadRequest, outcome: &ReadOutcome) -> Option<storage::ReadRequest> {
-    let from = outcome.continue_at?;
-    (from > wanted.from && from < wanted.up_to).then_some(storage::ReadRequest { from, ..wanted })
 }
 
 impl ReplicaStanding for Partition {
@@ -307,12 +300,10 @@ impl ReadResult {
     /// A result with the replica's offsets and no records.
     fn empty(view: &ReadView) -> Self {
         Self {
-            records: Vec::new(),
-            aborted: Vec::new(),
             high_watermark: view.high_watermark,
             last_stable_offset: view.last_stable_offset,
             log_start_offset: view.log_start_offset,
-            diverging: None,
+            ..Self::default()
         }
     }
 }
@@ -333,9 +324,6 @@ impl State {
 
     /// The epoch of the record at an offset, or the current leader epoch if there is no record.
     pub(super) fn epoch_at(&self, offset: Offset) -> LeaderEpoch {
-        self.log.epoch_at(offset).unwrap_or(match &self.role {
-            Role::Leader(leader) => leader.leader_epoch(),
-            Role::Follower(follower) => follower.leader_epoch,
-        })
+        self.log.epoch_at(offset).unwrap_or(self.role.leader_epoch())
     }
 }

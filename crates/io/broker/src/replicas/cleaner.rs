@@ -205,23 +205,16 @@ impl Partition {
             CleaningStep::Overtaken => Ok(Passed::Over),
             CleaningStep::Group(group) => {
                 let (before, after) = group.size_bytes();
-                match self.install_cleaned(&group) {
-                    Ok(true) => {
-                        metrics.cleaner_read_bytes.inc_by(before);
-                        metrics.cleaner_written_bytes.inc_by(after);
-                        tracing::debug!(partition = %self.name(), bytes_before = before, bytes_after = after,
-                            "compacted segments");
-                        Ok(Passed::Worked(0))
-                    }
-                    Ok(false) => {
-                        group.abandon();
-                        Ok(Passed::Over)
-                    }
-                    Err(error) => {
-                        group.abandon();
-                        Err(error)
-                    }
+                let installed = self.install_cleaned(&group);
+                if !matches!(installed, Ok(true)) {
+                    group.abandon();
+                    return installed.map(|_| Passed::Over);
                 }
+                metrics.cleaner_read_bytes.inc_by(before);
+                metrics.cleaner_written_bytes.inc_by(after);
+                tracing::debug!(partition = %self.name(), bytes_before = before, bytes_after = after,
+                    "compacted segments");
+                Ok(Passed::Worked(0))
             }
             CleaningStep::Done(end) => {
                 self.wants_room_to_clean(false);

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use storage::{Checkpoint, CheckpointEntry, DirectoryStatus};
 use tokio::sync::watch;
 use tokio::time::sleep;
-use types::{ErrorCode, Offset, TopicIdPartition};
+use types::{ErrorCode, Offset, TopicIdPartition, TopicName};
 
 use super::ReplicaManager;
 use super::removal::name_of;
@@ -34,6 +34,11 @@ pub(super) struct Removals {
     /// The checkpoint files are up to date while `count` is below this value. Both start at 0, so the files start as
     /// outdated, because the previous process may have removed replicas too.
     checkpointed: AtomicU64,
+}
+
+fn checkpoint_entry(id: TopicIdPartition, topic: &TopicName, offset: Offset) -> CheckpointEntry {
+    let partition = name_of(id, topic.clone());
+    CheckpointEntry { partition, offset }
 }
 
 impl ReplicaManager {
@@ -84,12 +89,8 @@ impl ReplicaManager {
         let (mut recovery, mut high, mut start) = (Vec::new(), Vec::new(), Vec::new());
         let mut cleaned = Vec::new();
         for partition in self.partitions_in(directory) {
-            let name = name_of(partition.id(), partition.topic().clone());
             let status = partition.status();
-            let entry = |offset| CheckpointEntry {
-                partition: name.clone(),
-                offset,
-            };
+            let entry = |offset| checkpoint_entry(partition.id(), partition.topic(), offset);
             recovery.push(entry(partition.recovery_point()));
             high.push(entry(status.high_watermark));
             if status.log_start_offset > Offset::ZERO {
@@ -98,12 +99,8 @@ impl ReplicaManager {
             cleaned.extend(partition.cleaned_up_to().map(entry));
         }
         if let Some(partition) = coming {
-            let name = name_of(partition.id(), partition.topic().clone());
             let status = partition.status();
-            let entry = |offset| CheckpointEntry {
-                partition: name.clone(),
-                offset,
-            };
+            let entry = |offset| checkpoint_entry(partition.id(), partition.topic(), offset);
             recovery.push(entry(status.log_end_offset));
             high.push(entry(status.high_watermark));
             start.push(entry(status.log_start_offset));
@@ -116,11 +113,7 @@ impl ReplicaManager {
             .iter()
             .filter(|(_, found)| found.directory == directory)
         {
-            let name = name_of(*id, found.topic.clone());
-            let entry = |offset| CheckpointEntry {
-                partition: name.clone(),
-                offset,
-            };
+            let entry = |offset| checkpoint_entry(*id, &found.topic, offset);
             recovery.push(entry(found.log.recovery_point()));
             high.push(entry(found.high_watermark));
             if found.log.log_start_offset() > Offset::ZERO {

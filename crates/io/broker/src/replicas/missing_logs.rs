@@ -2,7 +2,6 @@
 //! unmounted disk.
 
 use metadata::MetadataImage;
-use types::TopicIdPartition;
 
 use super::ReplicaManager;
 
@@ -61,8 +60,7 @@ impl ReplicaManager {
             if is_coming || is_here || self.logs.directory_of_unopened(id).is_some() {
                 continue;
             }
-            let TopicIdPartition { partition, .. } = id;
-            let name = format!("{}-{partition}", topic.name);
+            let name = format!("{}-{}", topic.name, id.partition);
             if registration.replicas.len() > 1 {
                 missing.copied.push(name);
             } else {

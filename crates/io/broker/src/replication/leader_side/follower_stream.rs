@@ -51,7 +51,7 @@ const MESSAGE_BYTES: usize = 1 << 20;
 const LARGEST_PUSHES_BYTES: usize = 64 << 20;
 
 /// The state of one stream, shared by its reader, its writer and the partitions.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct FollowerStream {
     ready: Mutex<ReadyQueue>,
     /// The partitions with a new high watermark or log start offset to send.
@@ -86,15 +86,7 @@ impl FollowerStream {
             // The batch limit is below the message limit, because a message also holds other partitions' batches and
             // metadata.
             largest_batch: named.unwrap_or(LARGEST_PUSHES_BYTES).saturating_sub(2 * MESSAGE_BYTES),
-            held: Mutex::default(),
-            cold_reads: ColdReads::default(),
-            ready: Mutex::default(),
-            moved: Mutex::default(),
-            awaits_marks: AtomicBool::new(false),
-            replies: Mutex::default(),
-            follows: Mutex::default(),
-            in_flight: AtomicUsize::new(0),
-            notify: Notify::new(),
+            ..Self::default()
         }
     }
 
