@@ -25,7 +25,7 @@ use super::node::Node;
 use super::proto;
 use super::proto::raft_request::Call;
 use super::proto::raft_response::Reply;
-use super::type_config::{LogId, Member, Vote};
+use super::type_config::{LogId, Member, Vote, has_voter};
 
 /// Resolution of the async runtime's timers.
 const TIMER_STEP: Duration = Duration::from_millis(1);
@@ -91,10 +91,7 @@ pub(super) async fn watch_leader(node: Arc<Node>) {
 
 impl Node {
     pub(super) fn is_voter(&self) -> bool {
-        self.metrics()
-            .membership_config
-            .voter_ids()
-            .any(|voter| voter == self.raft_id())
+        has_voter(self.metrics().membership_config.membership(), self.raft_id())
     }
 
     /// Checks at once whether the leader's port refuses connections. It is called when the leader's connections have
@@ -209,13 +206,11 @@ impl Node {
         if metrics.vote != vote || !self.is_voter() {
             return false;
         }
-        let member = metrics.membership_config.membership().get_node(&leader);
-        if heard
-            && match member {
-                Some(member) => self.why_dead(leader, member, vote).await.is_none(),
-                None => true,
-            }
-        {
+        let leader_may_live = match metrics.membership_config.get_node(&leader) {
+            Some(member) if heard => self.why_dead(leader, member, vote).await.is_none(),
+            _ => heard,
+        };
+        if leader_may_live {
             return self.metrics().vote.leader_id.term > vote.leader_id.term;
         }
         let own = self.log.last_log_id();

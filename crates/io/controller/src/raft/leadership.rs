@@ -10,7 +10,7 @@ use openraft::{Instant, ServerState};
 use types::BrokerId;
 
 use super::node::Node;
-use super::type_config::Metrics;
+use super::type_config::{Metrics, has_voter};
 use super::{MemberListener, VoterAddress};
 
 /// The quorum's leader, as known by this node.
@@ -124,14 +124,8 @@ impl Node {
     }
 
     fn note_caught_up(&self, metrics: &Metrics) {
-        let Some(replication) = &metrics.replication else {
-            return;
-        };
-        for (member, matched) in replication {
-            if matched
-                .as_ref()
-                .is_some_and(|matched| Some(matched.index) >= metrics.last_log_index)
-            {
+        for (member, matched) in metrics.replication.iter().flatten() {
+            if matched.is_some_and(|matched| Some(matched.index) >= metrics.last_log_index) {
                 self.wire.peers.mark_caught_up(*member);
             }
         }
@@ -141,7 +135,7 @@ impl Node {
     /// rejoining as a voter automatically.
     fn remember_vote(&self, metrics: &Metrics) {
         let membership = &metrics.membership_config;
-        let is_voter = membership.voter_ids().any(|voter| voter == self.raft_id());
+        let is_voter = has_voter(membership.membership(), self.raft_id());
         let is_committed = *membership.log_id() <= metrics.last_applied;
         if is_voter
             && is_committed

@@ -7,7 +7,6 @@
 //!
 //! ANSWER-2: no response can make openraft panic or resend data endlessly (see `answers`).
 
-use std::future::Future;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -33,10 +32,11 @@ use super::members::promises::Promise;
 use super::members::restored::LOST_ENTRIES_HINT;
 use super::node::report_fatal;
 use super::peers::Peers;
+use super::proto::append_response::Outcome;
 use super::proto::raft_request::Call;
 use super::proto::raft_response::Reply;
 use super::runtime::run_blocking;
-use super::type_config::{Member, Metrics, MetricsReceiver, Snapshot, TypeConfig, Vote};
+use super::type_config::{Member, Metrics, MetricsReceiver, Snapshot, TypeConfig, Vote, has_voter};
 use super::{FatalError, RaftTransport, TransportError, VoterAddress, proto};
 
 type Request<T> = Result<T, RPCError<TypeConfig>>;
@@ -175,9 +175,8 @@ impl Wire {
             && self.votes.0.get().is_some_and(|metrics| {
                 let metrics: &Metrics = &metrics.borrow_watched();
                 let membership = metrics.membership_config.membership();
-                let votes = membership.voter_ids().any(|voter| voter == to);
                 let same = |known: &Member| known.node_id == from.node_id && known.directory_id == from.directory_id;
-                votes && membership.get_node(&to).is_some_and(same)
+                has_voter(membership, to) && membership.get_node(&to).is_some_and(same)
             })
     }
 }
@@ -291,12 +290,11 @@ impl Peer {
         &self,
         chunk: proto::SnapshotChunk,
     ) -> Result<(proto::SnapshotChunkResponse, bool), StreamingError<TypeConfig>> {
-        let deadline = if chunk.install {
-            self.wire.install_deadline
+        let (deadline, attempts) = if chunk.install {
+            (self.wire.install_deadline, 1)
         } else {
-            CHUNK_DEADLINE
+            (CHUNK_DEADLINE, CHUNK_ATTEMPTS)
         };
-        let attempts = if chunk.install { 1 } else { CHUNK_ATTEMPTS };
         let mut attempt = 1;
         loop {
             match self
@@ -382,19 +380,17 @@ impl RaftNetworkV2<TypeConfig> for Peer {
             return Err(Self::malformed("expected an Append response"));
         };
         let answer = match response.outcome() {
-            proto::append_response::Outcome::Success => AppendEntriesResponse::Success,
-            proto::append_response::Outcome::Partial => {
-                AppendEntriesResponse::PartialSuccess(response.matched.map(log_id_from))
-            }
-            proto::append_response::Outcome::Conflict => AppendEntriesResponse::Conflict,
-            proto::append_response::Outcome::HigherVote if by_voter => AppendEntriesResponse::HigherVote(
+            Outcome::Success => AppendEntriesResponse::Success,
+            Outcome::Partial => AppendEntriesResponse::PartialSuccess(response.matched.map(log_id_from)),
+            Outcome::Conflict => AppendEntriesResponse::Conflict,
+            Outcome::HigherVote if by_voter => AppendEntriesResponse::HigherVote(
                 vote_from(response.vote).map_err(|malformed| Self::malformed(malformed.0))?,
             ),
-            proto::append_response::Outcome::HigherVote => {
+            Outcome::HigherVote => {
                 let vote = vote_from(response.vote).map_err(|malformed| Self::implausible(malformed.0))?;
                 return Err(self.refused_by_learner(&vote));
             }
-            proto::append_response::Outcome::Unknown => return Err(Self::malformed("unknown outcome of an append")),
+            Outcome::Unknown => return Err(Self::malformed("unknown outcome of an append")),
         };
         let heard = self
             .wire

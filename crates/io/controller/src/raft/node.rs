@@ -67,11 +67,7 @@ impl Node {
     pub(super) fn leader(&self) -> Option<(u64, Member)> {
         let metrics = self.metrics();
         let leader = metrics.current_leader?;
-        metrics
-            .membership_config
-            .membership()
-            .get_node(&leader)
-            .map(|member| (leader, member.clone()))
+        Some((leader, metrics.membership_config.get_node(&leader)?.clone()))
     }
 
     /// The time without a message from a member after which that member counts as unreachable.

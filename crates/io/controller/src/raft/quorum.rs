@@ -2,7 +2,6 @@
 //!
 //! All calls run on Raft's own runtime, so busy callers can't delay heartbeats and cause an election.
 
-use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -95,18 +94,15 @@ impl MetadataQuorum {
             .as_ref()
             .map_or_else(Handle::current, |runtime| runtime.handle().clone());
         let started = handle.spawn(start::start(config, file_system, transport)).await;
-        match started {
-            Ok(Ok(node)) => Ok(Self {
+        match started.unwrap_or_else(|_| Err(QuorumError::Raft("Raft panicked during its start".to_owned()))) {
+            Ok(node) => Ok(Self {
                 inner: Arc::new(Inner { node, handle, runtime }),
             }),
-            failed => {
+            Err(error) => {
                 if let Some(runtime) = runtime {
                     runtime.shutdown_background();
                 }
-                match failed {
-                    Ok(Err(error)) => Err(error),
-                    _ => Err(QuorumError::Raft("Raft panicked during its start".to_owned())),
-                }
+                Err(error)
             }
         }
     }

@@ -5,7 +5,6 @@
 
 use std::cell::Cell;
 use std::convert::Infallible;
-use std::future::Future;
 use std::time::Duration;
 
 use openraft::{AsyncRuntime, OptionalSend};

@@ -30,6 +30,7 @@ use super::files::snapshots::SnapshotFile;
 use super::members::promises::{Promise, may_vote};
 use super::node::Node;
 use super::proto;
+use super::proto::append_response::Outcome;
 use super::proto::raft_request::Call;
 use super::proto::raft_response::Reply;
 use super::proto::refusal::Reason;
@@ -80,16 +81,13 @@ impl Node {
             Ok(request) => self.dispatch(request).await,
             Err(refused) => Err(refused),
         };
-        let reply = match handled {
-            Ok(reply) => reply,
-            Err(RequestRefusal(reason, message)) => {
-                tracing::debug!(?reason, message, "raft request refused");
-                Reply::Refusal(proto::Refusal {
-                    reason: reason.into(),
-                    message,
-                })
-            }
-        };
+        let reply = handled.unwrap_or_else(|RequestRefusal(reason, message)| {
+            tracing::debug!(?reason, message, "raft request refused");
+            Reply::Refusal(proto::Refusal {
+                reason: reason.into(),
+                message,
+            })
+        });
         let response = proto::RaftResponse {
             reply: Some(reply),
             from: Some(member_to(&self.wire.member)),
@@ -223,7 +221,7 @@ impl Node {
         let vote = vote_from(request.vote)?;
         if let Some(newer) = self.deposed_by(&vote) {
             return Ok(Reply::Append(proto::AppendResponse {
-                outcome: proto::append_response::Outcome::HigherVote.into(),
+                outcome: Outcome::HigherVote.into(),
                 matched: None,
                 vote: Some(vote_to(&newer)),
             }));
@@ -250,10 +248,10 @@ impl Node {
         };
         let committed = request.leader_commit.map(|id| id.index);
         let (outcome, matched, vote) = match self.raft.append_entries(request).await.map_err(stopped)? {
-            AppendEntriesResponse::Success => (proto::append_response::Outcome::Success, None, None),
-            AppendEntriesResponse::PartialSuccess(matched) => (proto::append_response::Outcome::Partial, matched, None),
-            AppendEntriesResponse::Conflict => (proto::append_response::Outcome::Conflict, None, None),
-            AppendEntriesResponse::HigherVote(vote) => (proto::append_response::Outcome::HigherVote, None, Some(vote)),
+            AppendEntriesResponse::Success => (Outcome::Success, None, None),
+            AppendEntriesResponse::PartialSuccess(matched) => (Outcome::Partial, matched, None),
+            AppendEntriesResponse::Conflict => (Outcome::Conflict, None, None),
+            AppendEntriesResponse::HigherVote(vote) => (Outcome::HigherVote, None, Some(vote)),
         };
         if let Some(committed) = committed.filter(|_| vote.is_none()) {
             self.committed_elsewhere.fetch_max(committed, Ordering::Relaxed);
@@ -293,9 +291,7 @@ impl Node {
                 received: 0,
             });
         }
-        let Some(current) = receiving.as_mut() else {
-            return Err(Malformed("no snapshot").into());
-        };
+        let current = receiving.as_mut().ok_or(Malformed("no snapshot"))?;
         let fits = chunk.position == current.received
             && current.received.saturating_add(chunk.data.len() as u64) <= current.total_bytes;
         if fits && !chunk.data.is_empty() {
@@ -305,9 +301,7 @@ impl Node {
         if !chunk.install || current.received != current.total_bytes {
             return Ok(chunk_answer(current.received, &mine, false));
         }
-        let Some(finished) = receiving.take() else {
-            return Err(Malformed("no snapshot").into());
-        };
+        let finished = receiving.take().ok_or(Malformed("no snapshot"))?;
         let total_bytes = finished.total_bytes;
         let inline = self.config.log_io == super::LogIo::Inline;
         let checked = super::state_machine::blocking(inline, move || finish(finished)).await;

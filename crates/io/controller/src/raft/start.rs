@@ -1,6 +1,5 @@
 //! Starts and stops a quorum member.
 
-use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
@@ -20,7 +19,7 @@ use super::network::{Network, Votes, Wire};
 use super::node::Node;
 use super::peers::Peers;
 use super::state_machine::{Applied, StateMachine};
-use super::type_config::{Member, SnapshotMeta};
+use super::type_config::{Member, SnapshotMeta, has_voter};
 use super::{Leadership, LogIo, QuorumConfig, QuorumError, RaftTransport, election, leadership};
 
 /// Maximum number of entries in a request. `MAX_READ_BYTES` of the log store limits their size.
@@ -206,8 +205,7 @@ fn usable(
 
 impl Node {
     fn is_only_voter(&self) -> bool {
-        let voters: Vec<u64> = self.metrics().membership_config.voter_ids().collect();
-        voters == [self.raft_id()]
+        self.metrics().membership_config.voter_ids().eq([self.raft_id()])
     }
 
     /// Transfers leadership to the voter with the longest log.
@@ -292,8 +290,7 @@ impl Node {
                 },
             }
         };
-        let voters: std::collections::BTreeSet<u64> = membership.voter_ids().collect();
-        let (voting, following): (Vec<_>, Vec<_>) = membership.nodes().partition(|(id, _)| voters.contains(id));
+        let (voting, following): (Vec<_>, Vec<_>) = membership.nodes().partition(|(id, _)| has_voter(membership, **id));
         let leader = metrics.current_leader.and_then(|leader| membership.get_node(&leader));
         super::QuorumStatus {
             cluster_id: self.wire.identity.cluster_id(),

@@ -59,8 +59,8 @@ pub(super) struct StateMachine {
     applied: Arc<Applied>,
     snapshots: Arc<Snapshots>,
     image: Arc<MetadataImage>,
-    last_applied: Option<LogId>,
-    membership: StoredMembership,
+    /// Log id and quorum membership at the last applied entry.
+    position: SnapshotMeta,
     /// Whether long work runs on the calling task instead of a blocking thread. The simulator needs that.
     inline: bool,
 }
@@ -80,40 +80,32 @@ impl StateMachine {
             applied,
             snapshots,
             image: Arc::new(MetadataImage::new()),
-            last_applied: None,
-            membership: StoredMembership::default(),
+            position: SnapshotMeta::default(),
             inline,
         };
         if let Some((meta, image)) = cached {
-            machine.replace(&meta, image);
+            machine.replace(meta, image);
         }
         machine
     }
 
-    fn replace(&mut self, meta: &SnapshotMeta, image: MetadataImage) {
+    fn replace(&mut self, position: SnapshotMeta, image: MetadataImage) {
         self.image = Arc::new(image);
-        self.last_applied = meta.last_log_id;
-        self.membership = meta.last_membership.clone();
+        self.position = position;
         self.applied.recent.reset(self.image.offset());
         self.publish();
     }
 
     fn publish(&self) {
-        *self.applied.position.lock() = self.meta();
-        let (term, index) = self.last_applied.map_or((0, 0), |id| (id.leader_id.term, id.index));
+        *self.applied.position.lock() = self.position.clone();
+        let last = self.position.last_log_id;
+        let (term, index) = last.map_or((0, 0), |id| (id.leader_id.term, id.index));
         self.applied.images.send_replace(Arc::new(AppliedImage {
             image: Arc::clone(&self.image),
             offset: self.image.offset(),
             term,
             index,
         }));
-    }
-
-    fn meta(&self) -> SnapshotMeta {
-        SnapshotMeta {
-            last_log_id: self.last_applied,
-            last_membership: self.membership.clone(),
-        }
     }
 
     fn replay(&mut self, log_id: &LogId, proposal: &Proposal) -> io::Result<Outcome> {
@@ -154,7 +146,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     type SnapshotBuilder = Builder;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), io::Error> {
-        Ok((self.last_applied, self.membership.clone()))
+        Ok((self.position.last_log_id, self.position.last_membership.clone()))
     }
 
     async fn apply<Strm>(&mut self, mut entries: Strm) -> Result<(), io::Error>
@@ -170,11 +162,11 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
                 }
                 EntryPayload::Normal(proposal) => run_blocking(|| self.replay(&entry.log_id, &proposal))?,
                 EntryPayload::Membership(membership) => {
-                    self.membership = StoredMembership::new(Some(entry.log_id), membership);
+                    self.position.last_membership = StoredMembership::new(Some(entry.log_id), membership);
                     Outcome::Applied(self.image.offset())
                 }
             };
-            self.last_applied = Some(entry.log_id);
+            self.position.last_log_id = Some(entry.log_id);
             // Publish the metadata image before responding, so that the proposer can read its own records from the
             // image.
             if let Some(responder) = responder {
@@ -191,7 +183,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         Builder {
             snapshots: Arc::clone(&self.snapshots),
             image: Arc::clone(&self.image),
-            meta: self.meta(),
+            meta: self.position.clone(),
             inline: self.inline,
         }
     }
@@ -199,7 +191,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     async fn install_snapshot(&mut self, _meta: &SnapshotMeta, snapshot: SnapshotFile) -> Result<(), io::Error> {
         let snapshots = Arc::clone(&self.snapshots);
         let (meta, image) = blocking(self.inline, move || snapshots.own(&snapshot)?.load()).await?;
-        self.replace(&meta, image);
+        self.replace(meta, image);
         self.applied.bytes_since_snapshot.store(0, Ordering::Relaxed);
         Ok(())
     }

@@ -36,6 +36,11 @@ pub(super) fn log_id(term: u64, index: u64) -> LogId {
     LogId::new(term.into(), index)
 }
 
+/// Whether the member with this Raft id is a voter in `membership`.
+pub(super) fn has_voter(membership: &Membership, raft_id: u64) -> bool {
+    membership.voter_ids().any(|voter| voter == raft_id)
+}
+
 /// The records that the active controller proposes.
 #[derive(Debug, Clone, PartialEq, Eq, derive_more::Display)]
 #[display("{} bytes decided on {decided_on}", records.len())]

@@ -27,7 +27,7 @@ use crate::raft::proto;
 use crate::raft::proto::join_response::Outcome;
 use crate::raft::proto::raft_request::Call;
 use crate::raft::proto::raft_response::Reply;
-use crate::raft::type_config::{Member, Membership};
+use crate::raft::type_config::{Member, Membership, has_voter};
 use crate::raft::{TransportError, VoterAddress};
 
 /// First pause between two attempts to join or create a cluster. It doubles each time. It is short because nodes that
@@ -132,9 +132,10 @@ impl WaitLog {
             self.duplicate_since = None;
         }
         let patient = wait.is_member && now.duration_since(since) < node.link_timeout();
+        let interval = if self.is_warned { WARNING_INTERVAL } else { LOG_INTERVAL };
         let news = self.last.as_ref().is_none_or(|(last, at)| {
-            *last != wait.reason && now.duration_since(*at) > node.config.election_min
-                || now.duration_since(*at) > if self.is_warned { WARNING_INTERVAL } else { LOG_INTERVAL }
+            let age = now.duration_since(*at);
+            *last != wait.reason && age > node.config.election_min || age > interval
         });
         if news && !patient {
             self.is_warned = now.duration_since(since) > ELECTION_OVERDUE;
@@ -156,7 +157,7 @@ impl Node {
     async fn settle(&self) -> Result<(), Wait> {
         let metrics = self.metrics();
         let membership = metrics.membership_config.membership();
-        let is_voter = membership.voter_ids().any(|voter| voter == self.raft_id());
+        let is_voter = has_voter(membership, self.raft_id());
         let stored = membership.get_node(&self.raft_id());
         let is_known = stored.is_some_and(|stored| stored.equals_except_listeners(&self.wire.member));
         let is_member = is_known && (is_voter || !self.wants_vote());
@@ -181,8 +182,7 @@ impl Node {
             .map(|address| async move { (address.clone(), self.identify_at(address).await) });
         let answers: Answers = futures::future::join_all(asked).await.into_iter().collect();
         self.refuse_strangers(&listed, &answers)?;
-        let voters: BTreeSet<u64> = membership.voter_ids().collect();
-        let voters = membership.nodes().filter(|(id, _)| voters.contains(id));
+        let voters = membership.nodes().filter(|(id, _)| has_voter(membership, **id));
         let trusted: BTreeSet<VoterAddress> = voters
             .map(|(_, voter)| self.wire.address_of(voter))
             .chain(listed.clone())
@@ -336,12 +336,8 @@ impl Node {
     async fn join_found(&self, is_member: bool, answers: &Answers) -> Option<Wait> {
         for answer in answers.values() {
             let Answer::Cluster(found) = answer else { continue };
-            if self
-                .wire
-                .identity
-                .outdated(found.recoveries, !self.is_blank())
-                .is_some()
-            {
+            let outdated = self.wire.identity.outdated(found.recoveries, !self.is_blank());
+            if outdated.is_some() {
                 continue;
             }
             // A member rejoins only if it was removed from the quorum. That is assumed if another node, which is in
@@ -454,12 +450,10 @@ impl Node {
             reason = "no configured controller belongs to a cluster yet",
             "creating a new cluster"
         );
-        match self.raft.initialize(founders).await {
-            Ok(()) => Ok(()),
-            // Another node created the cluster first, and its vote request has arrived. The next attempt joins that
-            // cluster.
-            Err(error) => Err(format!("failed to create the cluster: {error}")),
-        }
+        // This fails if another node created the cluster first, and its vote request has arrived. The next attempt
+        // joins that cluster.
+        let created = self.raft.initialize(founders).await;
+        created.map_err(|error| format!("failed to create the cluster: {error}"))
     }
 }
 

@@ -23,13 +23,13 @@ use crate::raft::MembershipError;
 use crate::raft::codec::member_to;
 use crate::raft::node::Node;
 use crate::raft::proto;
-use crate::raft::type_config::{Member, Metrics, TypeConfig};
+use crate::raft::type_config::{Member, Metrics, TypeConfig, has_voter};
 
 /// Timeout of a membership change. If a change takes longer, the leader has lost its majority.
 const CHANGE_DEADLINE: Duration = Duration::from_secs(10);
 /// A learner that lacks at most this many entries is considered caught up, because the missing entries are already in
 /// flight.
-pub(crate) const PROMOTION_LAG: u64 = 16;
+const PROMOTION_LAG: u64 = 16;
 /// Maximum number of learners. The leader sends the whole log to each, and any node may ask to become one.
 const MAX_LEARNERS: usize = 32;
 
@@ -95,7 +95,7 @@ impl Node {
                 new: member.directory_id,
             });
         }
-        let is_voter = membership.voter_ids().any(|voter| voter == id);
+        let is_voter = has_voter(membership, id);
         match membership.get_node(&id) {
             None => {
                 let learners = membership.nodes().count() - membership.voter_ids().count();
@@ -138,15 +138,7 @@ impl Node {
         if !wants_vote || is_voter {
             return Ok(true);
         }
-        let matched = metrics
-            .replication
-            .as_ref()
-            .and_then(|all| all.get(&id).copied().flatten());
-        let lag = metrics
-            .last_log_index
-            .unwrap_or(0)
-            .checked_sub(matched.map_or(0, |matched| matched.index));
-        if matched.is_none() || lag.is_some_and(|lag| lag > PROMOTION_LAG) {
+        if !is_caught_up(&metrics, id) {
             return Err(MembershipError::NotCaughtUp(member.node_id));
         }
         let former: BTreeSet<u64> = former.into_iter().map(|(other, _)| other).collect();
@@ -217,6 +209,13 @@ impl Node {
             Ok(Err(error)) => Err(refusal(&error)),
         }
     }
+}
+
+/// Whether the member lacks at most [`PROMOTION_LAG`] entries, according to the leader's `metrics`.
+pub(super) fn is_caught_up(metrics: &Metrics, raft_id: u64) -> bool {
+    let last = metrics.last_log_index.unwrap_or(0);
+    let matched = metrics.replication.as_ref().and_then(|all| *all.get(&raft_id)?);
+    matched.is_some_and(|matched| last.saturating_sub(matched.index) <= PROMOTION_LAG)
 }
 
 fn refusal(error: &RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> MembershipError {

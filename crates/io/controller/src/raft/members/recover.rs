@@ -24,7 +24,7 @@ use crate::raft::files::identity::{Identity, stored_node};
 use crate::raft::files::snapshots::Snapshots;
 use crate::raft::log_store::LogStore;
 use crate::raft::start::check_history;
-use crate::raft::type_config::{Entry, LogId, Member, Membership, TypeConfig, Vote, log_id};
+use crate::raft::type_config::{Entry, LogId, Member, Membership, TypeConfig, Vote, has_voter, log_id};
 use crate::raft::{LogIo, QuorumConfig, QuorumError, VoterAddress};
 
 /// The locked metadata log of a stopped voter.
@@ -75,7 +75,7 @@ impl Survivor {
             .nodes()
             .find(|(_, member)| member.directory_id == identity.directory_id)
             .map(|(id, member)| (*id, member.clone()))
-            .filter(|(id, _)| membership.voter_ids().any(|voter| voter == *id));
+            .filter(|(id, _)| has_voter(&membership, *id));
         let (_, member) = own.ok_or_else(|| refuse("doesn't belong to a voter: use the directory of a voter"))?;
         let term = log.vote_term().max(last.leader_id.term);
         Ok(Self {
@@ -110,11 +110,11 @@ impl Survivor {
     /// The other voters, according to the surviving voter's log.
     #[must_use]
     pub fn other_voters(&self) -> Vec<VoterAddress> {
-        let voters: BTreeSet<u64> = self.membership.voter_ids().collect();
-        let others = self
+        let voters = self
             .membership
             .nodes()
-            .filter(|(id, member)| voters.contains(id) && member.directory_id != self.member.directory_id);
+            .filter(|(id, _)| has_voter(&self.membership, **id));
+        let others = voters.filter(|(_, member)| member.directory_id != self.member.directory_id);
         let listener = self.member.listeners.first().map_or("", |first| &first.name);
         others.map(|(_, member)| member.address_on(listener)).collect()
     }

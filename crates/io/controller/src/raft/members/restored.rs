@@ -19,12 +19,12 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::raft::MembershipError;
 use crate::raft::codec::member_from;
-use crate::raft::members::membership::PROMOTION_LAG;
+use crate::raft::members::membership::is_caught_up;
 use crate::raft::node::Node;
 use crate::raft::proto;
 use crate::raft::proto::raft_request::Call;
 use crate::raft::proto::raft_response::Reply;
-use crate::raft::type_config::Member;
+use crate::raft::type_config::{Member, has_voter};
 
 /// The `hint` field of the log lines that report a metadata log without records that it had acknowledged.
 pub(crate) const LOST_ENTRIES_HINT: &str = "check whether the disk was restored from a copy";
@@ -50,13 +50,12 @@ impl Node {
         }
         let metrics = self.metrics();
         let membership = metrics.membership_config.membership();
-        let voters: BTreeSet<u64> = membership.voter_ids().collect();
-        if !voters.contains(&self.raft_id()) {
+        if !has_voter(membership, self.raft_id()) {
             return false;
         }
         let others = membership
             .nodes()
-            .filter(|(id, _)| **id != self.raft_id() && voters.contains(id));
+            .filter(|(id, _)| **id != self.raft_id() && has_voter(membership, **id));
         let mut asked: FuturesUnordered<_> = others
             .map(|(id, member)| async move {
                 let question = Call::Identify(proto::IdentifyRequest {});
@@ -128,9 +127,9 @@ impl Node {
     async fn check_replaceable(&self, voter: &Member) -> Result<(), MembershipError> {
         let _one = self.admissions.try_lock().map_err(|_| MembershipError::InProgress)?;
         let metrics = self.metrics();
-        let Some(replication) = metrics.replication.filter(|_| metrics.state.is_leader()) else {
+        if !metrics.state.is_leader() || metrics.replication.is_none() {
             return Err(MembershipError::NotLeader);
-        };
+        }
         let membership = metrics.membership_config.membership();
         if membership.get_joint_config().len() > 1 {
             return Err(MembershipError::InProgress);
@@ -150,13 +149,11 @@ impl Node {
                 silent: voter.to_string(),
             });
         }
-        let last = metrics.last_log_index.unwrap_or(0);
         let others = membership
             .nodes()
             .filter(|(id, _)| voters.contains(id) && **id != voter.raft_id() && **id != self.raft_id());
         for (id, other) in others {
-            let matched = replication.get(id).copied().flatten();
-            if matched.is_none_or(|matched| last.saturating_sub(matched.index) > PROMOTION_LAG) {
+            if !is_caught_up(&metrics, *id) {
                 return Err(MembershipError::NotCaughtUp(other.node_id));
             }
             self.check_answers(other).await?;

@@ -130,7 +130,8 @@ impl Node {
             node: member.node_id,
             why,
         };
-        let answered = match self.identify_at(&self.wire.address_of(member)).await {
+        let address = self.wire.address_of(member);
+        let answered = match self.identify_at(&address).await {
             Answer::Cluster(found) => {
                 if let Some(mismatch) = self.wire.identity.mismatch(&found.cluster_id, true) {
                     return Err(unreachable(mismatch));
@@ -140,21 +141,14 @@ impl Node {
             Answer::Blank(found) => found,
             Answer::ThisNode if member.raft_id() == self.raft_id() => return Ok(self.wire.member.clone()),
             Answer::ThisNode => return Err(unreachable(format!("{member} is the address of the active controller"))),
-            Answer::Silent(why) => {
-                return Err(unreachable(format!(
-                    "{} doesn't answer: {why}",
-                    self.wire.address_of(member)
-                )));
-            }
+            Answer::Silent(why) => return Err(unreachable(format!("{address} doesn't answer: {why}"))),
         };
         if answered.raft_id() == member.raft_id() {
             Ok(answered)
         } else {
             Err(unreachable(format!(
-                "the address {} belongs to node {} with directory id {}",
-                self.wire.address_of(member),
-                answered.node_id,
-                answered.directory_id
+                "the address {address} belongs to node {} with directory id {}",
+                answered.node_id, answered.directory_id
             )))
         }
     }
