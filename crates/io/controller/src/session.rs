@@ -51,11 +51,7 @@ impl Controller {
     /// there was no contact in this term. The port is tried repeatedly, because a killed process closes its connections
     /// before its listener.
     async fn watch(&self, broker: BrokerId, epoch: BrokerEpoch, term: u64) {
-        let image = self.image();
-        if image
-            .broker(broker)
-            .is_none_or(|registration| registration.fenced || registration.epoch != epoch)
-        {
+        if !self.is_unfenced(broker, epoch) {
             self.sessions.remove(broker, epoch);
             return;
         }
@@ -90,13 +86,16 @@ impl Controller {
         }
     }
 
-    /// Whether the broker is registered with this epoch and unfenced, but has no open stream to this controller.
-    fn is_silent(&self, broker: BrokerId, epoch: BrokerEpoch) -> bool {
-        let image = self.image();
-        let unfenced = image
+    /// Whether the broker is registered with this epoch and unfenced.
+    fn is_unfenced(&self, broker: BrokerId, epoch: BrokerEpoch) -> bool {
+        self.image()
             .broker(broker)
-            .is_some_and(|registration| registration.epoch == epoch && !registration.fenced);
-        unfenced && self.sessions.of(broker, epoch).is_none_or(|session| !session.open)
+            .is_some_and(|registration| registration.epoch == epoch && !registration.fenced)
+    }
+
+    /// Whether the broker is unfenced with this epoch, but has no open stream to this controller.
+    fn is_silent(&self, broker: BrokerId, epoch: BrokerEpoch) -> bool {
+        self.is_unfenced(broker, epoch) && self.sessions.of(broker, epoch).is_none_or(|session| !session.open)
     }
 
     /// Whether the broker has sent nothing for a whole session timeout. This is checked again before fencing, because

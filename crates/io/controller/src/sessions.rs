@@ -42,6 +42,20 @@ struct State {
     fenced_early: HashMap<BrokerId, (BrokerEpoch, Instant)>,
 }
 
+impl State {
+    fn with_epoch(&self, broker: BrokerId, epoch: BrokerEpoch) -> Option<&Session> {
+        self.sessions
+            .get(&broker)
+            .filter(|session| session.broker_epoch == epoch)
+    }
+
+    fn with_stream(&mut self, broker: BrokerId, stream: u64) -> Option<&mut Session> {
+        self.sessions
+            .get_mut(&broker)
+            .filter(|session| session.stream == stream)
+    }
+}
+
 /// The sessions of the current term.
 #[derive(Debug, Default)]
 pub(crate) struct Sessions {
@@ -70,11 +84,7 @@ impl Sessions {
     /// Updates the session after a heartbeat. Returns false if the broker has since opened a newer stream.
     pub(crate) fn heard(&self, broker: BrokerId, stream: u64, applied: MetadataOffset) -> bool {
         let mut state = self.state.lock();
-        let Some(session) = state
-            .sessions
-            .get_mut(&broker)
-            .filter(|session| session.stream == stream)
-        else {
+        let Some(session) = state.with_stream(broker, stream) else {
             return false;
         };
         session.last_seen = Instant::now();
@@ -93,11 +103,7 @@ impl Sessions {
     /// has since opened a newer stream.
     pub(crate) fn closed(&self, broker: BrokerId, stream: u64) -> bool {
         let mut state = self.state.lock();
-        let Some(session) = state
-            .sessions
-            .get_mut(&broker)
-            .filter(|session| session.stream == stream)
-        else {
+        let Some(session) = state.with_stream(broker, stream) else {
             return false;
         };
         session.open = false;
@@ -108,12 +114,7 @@ impl Sessions {
 
     /// The broker's session, if it has this broker epoch.
     pub(crate) fn of(&self, broker: BrokerId, epoch: BrokerEpoch) -> Option<Session> {
-        self.state
-            .lock()
-            .sessions
-            .get(&broker)
-            .filter(|session| session.broker_epoch == epoch)
-            .cloned()
+        self.state.lock().with_epoch(broker, epoch).cloned()
     }
 
     /// Whether the broker, with any broker epoch, has an open stream and has sent a heartbeat within `timeout`.
@@ -128,11 +129,7 @@ impl Sessions {
     /// Removes the broker's session, if it has this broker epoch.
     pub(crate) fn remove(&self, broker: BrokerId, epoch: BrokerEpoch) {
         let mut state = self.state.lock();
-        if state
-            .sessions
-            .get(&broker)
-            .is_some_and(|session| session.broker_epoch == epoch)
-        {
+        if state.with_epoch(broker, epoch).is_some() {
             state.sessions.remove(&broker);
         }
         drop(state);
@@ -164,10 +161,7 @@ impl Sessions {
     /// broker has no session with this epoch, and the term began less than `timeout` ago.
     pub(crate) fn may_be_unheard(&self, broker: BrokerId, epoch: BrokerEpoch, timeout: Duration) -> bool {
         let state = self.state.lock();
-        let heard = state
-            .sessions
-            .get(&broker)
-            .is_some_and(|session| session.broker_epoch == epoch);
+        let heard = state.with_epoch(broker, epoch).is_some();
         !heard && state.term_began.is_some_and(|began| began.elapsed() < timeout)
     }
 
@@ -181,10 +175,8 @@ impl Sessions {
     /// timeout (SESS-2).
     pub(crate) fn early_path_open(&self, broker: BrokerId, epoch: BrokerEpoch) -> bool {
         let state = self.state.lock();
-        match state.fenced_early.get(&broker) {
-            Some((fenced, at)) => *fenced != epoch || at.elapsed() >= EARLY_PATH_PAUSE,
-            None => true,
-        }
+        let last = state.fenced_early.get(&broker);
+        last.is_none_or(|(fenced, at)| *fenced != epoch || at.elapsed() >= EARLY_PATH_PAUSE)
     }
 
     /// Remembers that the broker was fenced because its port refused a connection.

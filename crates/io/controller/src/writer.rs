@@ -90,11 +90,7 @@ impl Waiting {
         }
         let mut responses = self.decision.responses.into_iter();
         for reply in self.replies {
-            let answer = match (outcome, responses.next()) {
-                (Ok(()), Some(response)) => Ok(response),
-                (Ok(()), None) => Err(WriteFailure::Unknown),
-                (Err(failure), _) => Err(failure),
-            };
+            let answer = outcome.and_then(|()| responses.next().ok_or(WriteFailure::Unknown));
             let _ = reply.send(answer);
         }
     }
