@@ -3,15 +3,13 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use ::node::METADATA_LOG;
 use admin::output::{Output, note};
 use anyhow::{Context, Result, bail};
 use clap::Args;
 use controller::raft::Survivor;
 use serde::Serialize;
 use storage::RealFileSystem;
-
-/// The name of the directory that holds the metadata log, as in Kafka.
-const METADATA_LOG: &str = "__cluster_metadata-0";
 
 /// The arguments of `klamm quorum recover`.
 #[derive(Debug, Args)]

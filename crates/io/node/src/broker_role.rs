@@ -82,15 +82,12 @@ impl<P: Ports> BrokerRole<P> {
     pub(crate) async fn registered(&self, identity: &PeerIdentity) -> Result<(), NodeError> {
         let mut session = self.session.clone();
         let epoch = session.wait_for(|state| state.broker_epoch.is_some()).await;
-        let Ok(epoch) = epoch.map(|state| state.broker_epoch) else {
+        let Ok(Some(epoch)) = epoch.map(|state| state.broker_epoch) else {
             // The controller has rejected the broker. This future never completes, and `fault` reports the reason.
             return std::future::pending().await;
         };
-        if let Some(epoch) = epoch {
-            let marked = self.broker.on_registered(epoch, identity.cluster_id()).await;
-            marked.map_err(|error| directories::broker_error(&self.broker.context().config, error))?;
-        }
-        Ok(())
+        let marked = self.broker.on_registered(epoch, identity.cluster_id()).await;
+        marked.map_err(|error| directories::broker_error(&self.broker.context().config, error))
     }
 
     /// Waits for a fault that is fatal for the broker.

@@ -16,7 +16,7 @@ use crate::directory_refusal::DirectoryRefusal;
 use crate::error::NodeError;
 
 /// The directory of the metadata log, named as in Kafka.
-pub(crate) const METADATA_LOG: &str = "__cluster_metadata-0";
+pub const METADATA_LOG: &str = "__cluster_metadata-0";
 
 /// The cluster that a node's directories belong to.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

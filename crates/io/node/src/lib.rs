@@ -16,6 +16,7 @@ mod error;
 mod node;
 mod ports;
 
+pub use directories::METADATA_LOG;
 pub use directory_refusal::DirectoryRefusal;
 pub use environment::{Entropy, NodeEnvironment, NodeThreads};
 pub use error::{NodeError, NodeFault};

@@ -25,14 +25,8 @@ pub(super) const GAUGES: [QuorumGauge; 9] = [
         "klamm_raft_max_lag",
         "Entries that the slowest voter lacks, on the leader",
         |own| {
-            number(
-                own.status
-                    .voters
-                    .iter()
-                    .filter_map(|voter| voter.lag)
-                    .max()
-                    .unwrap_or(0),
-            )
+            let lags = own.status.voters.iter().filter_map(|voter| voter.lag);
+            number(lags.max().unwrap_or(0))
         },
     ),
     ("klamm_raft_voters", "Voters of the metadata quorum", |own| {
