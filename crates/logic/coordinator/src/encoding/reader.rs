@@ -27,7 +27,7 @@ pub enum RecordError {
 #[derive(Debug)]
 pub(crate) struct Reader<'a> {
     left: &'a [u8],
-    pub(crate) flexible: bool,
+    flexible: bool,
 }
 
 impl<'a> Reader<'a> {
@@ -36,6 +36,18 @@ impl<'a> Reader<'a> {
             left: bytes,
             flexible: false,
         }
+    }
+
+    /// Reads the version at the start of a value, which must be from 0 to `newest`. The versions from `first_flexible`
+    /// on use the compact forms.
+    pub(crate) fn versioned(bytes: &'a [u8], newest: i16, first_flexible: i16) -> Result<(Self, i16), RecordError> {
+        let mut reader = Self::new(bytes);
+        let version = reader.i16()?;
+        if !(0..=newest).contains(&version) {
+            return Err(RecordError::UnknownVersion(version));
+        }
+        reader.flexible = version >= first_flexible;
+        Ok((reader, version))
     }
 
     fn take(&mut self, count: usize) -> Result<&'a [u8], RecordError> {

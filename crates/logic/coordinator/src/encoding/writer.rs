@@ -109,14 +109,11 @@ impl Writer {
         self
     }
 
-    pub(crate) fn nullable_string(mut self, text: Option<&str>) -> Self {
+    pub(crate) fn nullable_string(self, text: Option<&str>) -> Self {
         match text {
             Some(text) => self.string(text),
             None if self.flexible => self.uvarint(0),
-            None => {
-                self.bytes.put_i16(-1);
-                self
-            }
+            None => self.i16(-1),
         }
     }
 

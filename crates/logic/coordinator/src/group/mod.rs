@@ -4,6 +4,7 @@
 mod classic;
 mod config;
 mod consumer;
+mod membership;
 mod operations;
 mod pending_offsets;
 pub mod record;

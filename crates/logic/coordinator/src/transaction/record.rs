@@ -100,12 +100,7 @@ impl TransactionMetadata {
     /// # Errors
     /// The value is damaged, or has an unknown version.
     pub fn decode_as_stored(value: &[u8]) -> Result<Self, RecordError> {
-        let mut reader = Reader::new(value);
-        reader.flexible = match reader.i16()? {
-            0 => false,
-            1 => true,
-            version => return Err(RecordError::UnknownVersion(version)),
-        };
+        let (mut reader, _) = Reader::versioned(value, 1, 1)?;
         let mut metadata = Self {
             producer: ProducerIdAndEpoch::new(reader.i64()?, reader.i16()?),
             timeout_ms: reader.i32()?,

@@ -17,6 +17,7 @@ use types::{ErrorCode, Offset, TimestampMs};
 
 use super::timers::JoinTimer;
 use super::{GroupState, Member};
+use crate::group::membership::{check_instance, most_voted};
 use crate::group::record::{GroupMetadata, RecordKey};
 use crate::{CoordinatorRecord, JoinGroupMember, JoinProtocol};
 
@@ -97,21 +98,15 @@ impl ClassicGroup {
             // A record that Klamm didn't write could contain the same member id or instance id twice. The later entry
             // wins.
             group.remove(&persisted.member_id);
-            if let Some(taken) = persisted
-                .group_instance_id
-                .as_ref()
-                .and_then(|id| group.static_members.get(id))
-            {
-                let taken = taken.clone();
+            let instance_id = persisted.group_instance_id.as_ref();
+            if let Some(taken) = instance_id.and_then(|id| group.static_members.get(id)).cloned() {
                 group.remove(&taken);
             }
             let member = Member::from_record(persisted, record.protocol.as_deref(), now);
             group.insert(persisted.member_id.clone(), member);
         }
-        if let Some(leader) = record
-            .leader
-            .as_ref()
-            .filter(|leader| group.members.contains_key(*leader))
+        if let Some(leader) = &record.leader
+            && group.members.contains_key(leader)
         {
             group.leader = Some(leader.clone());
         }
@@ -206,28 +201,17 @@ impl ClassicGroup {
     /// In a tie, the alphabetically first name wins.
     pub(crate) fn select_protocol(&self) -> Option<String> {
         let offered_by_all = |name: &str| self.supported.get(name) == Some(&self.members.len());
-        let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
-        for member in self.members.values() {
-            if let Some(choice) = member.protocols.iter().find(|offered| offered_by_all(&offered.name)) {
-                *votes.entry(&choice.name).or_default() += 1;
-            }
-        }
-        let winner = votes
-            .into_iter()
-            .reduce(|best, next| if next.1 > best.1 { next } else { best });
-        winner.map(|(name, _)| name.to_owned())
+        let votes = self.members.values().filter_map(|member| {
+            let mut names = member.protocols.iter().map(|offered| offered.name.as_str());
+            names.find(|name| offered_by_all(name))
+        });
+        most_voted(votes).map(str::to_owned)
     }
 
     /// Checks that a request comes from a current member. A static member is fenced if its instance id now belongs to
     /// another member id (KIP-345).
     pub(crate) fn validate_member(&self, member_id: &str, instance_id: Option<&str>) -> Result<(), ErrorCode> {
-        if let Some(instance_id) = instance_id {
-            match self.static_members.get(instance_id) {
-                None => return Err(ErrorCode::UnknownMemberId),
-                Some(holder) if holder != member_id => return Err(ErrorCode::FencedInstanceId),
-                Some(_) => {}
-            }
-        }
+        check_instance(&self.static_members, member_id, instance_id)?;
         if self.members.contains_key(member_id) {
             Ok(())
         } else {

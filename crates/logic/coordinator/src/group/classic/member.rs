@@ -1,10 +1,10 @@
 //! A member of a classic group.
 
 use bytes::Bytes;
-use types::TimestampMs;
+use types::{ErrorCode, TimestampMs};
 
 use crate::group::record::PersistedMember;
-use crate::{JoinProtocol, ReplyToken};
+use crate::{GroupEffects, JoinGroupResponse, JoinProtocol, ReplyToken, SyncGroupResponse};
 
 /// The state of one member of a classic group. The group stores it under the member id.
 #[derive(Debug, Clone)]
@@ -41,6 +41,16 @@ impl Member {
         self.session_deadline = now.plus_timeout(self.session_timeout_ms);
     }
 
+    /// Answers the member's waiting JoinGroup and SyncGroup with `error`. The JoinGroup response carries `member_id`.
+    pub(crate) fn refuse_waiting(&mut self, effects: &mut GroupEffects, error: ErrorCode, member_id: &str) {
+        if let Some(token) = self.awaiting_join.take() {
+            effects.reply(token, JoinGroupResponse::error(error, member_id));
+        }
+        if let Some(token) = self.awaiting_sync.take() {
+            effects.reply(token, SyncGroupResponse::error(error));
+        }
+    }
+
     /// The member's metadata for a protocol. Empty if the member doesn't support it.
     pub(crate) fn metadata(&self, protocol: Option<&str>) -> Bytes {
         let offered = self
@@ -51,7 +61,7 @@ impl Member {
     }
 
     pub(crate) fn from_record(record: &PersistedMember, protocol: Option<&str>, now: TimestampMs) -> Self {
-        let mut member = Self {
+        Self {
             group_instance_id: record.group_instance_id.clone(),
             client_id: record.client_id.clone(),
             client_host: record.client_host.clone(),
@@ -65,10 +75,8 @@ impl Member {
             awaiting_join: None,
             awaiting_sync: None,
             is_new: false,
-            session_deadline: now,
-        };
-        member.restart_session(now);
-        member
+            session_deadline: now.plus_timeout(record.session_timeout_ms),
+        }
     }
 
     pub(crate) fn to_record(&self, member_id: &str, protocol: Option<&str>, assignment: Bytes) -> PersistedMember {

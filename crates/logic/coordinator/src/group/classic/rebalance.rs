@@ -33,6 +33,11 @@ impl Turn {
         }
     }
 
+    /// Answers a JoinGroup with `error`, without waiting for any record to be committed.
+    pub(crate) fn refuse_join(&mut self, token: ReplyToken, error: ErrorCode, member_id: &str) {
+        self.effects.reply(token, JoinGroupResponse::error(error, member_id));
+    }
+
     fn after(&self, millis: i64) -> TimestampMs {
         self.now.plus_ms(millis)
     }
@@ -89,10 +94,7 @@ impl ClassicGroup {
         if let Some(member) = self.members.get_mut(member_id)
             && let Some(replaced) = member.awaiting_join.replace(token)
         {
-            turn.effects.reply(
-                replaced,
-                JoinGroupResponse::error(ErrorCode::RebalanceInProgress, member_id),
-            );
+            turn.refuse_join(replaced, ErrorCode::RebalanceInProgress, member_id);
         }
     }
 
@@ -128,16 +130,8 @@ impl ClassicGroup {
 
     /// Removes a member that left or whose session expired. Its waiting JoinGroup or SyncGroup gets UNKNOWN_MEMBER_ID.
     pub(crate) fn expel(&mut self, turn: &mut Turn, member_id: &str) {
-        let Some(removed) = self.remove(member_id) else {
-            return;
-        };
-        if let Some(token) = removed.awaiting_join {
-            turn.effects
-                .reply(token, JoinGroupResponse::error(ErrorCode::UnknownMemberId, ""));
-        }
-        if let Some(token) = removed.awaiting_sync {
-            turn.effects
-                .reply(token, SyncGroupResponse::error(ErrorCode::UnknownMemberId));
+        if let Some(mut removed) = self.remove(member_id) {
+            removed.refuse_waiting(&mut turn.effects, ErrorCode::UnknownMemberId, "");
         }
     }
 

@@ -11,6 +11,7 @@ use types::{ErrorCode, PartitionIndex, TopicId, TopicName};
 
 use super::ConsumerGroupState;
 use crate::group::classic::GroupId;
+use crate::group::membership::{check_instance, most_voted};
 use crate::group::record::{
     Assignment, CurrentAssignment, GroupEpoch, HeldPartitions, MemberState, MemberSubscription, ResolvedPattern,
     TargetEpoch,
@@ -209,30 +210,14 @@ impl ConsumerGroup {
 
     /// Looks up the member that sent a request. Fails if the member is unknown or fenced (KIP-345).
     pub(crate) fn member(&self, member_id: &str, instance_id: Option<&str>) -> Result<&ConsumerMember, ErrorCode> {
-        if let Some(instance_id) = instance_id {
-            match self.static_members.get(instance_id) {
-                None => return Err(ErrorCode::UnknownMemberId),
-                Some(holder) if holder != member_id => return Err(ErrorCode::FencedInstanceId),
-                Some(_) => {}
-            }
-        }
+        check_instance(&self.static_members, member_id, instance_id)?;
         self.members.get(member_id).ok_or(ErrorCode::UnknownMemberId)
     }
 
     /// The assignor that most members prefer. In a tie, the alphabetically first name wins, as in Kafka.
     pub(crate) fn preferred_assignor(&self) -> Option<&str> {
-        let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
-        for assignor in self
-            .members
-            .values()
-            .filter_map(|member| member.subscription.assignor.as_deref())
-        {
-            *votes.entry(assignor).or_default() += 1;
-        }
-        let winner = votes
-            .into_iter()
-            .reduce(|best, next| if next.1 > best.1 { next } else { best });
-        winner.map(|(name, _)| name)
+        let members = self.members.values();
+        most_voted(members.filter_map(|member| member.subscription.assignor.as_deref()))
     }
 
     /// Whether the group's size limit lets this member join. An existing member, or a static member with a known

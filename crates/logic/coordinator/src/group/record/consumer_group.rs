@@ -129,18 +129,25 @@ pub struct ResolvedPattern {
 }
 
 fn value(bytes: &[u8]) -> Result<Reader<'_>, RecordError> {
-    let mut reader = Reader::new(bytes);
-    match reader.i16()? {
-        0 => {
-            reader.flexible = true;
-            Ok(reader)
-        }
-        version => Err(RecordError::UnknownVersion(version)),
-    }
+    Reader::versioned(bytes, 0, 0).map(|(reader, _)| reader)
 }
 
-fn i64_field(value: i64) -> Bytes {
-    Bytes::copy_from_slice(&value.to_be_bytes())
+/// Decodes a value that holds an epoch and one tagged number. The number is 0 if its field is absent.
+fn decode_epoch(bytes: &[u8], number_tag: u32) -> Result<(i32, i64), RecordError> {
+    let mut reader = value(bytes)?;
+    let epoch = reader.i32()?;
+    let mut number = 0;
+    reader.tags(|tag, field| {
+        if tag == number_tag {
+            number = field.i64().unwrap_or(0);
+        }
+    })?;
+    Ok((epoch, number))
+}
+
+fn encode_epoch(epoch: i32, number_tag: u32, number: i64) -> Bytes {
+    let field = (number != 0).then(|| (number_tag, Bytes::copy_from_slice(&number.to_be_bytes())));
+    Writer::flexible(0).i32(epoch).tags(field.as_slice()).finish()
 }
 
 impl GroupEpoch {
@@ -149,23 +156,14 @@ impl GroupEpoch {
     /// # Errors
     /// The value has an unknown version, or is malformed.
     pub fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
-        let mut reader = value(bytes)?;
-        let epoch = reader.i32()?;
-        let mut metadata_hash = 0;
-        reader.tags(|tag, field| {
-            if tag == METADATA_HASH_TAG {
-                metadata_hash = field.i64().unwrap_or(0);
-            }
-        })?;
+        let (epoch, metadata_hash) = decode_epoch(bytes, METADATA_HASH_TAG)?;
         Ok(Self { epoch, metadata_hash })
     }
 
     /// Encodes the record's value.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        let hash = (METADATA_HASH_TAG, i64_field(self.metadata_hash));
-        let tags = if self.metadata_hash == 0 { &[][..] } else { &[hash][..] };
-        Writer::flexible(0).i32(self.epoch).tags(tags).finish()
+        encode_epoch(self.epoch, METADATA_HASH_TAG, self.metadata_hash)
     }
 }
 
@@ -175,23 +173,15 @@ impl TargetEpoch {
     /// # Errors
     /// The value has an unknown version, or is malformed.
     pub fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
-        let mut reader = value(bytes)?;
-        let epoch = reader.i32()?;
-        let mut made_at = TimestampMs(0);
-        reader.tags(|tag, field| {
-            if tag == TIMESTAMP_TAG {
-                made_at = TimestampMs(field.i64().unwrap_or(0));
-            }
-        })?;
+        let (epoch, made_at) = decode_epoch(bytes, TIMESTAMP_TAG)?;
+        let made_at = TimestampMs(made_at);
         Ok(Self { epoch, made_at })
     }
 
     /// Encodes the record's value.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        let made_at = (TIMESTAMP_TAG, i64_field(self.made_at.0));
-        let tags = if self.made_at.0 == 0 { &[][..] } else { &[made_at][..] };
-        Writer::flexible(0).i32(self.epoch).tags(tags).finish()
+        encode_epoch(self.epoch, TIMESTAMP_TAG, self.made_at.0)
     }
 }
 
@@ -233,7 +223,6 @@ impl MemberSubscription {
     #[must_use]
     pub fn encode(&self) -> Bytes {
         let classic = self.classic.as_ref().map(|classic| (CLASSIC_TAG, classic.encode()));
-        let tags: Vec<(u32, Bytes)> = classic.into_iter().collect();
         put_names(
             Writer::flexible(0)
                 .nullable_string(self.instance_id.as_deref())
@@ -245,7 +234,7 @@ impl MemberSubscription {
         .nullable_string(self.pattern.as_deref())
         .i32(self.rebalance_timeout_ms)
         .nullable_string(self.assignor.as_deref())
-        .tags(&tags)
+        .tags(classic.as_slice())
         .finish()
     }
 }

@@ -54,12 +54,7 @@ impl GroupMetadata {
     /// # Errors
     /// The value has an unknown version, or is malformed.
     pub fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
-        let mut reader = Reader::new(bytes);
-        let version = reader.i16()?;
-        if !(0..=4).contains(&version) {
-            return Err(RecordError::UnknownVersion(version));
-        }
-        reader.flexible = version >= 4;
+        let (mut reader, version) = Reader::versioned(bytes, 4, 4)?;
         let protocol_type = reader.string()?.to_owned();
         let generation = reader.i32()?;
         let protocol = reader.nullable_string()?.map(str::to_owned);

@@ -28,12 +28,7 @@ impl CommittedOffset {
     /// # Errors
     /// The value has an unknown version, or is malformed.
     pub fn decode(bytes: &[u8]) -> Result<Self, RecordError> {
-        let mut reader = Reader::new(bytes);
-        let version = reader.i16()?;
-        if !(0..=4).contains(&version) {
-            return Err(RecordError::UnknownVersion(version));
-        }
-        reader.flexible = version >= 4;
+        let (mut reader, version) = Reader::versioned(bytes, 4, 4)?;
         let offset = Offset(reader.i64()?);
         let leader_epoch = if version >= 3 {
             LeaderEpoch(reader.i32()?)

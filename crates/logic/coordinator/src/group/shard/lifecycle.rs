@@ -12,7 +12,7 @@ use crate::group::classic::ClassicGroup;
 use crate::group::record::RecordKey;
 use crate::{
     ClusterView, CoordinatorRecord, CoordinatorShard, GroupEffects, GroupRequest, GroupResponse, GroupState,
-    GroupUndo as Undo, JoinGroupResponse, Reply, ReplyToken, SyncGroupResponse,
+    GroupUndo as Undo, Reply, ReplyToken,
 };
 
 /// The minimum delay before the next check for expired offsets, after an append to the log has failed.
@@ -190,13 +190,8 @@ impl CoordinatorShard for GroupShard {
         self.uncommitted.clear();
         let mut effects = GroupEffects::default();
         for group in std::mem::take(&mut self.groups).into_values() {
-            for (member_id, member) in group.members {
-                if let Some(token) = member.awaiting_join {
-                    effects.reply(token, JoinGroupResponse::error(ErrorCode::NotCoordinator, &member_id));
-                }
-                if let Some(token) = member.awaiting_sync {
-                    effects.reply(token, SyncGroupResponse::error(ErrorCode::NotCoordinator));
-                }
+            for (member_id, mut member) in group.members {
+                member.refuse_waiting(&mut effects, ErrorCode::NotCoordinator, &member_id);
             }
         }
         effects.replies

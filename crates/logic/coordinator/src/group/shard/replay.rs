@@ -152,15 +152,12 @@ impl GroupShard {
     /// Clients that hold a pending member id must then join again without an id.
     fn replay_group_tombstone(&mut self, group_id: &str) {
         self.metadata.remove(group_id);
-        if self
-            .groups
-            .get(group_id)
-            .is_some_and(|group| group.state == GroupState::Empty)
+        let has_offsets = self.has_offsets(group_id);
+        if let Some(group) = self.groups.get_mut(group_id)
+            && group.state == GroupState::Empty
         {
-            if self.has_offsets(group_id) {
-                if let Some(group) = self.groups.get_mut(group_id) {
-                    *group = ClassicGroup::new(group.id.clone(), group.current_state_timestamp.unwrap_or_default());
-                }
+            if has_offsets {
+                *group = ClassicGroup::new(group.id.clone(), group.current_state_timestamp.unwrap_or_default());
             } else {
                 self.groups.remove(group_id);
             }

@@ -26,12 +26,9 @@ pub(super) fn assign(
             .iter()
             .filter(|subscriber| subscriber.topics.contains(topic))
             .collect();
-        let Ok(among) = i32::try_from(readers.len()) else {
+        let Ok(among @ 1..) = i32::try_from(readers.len()) else {
             continue;
         };
-        if among == 0 {
-            continue;
-        }
         let (each, mut extra) = (count / among, count % among);
         let mut from = 0;
         for reader in readers {

@@ -131,8 +131,7 @@ impl GroupShard {
     ) -> GroupEffects {
         let mut turn = self.turn(now);
         if let Err(error) = self.validate_join(&request) {
-            turn.effects
-                .reply(token, JoinGroupResponse::error(error, &request.member_id));
+            turn.refuse_join(token, error, &request.member_id);
             return turn.effects;
         }
         if request.api_version == 0 || request.rebalance_timeout_ms < 0 {
@@ -151,8 +150,7 @@ impl GroupShard {
         let group_id = request.group_id.clone();
         if !self.groups.contains_key(group_id.as_str()) {
             if !request.member_id.is_empty() {
-                let error = JoinGroupResponse::error(ErrorCode::UnknownMemberId, &request.member_id);
-                turn.effects.reply(token, error);
+                turn.refuse_join(token, ErrorCode::UnknownMemberId, &request.member_id);
                 return turn.effects;
             }
             let id: Arc<str> = Arc::from(group_id.as_str());
@@ -161,8 +159,7 @@ impl GroupShard {
         if let Some(group) = self.groups.get_mut(group_id.as_str()) {
             if !accepts(group, &request.member_id, turn.config.max_size) {
                 group.expel(&mut turn, &request.member_id);
-                turn.effects
-                    .reply(token, JoinGroupResponse::error(ErrorCode::GroupMaxSizeReached, ""));
+                turn.refuse_join(token, ErrorCode::GroupMaxSizeReached, "");
                 group.maybe_complete_join(&mut turn);
             } else if request.member_id.is_empty() {
                 join_new(group, &mut turn, token, request);
@@ -228,14 +225,10 @@ fn accepts(group: &ClassicGroup, member_id: &str, max_size: i32) -> bool {
 fn join_new(group: &mut ClassicGroup, turn: &mut Turn, token: ReplyToken, request: JoinGroupRequest) {
     let fresh = &request.fresh_member_id;
     if !group.supports(&request.protocol_type, &request.protocols) {
-        turn.effects.reply(
-            token,
-            JoinGroupResponse::error(ErrorCode::InconsistentGroupProtocol, ""),
-        );
+        turn.refuse_join(token, ErrorCode::InconsistentGroupProtocol, "");
     } else if fresh.is_empty() || group.members.contains_key(fresh) || group.pending.contains_key(fresh) {
         // Refuses the join if the generated member id is empty or already in use. Members must not share an id.
-        turn.effects
-            .reply(token, JoinGroupResponse::error(ErrorCode::UnknownServerError, ""));
+        turn.refuse_join(token, ErrorCode::UnknownServerError, "");
     } else if let Some(instance_id) = &request.group_instance_id {
         match group.static_members.get(instance_id).cloned() {
             Some(old_member_id) => group.replace_static_member(turn, token, &request, &old_member_id),
@@ -244,14 +237,12 @@ fn join_new(group: &mut ClassicGroup, turn: &mut Turn, token: ReplyToken, reques
     } else if request.api_version < FIRST_VERSION_REQUIRING_MEMBER_ID {
         add(group, turn, token, fresh.clone(), request);
     } else if group.pending.len() >= MAX_PENDING_MEMBERS {
-        turn.effects
-            .reply(token, JoinGroupResponse::error(ErrorCode::GroupMaxSizeReached, ""));
+        turn.refuse_join(token, ErrorCode::GroupMaxSizeReached, "");
     } else {
         group
             .pending
             .insert(fresh.clone(), turn.now.plus_ms(i64::from(request.session_timeout_ms)));
-        turn.effects
-            .reply(token, JoinGroupResponse::error(ErrorCode::MemberIdRequired, fresh));
+        turn.refuse_join(token, ErrorCode::MemberIdRequired, fresh);
     }
 }
 
@@ -291,7 +282,7 @@ fn join_known(group: &mut ClassicGroup, turn: &mut Turn, token: ReplyToken, requ
         group.validate_member(member_id, request.group_instance_id.as_deref())
     };
     if let Err(error) = refusal {
-        turn.effects.reply(token, JoinGroupResponse::error(error, member_id));
+        turn.refuse_join(token, error, member_id);
         return;
     }
     let unchanged = group

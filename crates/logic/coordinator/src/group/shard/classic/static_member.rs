@@ -5,7 +5,7 @@ use types::ErrorCode;
 
 use crate::group::classic::{ClassicGroup, Turn};
 use crate::group::undo::Undo;
-use crate::{GroupState, JoinGroupRequest, JoinGroupResponse, ReplyToken, SyncGroupResponse};
+use crate::{GroupState, JoinGroupRequest, ReplyToken};
 
 /// Since this version, the JoinGroup response can instruct the group's leader to skip computing an assignment
 /// (KIP-814).
@@ -22,17 +22,15 @@ impl ClassicGroup {
         request: &JoinGroupRequest,
         old_member_id: &str,
     ) {
-        let old_leader = self.leader.clone();
         let before = (self.state == GroupState::Stable).then(|| self.clone());
         if !self.rename_static_member(turn, request, old_member_id) {
-            turn.effects
-                .reply(token, JoinGroupResponse::error(ErrorCode::UnknownServerError, ""));
+            turn.refuse_join(token, ErrorCode::UnknownServerError, "");
             return;
         }
         let member_id = request.fresh_member_id.as_str();
         if let Some(before) = before {
             if self.protocol.is_some() && self.protocol == self.select_protocol() {
-                self.persist_static_member(turn, token, request, (before, old_leader));
+                self.persist_static_member(turn, token, request, before);
                 return;
             }
             self.park_join(turn, token, member_id);
@@ -55,16 +53,7 @@ impl ClassicGroup {
             return false;
         };
         // A waiting JoinGroup or SyncGroup of the old member id gets FENCED_INSTANCE_ID at once.
-        if let Some(fenced) = member.awaiting_join.take() {
-            turn.effects.reply(
-                fenced,
-                JoinGroupResponse::error(ErrorCode::FencedInstanceId, old_member_id),
-            );
-        }
-        if let Some(fenced) = member.awaiting_sync.take() {
-            turn.effects
-                .reply(fenced, SyncGroupResponse::error(ErrorCode::FencedInstanceId));
-        }
+        member.refuse_waiting(&mut turn.effects, ErrorCode::FencedInstanceId, old_member_id);
         let member_id = request.fresh_member_id.clone();
         if self.pending_sync.remove(old_member_id) {
             self.pending_sync.insert(member_id.clone());
@@ -83,13 +72,7 @@ impl ClassicGroup {
         true
     }
 
-    fn persist_static_member(
-        &mut self,
-        turn: &mut Turn,
-        token: ReplyToken,
-        request: &JoinGroupRequest,
-        (before, old_leader): (Self, Option<String>),
-    ) {
+    fn persist_static_member(&mut self, turn: &mut Turn, token: ReplyToken, request: &JoinGroupRequest, before: Self) {
         let member_id = request.fresh_member_id.as_str();
         let mut response = self.join_response(member_id);
         if request.api_version >= FIRST_VERSION_SKIPPING_ASSIGNMENT {
@@ -98,7 +81,7 @@ impl ClassicGroup {
             // Before v9, the response has no `skip_assignment` field. So it reports the old member id as the leader.
             // The client then acts as a follower and computes no assignment.
             response.members.clear();
-            response.leader = old_leader.unwrap_or_default();
+            response.leader = before.leader.clone().unwrap_or_default();
         }
         turn.effects
             .records

@@ -5,6 +5,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use types::{ErrorCode, TimestampMs};
 
 use super::consumer_draft::Draft;
@@ -196,12 +197,11 @@ impl GroupShard {
         if behind && member.current.state != MemberState::Unrevoked {
             return Err(ErrorCode::RebalanceInProgress);
         }
-        let version = embedded(classic).map_or(0, |subscription| subscription.version);
         let response = SyncGroupResponse {
             error: ErrorCode::None,
             protocol_type: request.protocol_type.clone(),
             protocol_name: request.protocol_name.clone(),
-            assignment: encode_assignment(version, &by_name(&member.current.assigned, cluster)),
+            assignment: classic_assignment(classic, &member.current.assigned, cluster),
         };
         Ok((response, classic.session_timeout_ms))
     }
@@ -379,18 +379,17 @@ fn supported_subscription(
         .first()
         .filter(|_| request.protocol_type == CONSUMER)?;
     let others = group.members.iter().filter(|(id, _)| *id != member_id);
-    let mut others = others.filter_map(|(_, member)| member.subscription.classic.as_ref());
+    let others = others.filter_map(|(_, member)| member.subscription.classic.as_ref());
+    // Without other classic members, every protocol is supported.
     let fits = |name: &str| {
         let offers = |classic: &ClassicMember| classic.protocols.iter().any(|protocol| protocol.name == name);
         others.clone().all(offers)
     };
     let any = request.protocols.iter().any(|protocol| fits(&protocol.name));
-    // Without other classic members, every protocol is supported.
-    let any = any || others.next().is_none();
     decode_subscription(&first.metadata).ok().filter(|_| any)
 }
 
-pub(super) fn embedded(classic: &ClassicMember) -> Option<EmbeddedSubscription> {
+fn embedded(classic: &ClassicMember) -> Option<EmbeddedSubscription> {
     decode_subscription(&classic.protocols.first()?.metadata).ok()
 }
 
@@ -408,10 +407,12 @@ pub(super) fn by_id(named: &NamedPartitions, cluster: &dyn ClusterView) -> Assig
     assignment
 }
 
-pub(super) fn by_name(held: &HeldPartitions, cluster: &dyn ClusterView) -> NamedPartitions {
+/// Encodes the partitions as a classic member's assignment, in the version of the member's subscription.
+pub(super) fn classic_assignment(classic: &ClassicMember, held: &HeldPartitions, cluster: &dyn ClusterView) -> Bytes {
+    let version = embedded(classic).map_or(0, |subscription| subscription.version);
     let named = held.iter().filter_map(|(topic, partitions)| {
         let name = cluster.name_of(*topic)?;
         Some((name, partitions.keys().copied().collect()))
     });
-    named.collect()
+    encode_assignment(version, &named.collect())
 }

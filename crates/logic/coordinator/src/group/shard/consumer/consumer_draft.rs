@@ -43,7 +43,7 @@ impl<'a> Draft<'a> {
         });
     }
 
-    fn put_tombstone(&mut self, key: bytes::Bytes) {
+    pub(super) fn put_tombstone(&mut self, key: bytes::Bytes) {
         self.records.push(CoordinatorRecord::tombstone(key));
     }
 

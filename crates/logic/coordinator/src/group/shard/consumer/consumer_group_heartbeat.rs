@@ -279,19 +279,15 @@ impl GroupShard {
                 0 => self.upgraded(classic, cluster),
                 _ => Err(format!("Group {group_id} is not a consumer group.")),
             };
-            return match upgraded {
-                Ok(draft) => Ok((draft, true)),
-                Err(message) => Err((ErrorCode::GroupIdNotFound, message)),
-            };
+            let draft = upgraded.map_err(|message| (ErrorCode::GroupIdNotFound, message))?;
+            return Ok((draft, true));
         }
         if request.member_epoch != 0 {
             return Err((ErrorCode::GroupIdNotFound, format!("Group {group_id} not found.")));
         }
         let mut draft = Draft::new(Cow::Owned(ConsumerGroup::new(self.group_id(group_id))));
         if self.metadata.contains_key(group_id) {
-            draft
-                .records
-                .push(CoordinatorRecord::tombstone(RecordKey::encode_group_metadata(group_id)));
+            draft.put_tombstone(RecordKey::encode_group_metadata(group_id));
         }
         Ok((draft, false))
     }

@@ -100,18 +100,12 @@ pub(super) fn replace(draft: &mut Draft<'_>, before: &str, member_id: &str) {
 /// may have been lost.
 fn check_epoch(member: &ConsumerMember, received: i32, owned: Option<&Assignment>) -> Result<(), Refusal> {
     let known = member.current.epoch;
-    if received > known {
-        let message = format!(
-            "The consumer group member has a greater member epoch ({received}) than the one known by the group coordinator \
-             ({known}). The member must abandon all its partitions and rejoin."
-        );
-        return Err((ErrorCode::FencedMemberEpoch, message));
-    }
     let lost_answer = received == member.current.previous_epoch && is_subset(owned, &member.current.assigned);
-    if received < known && !lost_answer {
+    if received > known || (received < known && !lost_answer) {
+        let relation = if received > known { "greater" } else { "smaller" };
         let message = format!(
-            "The consumer group member has a smaller member epoch ({received}) than the one known by the group coordinator \
-             ({known}). The member must abandon all its partitions and rejoin."
+            "The consumer group member has a {relation} member epoch ({received}) than the one known by the group \
+             coordinator ({known}). The member must abandon all its partitions and rejoin."
         );
         return Err((ErrorCode::FencedMemberEpoch, message));
     }

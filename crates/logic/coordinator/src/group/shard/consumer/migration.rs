@@ -7,16 +7,16 @@ use std::collections::BTreeSet;
 
 use types::{ErrorCode, TimestampMs};
 
-use super::classic_member::{by_id, by_name, embedded};
+use super::classic_member::{by_id, classic_assignment};
 use super::consumer_draft::Draft;
+use crate::GroupEffects;
 use crate::group::classic::{CONSUMER, ClassicGroup, Member};
-use crate::group::consumer::{ClusterView, ConsumerGroup, decode_assignment, decode_subscription, encode_assignment};
+use crate::group::consumer::{ClusterView, ConsumerGroup, decode_assignment, decode_subscription};
 use crate::group::record::{
     Assignment, ClassicMember, CurrentAssignment, GroupEpoch, HeldPartitions, MemberState, MemberSubscription,
     RecordKey,
 };
 use crate::group::shard::GroupShard;
-use crate::{CoordinatorRecord, GroupEffects, JoinGroupResponse, SyncGroupResponse};
 
 impl GroupShard {
     /// Converts a classic group to a consumer group. The generation becomes the group's epoch, and every member keeps
@@ -37,11 +37,7 @@ impl GroupShard {
             )
         };
         let mut draft = Draft::new(Cow::Owned(ConsumerGroup::new(classic.id.clone())));
-        draft
-            .records
-            .push(CoordinatorRecord::tombstone(RecordKey::encode_group_metadata(
-                &classic.id,
-            )));
+        draft.put_tombstone(RecordKey::encode_group_metadata(id));
         draft.set_epoch(GroupEpoch {
             epoch: classic.generation,
             // A placeholder. The heartbeat that causes this conversion computes the real hash afterwards.
@@ -108,7 +104,6 @@ impl GroupShard {
         for (member_id, member) in members {
             let wants = &member.subscription;
             let Some(classic) = &wants.classic else { continue };
-            let version = embedded(classic).map_or(0, |subscription| subscription.version);
             group.insert(
                 member_id.clone(),
                 Member {
@@ -118,7 +113,7 @@ impl GroupShard {
                     rebalance_timeout_ms: wants.rebalance_timeout_ms,
                     session_timeout_ms: classic.session_timeout_ms,
                     protocols: classic.protocols.clone(),
-                    assignment: encode_assignment(version, &by_name(&held_by(&member.current), cluster)),
+                    assignment: classic_assignment(classic, &held_by(&member.current), cluster),
                     awaiting_join: None,
                     awaiting_sync: None,
                     is_new: false,
@@ -144,15 +139,7 @@ impl GroupShard {
         };
         let timers = self.consumer_timers.entry(id).or_default();
         for (member_id, member) in &mut group.members {
-            if let Some(token) = member.awaiting_join.take() {
-                effects.reply(
-                    token,
-                    JoinGroupResponse::error(ErrorCode::RebalanceInProgress, member_id),
-                );
-            }
-            if let Some(token) = member.awaiting_sync.take() {
-                effects.reply(token, SyncGroupResponse::error(ErrorCode::RebalanceInProgress));
-            }
+            member.refuse_waiting(effects, ErrorCode::RebalanceInProgress, member_id);
             timers.restart_session(member_id, now.plus_timeout(member.session_timeout_ms));
             // Restarts the member's session in the classic group, too. The classic group stays in use if the
             // conversion's records can't be appended.
