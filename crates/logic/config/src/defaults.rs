@@ -84,11 +84,17 @@ impl BrokerDefaults {
         self.layers(broker_key).next().map(|(_, value)| value)
     }
 
+    /// A broker key's value or default; `None` if it has neither.
+    #[must_use]
+    pub fn text(&self, broker_key: &str) -> Option<&str> {
+        self.get(broker_key)
+            .or_else(|| broker_keys::broker_key(broker_key)?.default_text())
+    }
+
     /// A broker key's value or default as a whole number; `None` if it has neither.
     #[must_use]
     pub fn number(&self, broker_key: &str) -> Option<i64> {
-        let default = || broker_keys::broker_key(broker_key)?.default_text();
-        value::long(self.get(broker_key).or_else(default)?).ok()
+        value::long(self.text(broker_key)?).ok()
     }
 
     /// The entries of the properties file.

@@ -121,15 +121,10 @@ where
     TOPIC_KEYS
         .iter()
         .map(|row| {
-            let mut synonyms: Vec<ConfigSynonym> = own
+            let set = own
                 .get(row.name)
-                .map(|value| ConfigSynonym {
-                    name: row.name.to_owned(),
-                    value: Some(value.clone()),
-                    source: ConfigSource::Topic,
-                })
-                .into_iter()
-                .collect();
+                .map(|value| synonym_of(row, value, ConfigSource::Topic));
+            let mut synonyms = Vec::from_iter(set);
             let chain: Vec<_> = broker_synonyms(row.name).iter().map(|synonym| synonym.name).collect();
             if let Some(name) = chain.first() {
                 synonyms.extend(places(name, &chain));
@@ -182,19 +177,14 @@ pub fn describe_group<'a>(own: impl Fn(&str) -> Option<&'a str>, broker: &Broker
     GROUP_KEYS
         .iter()
         .map(|row| {
-            let set = own(row.name).map(|value| ConfigSynonym {
-                name: row.name.to_owned(),
-                value: Some(value.to_owned()),
-                source: ConfigSource::Group,
-            });
+            let set = own(row.name).map(|value| synonym_of(row, value, ConfigSource::Group));
             let mut synonyms: Vec<ConfigSynonym> = set.into_iter().collect();
             match broker_key_of(row.name) {
                 Some(key) => synonyms.extend(broker_places(key, broker)),
-                None => synonyms.extend(row.default_text().map(|value| ConfigSynonym {
-                    name: row.name.to_owned(),
-                    value: Some(value.to_owned()),
-                    source: ConfigSource::Default,
-                })),
+                None => synonyms.extend(
+                    row.default_text()
+                        .map(|value| synonym_of(row, value, ConfigSource::Default)),
+                ),
             }
             // A group has a single assignor, but the broker key behind its default holds a list. The first entry of
             // that list is the group's default.
@@ -240,6 +230,14 @@ fn entry(row: &ConfigKey, value: Option<String>, synonyms: Vec<ConfigSynonym>, r
         read_only,
         sensitive: row.is_sensitive(),
         documentation: row.doc,
+    }
+}
+
+fn synonym_of(row: &ConfigKey, value: &str, source: ConfigSource) -> ConfigSynonym {
+    ConfigSynonym {
+        name: row.name.to_owned(),
+        value: Some(value.to_owned()),
+        source,
     }
 }
 

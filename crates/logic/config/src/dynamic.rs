@@ -3,7 +3,7 @@
 //! The new values are layered over the properties file, and the result must pass the same checks as at startup. In
 //! addition, a change can at most double or halve the size of a thread pool, as in Kafka.
 
-use crate::broker_keys::{broker_key, nearest_broker_key};
+use crate::broker_keys::{broker_key, broker_keys};
 use crate::defaults::BrokerDefaults;
 use crate::error::{ConfigError, ConfigErrors};
 use crate::key::UpdateMode;
@@ -49,12 +49,7 @@ pub enum BrokerScope {
 /// # Errors
 /// Unknown keys, keys that need a restart, keys that can't change for all brokers together, and invalid values.
 pub fn validate_broker_config(key: &str, value: &str, scope: BrokerScope) -> Result<(), ConfigError> {
-    let Some(row) = broker_key(key) else {
-        return Err(ConfigError::Unknown {
-            key: key.to_owned(),
-            nearest: nearest_broker_key(key),
-        });
-    };
+    let row = broker_key(key).ok_or_else(|| ConfigError::unknown(key, broker_keys()))?;
     let refused = |reason: &str| {
         Err(ConfigError::NotDynamic {
             key: key.to_owned(),

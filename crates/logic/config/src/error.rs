@@ -7,6 +7,8 @@ use std::fmt;
 
 use thiserror::Error;
 
+use crate::key::ConfigKey;
+use crate::nearest::nearest;
 use crate::value::HIDDEN;
 
 /// A key with a value that can't be used.
@@ -58,6 +60,14 @@ impl ConfigError {
             key: key.into(),
             value: value.into(),
             expected: expected.into(),
+        }
+    }
+
+    /// A key that isn't among the `known` ones. The error suggests the most similar of them.
+    pub(crate) fn unknown(key: &str, known: impl IntoIterator<Item = &'static ConfigKey>) -> Self {
+        Self::Unknown {
+            key: key.to_owned(),
+            nearest: nearest(key, known.into_iter().map(|row| row.name)).map(str::to_owned),
         }
     }
 
@@ -138,6 +148,13 @@ pub enum Warning {
 }
 
 impl Warning {
+    pub(crate) fn doubtful(key: &str, message: impl Into<String>) -> Self {
+        Self::Doubtful {
+            key: key.to_owned(),
+            message: message.into(),
+        }
+    }
+
     /// The key that the warning is about.
     #[must_use]
     pub fn key(&self) -> &str {

@@ -7,7 +7,6 @@ use crate::broker_keys::broker_key;
 use crate::defaults::BrokerDefaults;
 use crate::error::ConfigError;
 use crate::key::ConfigKey;
-use crate::nearest::nearest;
 use crate::table::{find, keys};
 use crate::validator::Validator::{Any, AtLeast, List as ListOfTexts, OneOf, ShareOffsetReset};
 use crate::value;
@@ -65,13 +64,7 @@ pub const GROUP_KEYS: &[ConfigKey] = keys! {
 pub fn validate_group_config(key: &str, value: &str) -> Result<(), ConfigError> {
     match find([GROUP_KEYS], key) {
         Some(row) => row.validate(value),
-        None => {
-            let nearest = nearest(key, GROUP_KEYS.iter().map(|row| row.name)).map(str::to_owned);
-            Err(ConfigError::Unknown {
-                key: key.to_owned(),
-                nearest,
-            })
-        }
+        None => Err(ConfigError::unknown(key, GROUP_KEYS)),
     }
 }
 
@@ -95,10 +88,6 @@ pub fn validate_group_configs<'a>(
     broker: &BrokerDefaults,
 ) -> Result<(), ConfigError> {
     let own: BTreeMap<&str, &str> = configs.into_iter().collect();
-    let broker_value = |key: &str| {
-        let text = broker.get(key).or_else(|| broker_key(key)?.default_text())?;
-        text.trim().parse::<i64>().ok()
-    };
     for (key, value) in &own {
         validate_group_config(key, value)?;
         if *key == "streams.assignor.name" {
@@ -110,8 +99,8 @@ pub fn validate_group_configs<'a>(
         // Strip `num.`, because the broker's limit for `streams.num.standby.replicas` is named
         // `group.streams.max.standby.replicas`.
         let rest = rest.strip_prefix("num.").unwrap_or(rest);
-        let low = broker_value(&format!("group.{kind}.min.{rest}")).unwrap_or(i64::MIN);
-        let high = broker_value(&format!("group.{kind}.max.{rest}")).unwrap_or(i64::MAX);
+        let low = broker.number(&format!("group.{kind}.min.{rest}")).unwrap_or(i64::MIN);
+        let high = broker.number(&format!("group.{kind}.max.{rest}")).unwrap_or(i64::MAX);
         if !(low..=high).contains(&number) {
             let expected = match (low, high) {
                 (i64::MIN, high) => format!("must not be above {high}"),
@@ -126,7 +115,7 @@ pub fn validate_group_configs<'a>(
         let heartbeat_key = format!("{kind}.heartbeat.interval.ms");
         let value = |key: &str| match own.get(key) {
             Some(text) => text.trim().parse().ok(),
-            None => broker_value(&format!("group.{key}")),
+            None => broker.number(&format!("group.{key}")),
         };
         if let (Some(session), Some(heartbeat)) = (value(&session_key), value(&heartbeat_key))
             && session <= heartbeat
@@ -140,10 +129,7 @@ pub fn validate_group_configs<'a>(
 
 fn check_assignor(name: &str, broker: &BrokerDefaults) -> Result<(), ConfigError> {
     let key = "group.streams.assignors";
-    let known = broker
-        .get(key)
-        .or_else(|| broker_key(key)?.default_text())
-        .unwrap_or_default();
+    let known = broker.text(key).unwrap_or_default();
     if value::list(known).contains(&name.trim()) {
         return Ok(());
     }

@@ -105,7 +105,8 @@ impl ConfigKey {
     /// `ConfigError::Invalid` with the allowed values. It hides the value of a password.
     pub fn validate(&self, value: &str) -> Result<(), ConfigError> {
         let expected = value::check_type(self.kind, value).and_then(|()| self.validator.check(self.kind, value));
-        expected.map_err(|expected| ConfigError::invalid(self.name, self.redacted(value), expected))
+        let shown = if self.is_sensitive() { value::HIDDEN } else { value };
+        expected.map_err(|expected| ConfigError::invalid(self.name, shown, expected))
     }
 
     /// Whether the value is secret.
@@ -120,14 +121,6 @@ impl ConfigKey {
         match self.default {
             DefaultValue::Value(text) => Some(text),
             DefaultValue::Null | DefaultValue::Required => None,
-        }
-    }
-
-    fn redacted(&self, value: &str) -> String {
-        if self.is_sensitive() {
-            value::HIDDEN.to_owned()
-        } else {
-            value.to_owned()
         }
     }
 }

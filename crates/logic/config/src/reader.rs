@@ -106,10 +106,7 @@ impl<'a> Reader<'a> {
     }
 
     pub(crate) fn doubtful(&mut self, key: &str, message: impl Into<String>) {
-        self.warnings.push(Warning::Doubtful {
-            key: key.to_owned(),
-            message: message.into(),
-        });
+        self.warnings.push(Warning::doubtful(key, message));
     }
 
     /// All keys that are set in the properties.

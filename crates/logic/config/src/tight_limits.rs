@@ -13,12 +13,7 @@ pub(crate) fn warnings(properties: &Properties) -> Vec<Warning> {
     // A limit of 0 causes no warning, because an operator who sets it means to lock out clients.
     let tight = |limit: i64| (1..CONNECTIONS).contains(&limit);
     let mut warnings = Vec::new();
-    let mut warn = |key: &str, message| {
-        warnings.push(Warning::Doubtful {
-            key: key.to_owned(),
-            message,
-        });
-    };
+    let mut warn = |key: &str, message: String| warnings.push(Warning::doubtful(key, message));
     for (key, what) in [
         ("max.connection.creation.rate", "new connections a second"),
         ("max.connections", "connections"),

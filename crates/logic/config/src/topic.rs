@@ -6,7 +6,6 @@
 
 use crate::defaults::BrokerDefaults;
 use crate::error::ConfigError;
-use crate::nearest::nearest;
 use crate::sources::properties::Properties;
 use crate::throttled_replicas::ThrottledReplicas;
 use crate::topic_keys::{TOPIC_KEYS, topic_key};
@@ -19,13 +18,7 @@ use crate::value;
 pub fn validate_topic_config(key: &str, value: &str) -> Result<(), ConfigError> {
     match topic_key(key) {
         Some(row) => row.validate(value),
-        None => {
-            let nearest = nearest(key, TOPIC_KEYS.iter().map(|row| row.name)).map(str::to_owned);
-            Err(ConfigError::Unknown {
-                key: key.to_owned(),
-                nearest,
-            })
-        }
+        None => Err(ConfigError::unknown(key, TOPIC_KEYS)),
     }
 }
 

@@ -34,11 +34,8 @@ impl GatheredProperties {
                 .get(&key)
                 .is_some_and(|before| before.trim() != value.trim())
             {
-                let message = "an earlier line sets it to another value; this line overrides it".to_owned();
-                self.warnings.push(Warning::Doubtful {
-                    key: key.clone(),
-                    message,
-                });
+                let message = "an earlier line sets it to another value; this line overrides it";
+                self.warnings.push(Warning::doubtful(&key, message));
             }
             self.set(key, value, format!("{name}:{line}"));
         }

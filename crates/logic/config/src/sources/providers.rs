@@ -73,19 +73,14 @@ pub fn resolve_providers(
                 if text != value {
                     resolved.set(key, text);
                 }
-                warnings.extend(unresolved.into_iter().map(|message| Warning::Doubtful {
-                    key: key.to_owned(),
-                    message,
-                }));
+                warnings.extend(unresolved.into_iter().map(|message| Warning::doubtful(key, message)));
             }
             Err((variable, reason)) => errors.push(ConfigError::invalid(key, variable, reason)),
         }
     }
     if !is_used.get() && properties.get(PROVIDERS).is_some_and(|names| !names.trim().is_empty()) {
-        warnings.push(Warning::Doubtful {
-            key: PROVIDERS.to_owned(),
-            message: "it has no effect: no value contains a variable like ${env:NAME}".to_owned(),
-        });
+        let message = "it has no effect: no value contains a variable like ${env:NAME}";
+        warnings.push(Warning::doubtful(PROVIDERS, message));
     }
     if errors.is_empty() {
         Ok((resolved, warnings))

@@ -106,11 +106,7 @@ impl ConfigRules for KafkaConfigRules {
     fn default_value(&self, resource: &ConfigResource, key: &str) -> Option<String> {
         match resource {
             ConfigResource::Topic(_) => self.broker.topic_value(key),
-            ConfigResource::Broker(_) | ConfigResource::DefaultBroker => self
-                .broker
-                .get(key)
-                .or_else(|| broker_keys::broker_key(key)?.default_text())
-                .map(str::to_owned),
+            ConfigResource::Broker(_) | ConfigResource::DefaultBroker => self.broker.text(key).map(str::to_owned),
             ConfigResource::Group(_) | ConfigResource::ClientMetrics(_) => None,
         }
     }
