@@ -124,13 +124,10 @@ impl ImageDelta {
         if older.is_some_and(|older| Arc::ptr_eq(older, newer)) {
             return;
         }
-        for (partition, registration) in newer.partitions() {
-            let before = older.and_then(|older| older.partition(partition));
+        for (id, registration) in newer.partitions_with_ids() {
+            let before = older.and_then(|older| older.partition(id.partition));
             if before.is_none_or(|before| !Arc::ptr_eq(before, registration) && before != registration) {
-                self.partitions_changed.insert(TopicIdPartition {
-                    topic_id: newer.id,
-                    partition,
-                });
+                self.partitions_changed.insert(id);
             }
         }
     }

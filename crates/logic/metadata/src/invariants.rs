@@ -34,16 +34,8 @@ pub struct Violation {
 /// The first violation.
 pub fn check_image(image: &MetadataImage) -> Result<(), Violation> {
     for topic in image.topics() {
-        for (partition, registration) in topic.partitions() {
-            let id = TopicIdPartition {
-                topic_id: topic.id,
-                partition,
-            };
-            check_partition(registration).map_err(|(invariant, why)| Violation {
-                id: invariant,
-                partition: Some(id),
-                why,
-            })?;
+        for (id, registration) in topic.partitions_with_ids() {
+            check_partition(registration).map_err(|broken| in_partition(id, broken))?;
         }
     }
     for broker in image.brokers() {
@@ -87,17 +79,11 @@ pub fn check_step(before: &MetadataImage, after: &MetadataImage) -> Result<(), V
         if std::sync::Arc::ptr_eq(old, topic) {
             continue;
         }
-        for (partition, registration) in topic.partitions() {
-            let Some(old) = old.partition(partition) else { continue };
-            let id = TopicIdPartition {
-                topic_id: topic.id,
-                partition,
+        for (id, registration) in topic.partitions_with_ids() {
+            let Some(old) = old.partition(id.partition) else {
+                continue;
             };
-            check_change(after, id, old, registration).map_err(|(invariant, why)| Violation {
-                id: invariant,
-                partition: Some(id),
-                why,
-            })?;
+            check_change(after, id, old, registration).map_err(|broken| in_partition(id, broken))?;
         }
     }
     Ok(())
@@ -223,11 +209,7 @@ fn check_indexes(image: &MetadataImage) -> Result<(), Violation> {
                 format!("topic {} isn't found by its name", topic.name),
             ));
         }
-        for (partition, registration) in topic.partitions() {
-            let id = TopicIdPartition {
-                topic_id: topic.id,
-                partition,
-            };
+        for (id, registration) in topic.partitions_with_ids() {
             partitions += 1;
             if registration.leader.is_none() {
                 leaderless.insert(id);
@@ -264,6 +246,14 @@ fn check_indexes(image: &MetadataImage) -> Result<(), Violation> {
             format!("the index has {indexed} replicas, but the topics have {counted}"),
         )),
         None => Ok(()),
+    }
+}
+
+fn in_partition(partition: TopicIdPartition, (id, why): BrokenInvariant) -> Violation {
+    Violation {
+        id,
+        partition: Some(partition),
+        why,
     }
 }
 

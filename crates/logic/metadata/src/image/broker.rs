@@ -151,15 +151,9 @@ impl BrokerRegistration {
             .as_ref()
             .map(|directories| directories_from(&directories.ids))
             .transpose()?;
-        if let Some(fenced) = change.fenced {
-            self.fenced = fenced;
-        }
-        if let Some(in_controlled_shutdown) = change.in_controlled_shutdown {
-            self.in_controlled_shutdown = in_controlled_shutdown;
-        }
-        if let Some(unreachable) = change.unreachable {
-            self.unreachable = unreachable;
-        }
+        self.fenced = change.fenced.unwrap_or(self.fenced);
+        self.in_controlled_shutdown = change.in_controlled_shutdown.unwrap_or(self.in_controlled_shutdown);
+        self.unreachable = change.unreachable.unwrap_or(self.unreachable);
         if let Some(directories) = directories {
             self.directories = directories;
         }

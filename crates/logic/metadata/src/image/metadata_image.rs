@@ -102,6 +102,12 @@ impl MetadataImage {
         self.brokers.get(&id).is_some_and(|broker| !broker.unreachable)
     }
 
+    /// Whether the partition exists and has a replica on the broker.
+    pub(crate) fn has_replica(&self, id: TopicIdPartition, broker: BrokerId) -> bool {
+        self.partition(id)
+            .is_some_and(|partition| partition.replicas.contains(&broker))
+    }
+
     /// Whether the broker's replica of the partition is in an offline log directory.
     #[must_use]
     pub fn is_replica_offline(&self, id: TopicIdPartition, broker: BrokerId) -> bool {

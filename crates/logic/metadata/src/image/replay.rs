@@ -211,8 +211,7 @@ impl MetadataImage {
             self.collision_names.remove(&collision);
         }
         self.configs.remove(&ConfigResource::Topic(topic.name.clone()));
-        for (partition, registration) in topic.partitions() {
-            let id = TopicIdPartition { topic_id, partition };
+        for (id, registration) in topic.partitions_with_ids() {
             for replica in &registration.replicas {
                 unindex(&mut self.replicas_of, *replica, id);
             }

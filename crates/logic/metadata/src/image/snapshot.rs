@@ -34,14 +34,8 @@ impl MetadataImage {
                 topic_id: uuid_bytes(topic.id.0),
                 name: topic.name.as_str().to_owned(),
             };
-            let partitions = topic.partitions().map(|(partition, registration)| {
-                registration
-                    .to_record(types::TopicIdPartition {
-                        topic_id: topic.id,
-                        partition,
-                    })
-                    .into()
-            });
+            let partitions = topic.partitions_with_ids();
+            let partitions = partitions.map(|(id, registration)| registration.to_record(id).into());
             std::iter::once(MetadataRecord::from(header)).chain(partitions)
         });
         let configs = self.configs().flat_map(|(resource, map)| {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use imbl::Vector;
-use types::{PartitionIndex, TopicId, TopicName};
+use types::{PartitionIndex, TopicId, TopicIdPartition, TopicName};
 
 use super::PartitionRegistration;
 
@@ -28,6 +28,13 @@ impl TopicImage {
     /// The partitions, ordered by index.
     pub fn partitions(&self) -> impl Iterator<Item = (PartitionIndex, &Arc<PartitionRegistration>)> {
         (0_i32..).map(PartitionIndex).zip(self.partitions.iter())
+    }
+
+    /// The partitions with their ids, ordered by index.
+    pub(crate) fn partitions_with_ids(&self) -> impl Iterator<Item = (TopicIdPartition, &Arc<PartitionRegistration>)> {
+        let topic_id = self.id;
+        self.partitions()
+            .map(move |(partition, registration)| (TopicIdPartition { topic_id, partition }, registration))
     }
 
     /// The number of partitions.

@@ -41,11 +41,7 @@ pub fn directories_offline(
         .filter_map(|id| TopicIdPartition::try_from(id).ok());
     let lost: BTreeSet<TopicIdPartition> = named
         .filter(|partition| !image.is_replica_offline(*partition, id))
-        .filter(|partition| {
-            image
-                .partition(*partition)
-                .is_some_and(|partition| partition.replicas.contains(&id))
-        })
+        .filter(|partition| image.has_replica(*partition, id))
         .take(REPLICAS_MAX)
         .collect();
     let liveness = Liveness::without_replica(image, id);

@@ -32,13 +32,8 @@ pub fn replicas_full(
 ) -> Result<Decision<ReplicasFullResponse>, BrokerEpochError> {
     let id = BrokerId(request.broker_id);
     check_broker_epoch(image, id, BrokerEpoch(request.broker_epoch))?;
-    let holds = |partition: &TopicIdPartition| {
-        image
-            .partition(*partition)
-            .is_some_and(|partition| partition.replicas.contains(&id))
-    };
     let full = named(&request.full, |partition| {
-        holds(partition) && !image.is_replica_full(*partition, id)
+        image.has_replica(*partition, id) && !image.is_replica_full(*partition, id)
     });
     // Clear the "log directory full" mark even for replicas that the broker no longer hosts. Such a mark would
     // otherwise remain.

@@ -68,24 +68,21 @@ pub fn elect_leaders(
 }
 
 fn requested(image: &MetadataImage, request: &ElectLeadersRequest) -> Vec<(String, PartitionIndex)> {
+    let mut partitions = Vec::new();
     if request.all {
-        let every = |topic: &std::sync::Arc<crate::image::TopicImage>| {
-            let name = topic.name.as_str().to_owned();
-            topic
-                .partitions()
-                .map(|(index, _)| (name.clone(), index))
-                .collect::<Vec<_>>()
-        };
-        return image.topics().flat_map(every).collect();
+        for topic in image.topics() {
+            for (index, _) in topic.partitions() {
+                partitions.push((topic.name.as_str().to_owned(), index));
+            }
+        }
+    } else {
+        for topic in &request.topics {
+            for index in &topic.partitions {
+                partitions.push((topic.name.clone(), PartitionIndex(*index)));
+            }
+        }
     }
-    let named = |topic: &crate::proto::TopicPartitions| {
-        topic
-            .partitions
-            .iter()
-            .map(|index| (topic.name.clone(), PartitionIndex(*index)))
-            .collect::<Vec<_>>()
-    };
-    request.topics.iter().flat_map(named).collect()
+    partitions
 }
 
 fn elect(

@@ -4,7 +4,7 @@
 //! records that consumers have read. So the controller clears the ELR of each partition whose ISR is large enough for
 //! the new value. The records that clear the ELRs are written before the configuration record.
 
-use types::{TopicIdPartition, TopicName};
+use types::TopicName;
 
 use crate::control::ControlDefaults;
 use crate::control::partitions::partition_change::{Liveness, PartitionChangeBuilder};
@@ -58,13 +58,9 @@ fn changes_of<'a>(
     defaults: &'a ControlDefaults,
 ) -> impl Iterator<Item = MetadataRecord> + 'a {
     let tracked = topic
-        .partitions()
+        .partitions_with_ids()
         .filter(|(_, partition)| !partition.elr.is_empty() || !partition.last_known_elr.is_empty());
-    tracked.filter_map(move |(partition, _)| {
-        let id = TopicIdPartition {
-            topic_id: topic.id,
-            partition,
-        };
+    tracked.filter_map(move |(id, _)| {
         PartitionChangeBuilder::new(Liveness::of(image), id, defaults)?
             .min_isr(min_isr.max(1))
             .build()

@@ -257,18 +257,15 @@ fn automatic(
     earlier: &EarlierTopics,
     context: &mut ControlContext<'_>,
 ) -> Result<Vec<Vec<BrokerId>>, CreateTopicError> {
-    let partitions = if item.partitions == -1 {
-        context.defaults.num_partitions
-    } else {
-        item.partitions
-    };
+    let partitions = requested_partitions(item, context);
+    if partitions == 0 {
+        return Err(CreateTopicError::InvalidPartitions);
+    }
     let factor = if item.replication_factor == -1 {
         i32::from(context.defaults.default_replication_factor)
     } else {
         item.replication_factor
     };
-    let partitions = usize::try_from(partitions).ok().filter(|count| *count > 0);
-    let partitions = partitions.ok_or(CreateTopicError::InvalidPartitions)?;
     let factor = usize::try_from(factor)
         .ok()
         .filter(|count| *count > 0 && *count <= 32_767);
