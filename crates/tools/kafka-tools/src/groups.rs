@@ -10,7 +10,7 @@ use anyhow::{Result, bail};
 
 use crate::toolkit::columns::{padded, width};
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
-use crate::toolkit::kafka_words::{message_of, note_advice};
+use crate::toolkit::kafka_words::{exit_code, message_of};
 use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
 
 pub(super) const OPTIONS: &[OptionSpec] = &[
@@ -80,17 +80,8 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode> {
         options.forbid(one, &others)?;
     }
     let connection = connection(options)?;
-    match list(&filter, &connection).await {
-        Ok(()) => Ok(ExitCode::SUCCESS),
-        Err(error) => {
-            write_line(&format!(
-                "Error while executing groups command : {}",
-                message_of(&error)
-            ))?;
-            note_advice(&error);
-            Ok(ExitCode::FAILURE)
-        }
-    }
+    let done = list(&filter, &connection).await;
+    exit_code(done, "Error while executing groups command : ", message_of)
 }
 
 async fn list(filter: &Filter<'_>, connection: &Connection) -> Result<()> {

@@ -11,7 +11,7 @@ use anyhow::{Result, ensure};
 
 use super::targets::{Entry, Pattern, patterns, targets};
 use crate::toolkit::connect::{BOOTSTRAP_CONTROLLER, BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
-use crate::toolkit::kafka_words::{exception_of, note_advice};
+use crate::toolkit::kafka_words::{exception_of, exit_code};
 use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, optional, value};
 use crate::toolkit::principals::principals;
 
@@ -73,15 +73,7 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
         "add" => add(options, &connection).await,
         _ => remove(options, &connection).await,
     };
-    match done {
-        Ok(()) => Ok(ExitCode::SUCCESS),
-        Err(error) if error.is::<UsageError>() => Err(error),
-        Err(error) => {
-            write_line(&format!("Error while executing ACL command: {}", exception_of(&error)))?;
-            note_advice(&error);
-            Ok(ExitCode::FAILURE)
-        }
-    }
+    exit_code(done, "Error while executing ACL command: ", exception_of)
 }
 
 fn check(options: &Options) -> Result<()> {

@@ -222,11 +222,7 @@ fn group(options: &Options, properties: &[(String, String)]) -> Result<Option<St
 
 fn config(options: &Options, properties: &[(String, String)], group: Option<&str>) -> Result<ClientConfig> {
     let mut config = ClientConfig::new();
-    let reset = properties
-        .iter()
-        .rev()
-        .find(|(key, _)| key == "auto.offset.reset")
-        .map(|(_, value)| value.as_str());
+    let reset = client_properties::value_of(properties, "auto.offset.reset");
     let from_beginning = options.has("from-beginning");
     if let Some(reset) = reset.filter(|reset| from_beginning && *reset != "earliest") {
         bail!(

@@ -163,14 +163,8 @@ fn config(options: &Options, connection: &Connection, mut properties: Vec<(Strin
     }
     client_properties::apply(&mut config, &properties)?;
     // Like Kafka's Java producer, enable idempotence unless another property conflicts with it.
-    let given = |name: &str| {
-        properties
-            .iter()
-            .rfind(|(key, _)| key == name)
-            .map(|(_, value)| value.as_str())
-    };
-    let is_possible = matches!(given("acks"), None | Some("all" | "-1")) && given("retries") != Some("0");
     if config.get("enable.idempotence").is_none() {
+        let is_possible = client_properties::allow_idempotence(&properties);
         config.set("enable.idempotence", is_possible.to_string());
     }
     Ok(config)

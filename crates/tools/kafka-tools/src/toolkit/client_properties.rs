@@ -38,6 +38,17 @@ pub(crate) fn read(options: &Options) -> Result<Vec<(String, String)>> {
     Ok(properties)
 }
 
+/// The value of a property. If `key` occurs twice, the later value wins.
+pub(crate) fn value_of<'a>(properties: &'a [(String, String)], key: &str) -> Option<&'a str> {
+    let (_, value) = properties.iter().rfind(|(name, _)| name == key)?;
+    Some(value.as_str())
+}
+
+/// Whether `acks` and `retries` allow an idempotent producer.
+pub(crate) fn allow_idempotence(properties: &[(String, String)]) -> bool {
+    matches!(value_of(properties, "acks"), None | Some("all" | "-1")) && value_of(properties, "retries") != Some("0")
+}
+
 /// Creates a `Connection` that uses the TLS and SASL settings in `properties`.
 pub(crate) fn connection(bootstrap: &str, timeout: Duration, properties: &[(String, String)]) -> Result<Connection> {
     Connection::to(bootstrap.to_owned(), timeout).with_security(&properties.iter().cloned().collect())

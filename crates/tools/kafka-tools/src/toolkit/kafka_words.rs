@@ -1,10 +1,14 @@
 //! The error messages of Kafka's Java client. They are copied exactly, because scripts search the tools' output for
 //! them.
 
+use std::process::ExitCode;
+
 use admin::error_advice::{CONNECT_ADVICE, Refusal};
-use admin::output::note;
-use anyhow::Error;
+use admin::output::{note, write_line};
+use anyhow::{Error, Result};
 use types::ErrorCode;
+
+use super::options::UsageError;
 
 /// The message of Java's exception: the broker's message if there is one, else the default message of the error code.
 pub(crate) fn message_of(error: &Error) -> String {
@@ -18,6 +22,20 @@ pub(crate) fn message_of(error: &Error) -> String {
 pub(crate) fn note_advice(error: &Error) {
     if error.is::<Refusal>() {
         note(&format!("{error:#}"));
+    }
+}
+
+/// Ends a tool that prints its error to standard output, as `prefix` and the result of `text`. A `UsageError` is
+/// returned instead.
+pub(crate) fn exit_code(done: Result<()>, prefix: &str, text: fn(&Error) -> String) -> Result<ExitCode> {
+    match done {
+        Ok(()) => Ok(ExitCode::SUCCESS),
+        Err(error) if error.is::<UsageError>() => Err(error),
+        Err(error) => {
+            write_line(&format!("{prefix}{}", text(&error)))?;
+            note_advice(&error);
+            Ok(ExitCode::FAILURE)
+        }
     }
 }
 

@@ -14,7 +14,7 @@ use wire::messages::create_partitions_request::{CreatePartitionsAssignment, Crea
 use wire::messages::create_topics_request::CreatableReplicaAssignment;
 use wire::messages::{BrokerId, CreatePartitionsRequest, CreateTopicsRequest};
 
-use super::listing::{ensure_found, matching};
+use super::listing::existing;
 use crate::toolkit::options::Options;
 
 /// Parses `--replica-assignment`, as in `1:2:3,2:3:1`, into the brokers of each partition.
@@ -112,8 +112,7 @@ pub(super) async fn alter(options: &Options, connection: &Connection) -> Result<
     let assignment = replica_assignment(options)?;
     let count: i32 = options.number("partitions")?.unwrap_or_default();
     let mut cluster = connection.connect().await?;
-    let names = matching(&mut cluster, options).await?;
-    ensure_found(&names, options)?;
+    let names = existing(&mut cluster, options).await?;
     if names.is_empty() {
         return Ok(());
     }
@@ -142,8 +141,7 @@ pub(super) async fn alter(options: &Options, connection: &Connection) -> Result<
 
 pub(super) async fn delete(options: &Options, connection: &Connection) -> Result<()> {
     let mut cluster = connection.connect().await?;
-    let names = matching(&mut cluster, options).await?;
-    ensure_found(&names, options)?;
+    let names = existing(&mut cluster, options).await?;
     if names.is_empty() {
         return Ok(());
     }

@@ -6,10 +6,9 @@ use anyhow::Result;
 
 use super::{change, checks, describe, listing};
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
-use crate::toolkit::kafka_words::{message_of, note_advice};
-use crate::toolkit::options::{OptionSpec, Options, UsageError, flag, value};
+use crate::toolkit::kafka_words::{exit_code, message_of};
+use crate::toolkit::options::{OptionSpec, Options, flag, value};
 use admin::connection::Connection;
-use admin::output::write_line;
 
 pub(crate) const OPTIONS: &[OptionSpec] = &[
     BOOTSTRAP_SERVER,
@@ -71,16 +70,8 @@ pub(crate) const OPTIONS: &[OptionSpec] = &[
 pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
     checks::check(options)?;
     let connection = connection(options)?;
-    match execute(options, &connection).await {
-        Ok(()) => Ok(ExitCode::SUCCESS),
-        Err(error) if error.is::<UsageError>() => Err(error),
-        Err(error) => {
-            let message = message_of(&error);
-            write_line(&format!("Error while executing topic command : {message}"))?;
-            note_advice(&error);
-            Ok(ExitCode::FAILURE)
-        }
-    }
+    let done = execute(options, &connection).await;
+    exit_code(done, "Error while executing topic command : ", message_of)
 }
 
 async fn execute(options: &Options, connection: &Connection) -> Result<()> {

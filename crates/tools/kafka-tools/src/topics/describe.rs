@@ -12,7 +12,7 @@ use admin::topics::{PartitionDescription, TopicDescription, describe_topics, lis
 use anyhow::{Context as _, Result, bail};
 use types::TopicId;
 
-use super::listing::{ensure_found, matching};
+use super::listing::existing;
 use crate::toolkit::columns::joined;
 use crate::toolkit::options::Options;
 
@@ -82,8 +82,7 @@ pub(super) async fn describe(options: &Options, connection: &Connection) -> Resu
             topics
         }
         None => {
-            let found = matching(&mut cluster, options).await?;
-            ensure_found(&found, options)?;
+            let found = existing(&mut cluster, options).await?;
             described(&mut cluster, &found).await?
         }
     };

@@ -15,7 +15,7 @@ pub(super) async fn list(options: &Options, connection: &Connection) -> Result<(
 }
 
 /// The names of the topics that match `--topic`, or of all topics.
-pub(super) async fn matching(cluster: &mut Cluster, options: &Options) -> Result<Vec<String>> {
+async fn matching(cluster: &mut Cluster, options: &Options) -> Result<Vec<String>> {
     let filter = match options.value("topic")? {
         Some(pattern) => TopicFilter::parse(pattern)?,
         None => TopicFilter::all()?,
@@ -25,11 +25,12 @@ pub(super) async fn matching(cluster: &mut Cluster, options: &Options) -> Result
     Ok(names.filter(|name| filter.includes(name)).collect())
 }
 
-/// Fails if no topic matches `--topic`, unless `--if-exists` is given.
-pub(super) fn ensure_found(found: &[String], options: &Options) -> Result<()> {
+/// Like [`matching`], but fails if no topic matches `--topic`, unless `--if-exists` is given.
+pub(super) async fn existing(cluster: &mut Cluster, options: &Options) -> Result<Vec<String>> {
+    let found = matching(cluster, options).await?;
     let asked = options.value("topic")?.unwrap_or_default();
     if !asked.is_empty() && found.is_empty() && !options.has("if-exists") {
         bail!("Topic '{asked}' does not exist as expected");
     }
-    Ok(())
+    Ok(found)
 }

@@ -65,10 +65,7 @@ impl JavaProperties {
     }
 
     fn get(&self, key: &str) -> Option<&str> {
-        self.0
-            .iter()
-            .rfind(|(name, _)| name == key)
-            .map(|(_, value)| value.as_str())
+        client_properties::value_of(&self.0, key)
     }
 
     /// Removes a property, and returns its value.
@@ -83,7 +80,7 @@ impl JavaProperties {
         if self.get("enable.idempotence").is_some() {
             return self;
         }
-        let is_possible = matches!(self.get("acks"), None | Some("all" | "-1")) && self.get("retries") != Some("0");
+        let is_possible = client_properties::allow_idempotence(&self.0);
         self.with("enable.idempotence", is_possible.then_some("true"))
     }
 
