@@ -135,9 +135,10 @@ fn check(plan: &[PlannedReplicas]) -> Result<()> {
     if plan.iter().any(|planned| planned.replicas.is_empty()) {
         bail!("Partition replica list cannot be empty");
     }
-    let mut seen = BTreeSet::new();
-    let twice = plan.iter().filter(|planned| !seen.insert(planned.place()));
-    let twice: BTreeSet<String> = twice.map(|planned| name(&planned.place())).collect();
+    let twice: BTreeSet<String> = duplicates(plan.iter().map(PlannedReplicas::place))
+        .iter()
+        .map(name)
+        .collect();
     if !twice.is_empty() {
         let names: Vec<String> = twice.into_iter().collect();
         bail!(
@@ -146,14 +147,7 @@ fn check(plan: &[PlannedReplicas]) -> Result<()> {
         );
     }
     let repeated = plan.iter().filter_map(|planned| {
-        let mut seen = BTreeSet::new();
-        let again: BTreeSet<i32> = planned
-            .replicas
-            .iter()
-            .copied()
-            .filter(|id| !seen.insert(*id))
-            .collect();
-        let again: Vec<i32> = again.into_iter().collect();
+        let again = duplicates(planned.replicas.iter().copied());
         let text = format!(
             "{} contains multiple entries for {}",
             name(&planned.place()),
@@ -169,6 +163,13 @@ fn check(plan: &[PlannedReplicas]) -> Result<()> {
         );
     }
     Ok(())
+}
+
+/// The items that occur more than once, in sorted order.
+fn duplicates<T: Ord>(items: impl Iterator<Item = T>) -> Vec<T> {
+    let mut seen = BTreeSet::new();
+    let again: BTreeSet<T> = items.filter_map(|item| seen.replace(item)).collect();
+    again.into_iter().collect()
 }
 
 pub(super) async fn cancel(state: &mut ClusterState, plan: &[PlannedReplicas], options: &Options) -> Result<()> {

@@ -2,25 +2,10 @@
 
 use anyhow::Result;
 
+use super::OPTIONS;
 use crate::toolkit::options::{Options, UsageError};
 
 const ACTIONS: [&str; 5] = ["generate", "execute", "verify", "cancel", "list"];
-
-const ALL: [&str; 13] = [
-    "bootstrap-server",
-    "bootstrap-controller",
-    "command-config",
-    "reassignment-json-file",
-    "topics-to-move-json-file",
-    "broker-list",
-    "disable-rack-aware",
-    "throttle",
-    "replica-alter-log-dirs-throttle",
-    "timeout",
-    "additional",
-    "preserve-throttles",
-    "disallow-replication-factor-change",
-];
 
 /// Refuses the same combinations as Kafka's tool, with its messages.
 pub(super) fn check(options: &Options) -> Result<()> {
@@ -59,9 +44,16 @@ pub(super) fn check(options: &Options) -> Result<()> {
     };
     options.require(required)?;
     let allowed = |name: &str| {
-        ["bootstrap-server", "command-config"].contains(&name) || required.contains(&name) || permitted.contains(&name)
+        [action, "bootstrap-server", "command-config"].contains(&name)
+            || required.contains(&name)
+            || permitted.contains(&name)
     };
-    match options.given(&ALL).find(|name| !allowed(name)) {
+    let refused: Vec<&str> = OPTIONS
+        .iter()
+        .map(|spec| spec.name)
+        .filter(|name| !allowed(name))
+        .collect();
+    match options.given(&refused).next() {
         Some(name) => Err(UsageError::of(format!(
             "Option \"[{name}]\" can't be used with action \"[{action}]\""
         ))),

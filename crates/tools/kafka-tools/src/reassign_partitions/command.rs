@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::ExitCode;
 
-use anyhow::{Result, anyhow, bail};
+use anyhow::{Result, bail};
 use serde::Serialize;
 use types::ErrorCode;
 use wire::messages::MetadataResponse;
@@ -114,23 +114,18 @@ pub(super) struct ClusterState {
 }
 
 impl ClusterState {
-    /// Returns the replicas of each partition of the topic, or `None` if the topic doesn't exist.
-    pub(super) fn topic(&self, name: &str) -> Option<BTreeMap<i32, Vec<i32>>> {
+    /// Returns the replicas of each partition of the topic. A missing topic is an error.
+    pub(super) fn existing_topic(&self, name: &str) -> Result<BTreeMap<i32, Vec<i32>>> {
         let mut topics = self.metadata.topics.iter();
-        let topic = topics.find(|topic| topic.name.as_ref().is_some_and(|found| found.as_str() == name))?;
+        let Some(topic) = topics.find(|topic| topic.name.as_ref().is_some_and(|found| found.as_str() == name)) else {
+            let said = format!("Topic {name} not found.");
+            bail!(exception(ErrorCode::UnknownTopicOrPartition.code(), Some(&said)));
+        };
         let partitions = topic.partitions.iter().map(|partition| {
             let replicas = partition.replica_nodes.iter().map(|node| node.0);
             (partition.partition_index, replicas.collect())
         });
-        Some(partitions.collect())
-    }
-
-    /// Like [`Self::topic`], but a missing topic is an error.
-    pub(super) fn existing_topic(&self, name: &str) -> Result<BTreeMap<i32, Vec<i32>>> {
-        self.topic(name).ok_or_else(|| {
-            let said = format!("Topic {name} not found.");
-            anyhow!(exception(ErrorCode::UnknownTopicOrPartition.code(), Some(&said)))
-        })
+        Ok(partitions.collect())
     }
 
     /// The current replicas of the partitions in a plan. A missing partition is an error.

@@ -32,14 +32,7 @@ pub(super) async fn clear(state: &mut ClusterState, plan: &[PlannedReplicas]) ->
     let changes = [LEADER_RATE, FOLLOWER_RATE, DIRECTORIES_RATE].map(ConfigChange::delete);
     // A change of a broker's configuration must go to that broker, so dead brokers are skipped.
     let brokers = brokers.iter().filter(|broker| live.contains(broker));
-    let changes = brokers.map(|broker| {
-        (
-            ConfigResource::new(ResourceType::Broker, broker.to_string()),
-            changes.to_vec(),
-        )
-    });
-    let changes: Vec<_> = changes.collect();
-    alter_configs(&mut state.brokers, &changes, false).await?;
+    alter_each(state, ResourceType::Broker, brokers, &changes).await?;
     let topics: BTreeSet<&str> = plan.iter().map(|planned| planned.topic.as_str()).collect();
     let names: Vec<&str> = topics.into_iter().collect();
     write_line(&format!(
@@ -48,15 +41,25 @@ pub(super) async fn clear(state: &mut ClusterState, plan: &[PlannedReplicas]) ->
         names.join(",")
     ))?;
     let changes = [LEADER_REPLICAS, FOLLOWER_REPLICAS].map(ConfigChange::delete);
-    let changes = names
-        .iter()
-        .map(|topic| (ConfigResource::new(ResourceType::Topic, *topic), changes.to_vec()));
-    let changes: Vec<_> = changes.collect();
+    alter_each(state, ResourceType::Topic, names, &changes).await
+}
+
+/// Makes the same changes to each of the named topics or brokers.
+async fn alter_each(
+    state: &mut ClusterState,
+    kind: ResourceType,
+    names: impl IntoIterator<Item: ToString>,
+    changes: &[ConfigChange],
+) -> Result<()> {
+    let resources = names
+        .into_iter()
+        .map(|name| ConfigResource::new(kind, name.to_string()));
+    let changes: Vec<_> = resources.map(|resource| (resource, changes.to_vec())).collect();
     alter_configs(&mut state.brokers, &changes, false).await
 }
 
 /// The brokers that a reassignment moves a partition from and to.
-#[derive(Debug, Default, Clone)]
+#[derive(Debug)]
 struct Move {
     sources: BTreeSet<i32>,
     destinations: BTreeSet<i32>,
@@ -110,12 +113,7 @@ pub(super) async fn set_between_directories(
         .map(|(broker, _)| broker)
         .collect();
     let change = ConfigChange::set(DIRECTORIES_RATE, rate.to_string());
-    let changes = brokers.into_iter().map(|broker| {
-        let resource = ConfigResource::new(ResourceType::Broker, broker.to_string());
-        (resource, vec![change.clone()])
-    });
-    let changes: Vec<_> = changes.collect();
-    alter_configs(&mut state.brokers, &changes, false).await?;
+    alter_each(state, ResourceType::Broker, brokers, &[change]).await?;
     write_line(&format!("The replica-alter-dir throttle limit was set to {rate} B/s"))
 }
 
@@ -126,9 +124,8 @@ fn moves(
 ) -> BTreeMap<TopicPartition, Move> {
     let mut moves: BTreeMap<TopicPartition, Move> = BTreeMap::new();
     for one in moving {
-        let sources = one.replicas.iter().filter(|replica| !one.adding.contains(replica));
         let held = Move {
-            sources: sources.copied().collect(),
+            sources: one.origin().into_iter().collect(),
             destinations: one.adding.iter().copied().collect(),
         };
         moves.insert(one.place(), held);

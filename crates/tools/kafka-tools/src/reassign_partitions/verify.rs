@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use admin::groups::TopicPartition;
 use admin::output::write_line;
-use admin::partitions::{PlannedReplicas, Reassignment, list_reassignments};
+use admin::partitions::{PlannedReplicas, Reassignment, list_reassignments, replicas_of};
 use anyhow::Result;
 
 use super::{ClusterState, Directories, name, planned_directories, throttles};
@@ -13,14 +13,7 @@ use crate::toolkit::options::Options;
 
 pub(super) async fn verify(state: &mut ClusterState, plan: &[PlannedReplicas], options: &Options) -> Result<()> {
     let moving = list_reassignments(&mut state.brokers, None).await?;
-    let current: BTreeMap<TopicPartition, Vec<i32>> = plan
-        .iter()
-        .filter_map(|planned| {
-            let replicas = state.topic(&planned.topic)?.remove(&planned.partition)?;
-            Some((planned.place(), replicas))
-        })
-        .collect();
-    write_line(&partition_lines(plan, &moving, &current))?;
+    write_line(&partition_lines(plan, &moving, &replicas_of(&state.metadata)))?;
     let named: BTreeSet<i32> = plan
         .iter()
         .filter(|planned| planned.names_a_directory())
