@@ -3,7 +3,6 @@
 use std::process::ExitCode;
 
 use admin::brokers::describe_cluster;
-use admin::connection::Connection;
 use admin::error_advice::accepted;
 use admin::output::write_line;
 use anyhow::{Result, bail};
@@ -36,12 +35,12 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode> {
     };
     match command.as_str() {
         "cluster-id" => {
-            let cluster = describe(&connection_with(options, &["config"])?, false).await?;
+            let cluster = describe(options, false).await?;
             write_line(&format!("Cluster ID: {}", cluster.cluster_id.as_str()))?;
         }
         "list-endpoints" => {
             let fenced = options.has("include-fenced-brokers");
-            let cluster = describe(&connection_with(options, &["config"])?, fenced).await?;
+            let cluster = describe(options, fenced).await?;
             write_line(&table(&cluster.brokers))?;
         }
         "unregister" => unregister(options).await?,
@@ -54,7 +53,8 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-async fn describe(connection: &Connection, fenced: bool) -> Result<DescribeClusterResponse> {
+async fn describe(options: &Options, fenced: bool) -> Result<DescribeClusterResponse> {
+    let connection = connection_with(options, &["config"])?;
     let mut response = describe_cluster(&mut connection.connect().await?, fenced).await?;
     response.brokers.sort_by_key(|broker| broker.broker_id.0);
     Ok(response)
@@ -64,17 +64,8 @@ fn table(brokers: &[DescribeClusterBroker]) -> String {
     let longest = |texts: Vec<&str>, without: usize| if texts.is_empty() { without } else { width(0, texts) };
     let hosts = longest(brokers.iter().map(|broker| broker.host.as_str()).collect(), 100);
     let racks = longest(brokers.iter().filter_map(|broker| broker.rack.as_deref()).collect(), 10);
-    let line = |cells: [&str; 6]| {
-        let [id, host, port, rack, state, kind] = cells;
-        padded([
-            (id, 10),
-            (host, hosts),
-            (port, 10),
-            (rack, racks),
-            (state, 10),
-            (kind, 15),
-        ])
-    };
+    let widths = [10, hosts, 10, racks, 10, 15];
+    let line = |cells: [&str; 6]| padded(cells.into_iter().zip(widths));
     let mut lines = vec![line(["ID", "HOST", "PORT", "RACK", "STATE", "ENDPOINT_TYPE"])];
     for broker in brokers {
         lines.push(line([

@@ -8,7 +8,7 @@ use admin::brokers::Brokers;
 use admin::error_advice::{accepted, refusal};
 use admin::message_fields::str_bytes;
 use admin::output::{or_dash, write_line};
-use anyhow::{Result, anyhow, bail};
+use anyhow::{Result, bail};
 use wire::messages::update_features_request::FeatureUpdateKey;
 use wire::messages::{ApiVersionsRequest, UpdateFeaturesRequest};
 use wire::protocol::StrBytes;
@@ -68,7 +68,7 @@ async fn describe(options: &Options) -> Result<ExitCode> {
     };
     accepted("asking for features", response.error_code, None)?;
     if response.supported_features.is_empty() {
-        return Err(anyhow!("the broker reports no supported features"));
+        bail!("the broker reports no supported features");
     }
     let finalized: BTreeMap<&str, i16> = response
         .finalized_features

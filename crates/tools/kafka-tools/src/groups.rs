@@ -6,7 +6,7 @@ use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::groups::{ListedGroup, listed_groups};
 use admin::output::write_line;
-use anyhow::{Result, bail};
+use anyhow::{Context as _, Result};
 
 use crate::toolkit::columns::{padded, width};
 use crate::toolkit::connect::{BOOTSTRAP_SERVER, COMMAND_CONFIG, connection};
@@ -60,25 +60,18 @@ pub(super) async fn run(options: &Options) -> Result<ExitCode> {
         return Err(UsageError::of("Command must include exactly one action: --list."));
     }
     let filter = Filter {
-        kind: match options.value("group-type")? {
-            Some(text) => match TYPES.into_iter().find(|kind| kind.eq_ignore_ascii_case(text)) {
-                Some(kind) => Some(kind),
-                None => bail!("--group-type must be a valid group type."),
-            },
-            None => None,
-        },
+        kind: options
+            .value("group-type")?
+            .map(|text| type_named(text).context("--group-type must be a valid group type."))
+            .transpose()?,
         protocol: options.value("protocol")?,
         consumer: options.has("consumer"),
         share: options.has("share"),
         streams: options.has("streams"),
     };
-    for (one, others) in [
-        ("consumer", ["group-type", "protocol", "share", "streams"]),
-        ("share", ["consumer", "group-type", "protocol", "streams"]),
-        ("streams", ["consumer", "group-type", "protocol", "share"]),
-    ] {
-        options.forbid(one, &others)?;
-    }
+    options.forbid("consumer", &["group-type", "protocol", "share", "streams"])?;
+    options.forbid("share", &["consumer", "group-type", "protocol", "streams"])?;
+    options.forbid("streams", &["consumer", "group-type", "protocol", "share"])?;
     let connection = connection(options)?;
     let done = list(&filter, &connection).await;
     exit_code(done, "Error while executing groups command : ", message_of)
@@ -91,6 +84,11 @@ async fn list(filter: &Filter<'_>, connection: &Connection) -> Result<()> {
     write_line(&table(&groups))
 }
 
+/// Kafka's spelling of a group type.
+fn type_named(text: &str) -> Option<&'static str> {
+    TYPES.into_iter().find(|kind| kind.eq_ignore_ascii_case(text))
+}
+
 fn table(groups: &[&ListedGroup]) -> String {
     let texts = groups
         .iter()
@@ -98,11 +96,10 @@ fn table(groups: &[&ListedGroup]) -> String {
     let column = width(20, texts);
     let mut lines = vec![padded([("GROUP", column), ("TYPE", column), ("PROTOCOL", column)])];
     for group in groups {
-        let kind = TYPES.iter().find(|kind| kind.eq_ignore_ascii_case(&group.kind));
         // As in Kafka's tool, each row ends with a space, but the header doesn't.
         lines.push(padded([
             (group.group.as_str(), column),
-            (kind.copied().unwrap_or_default(), column),
+            (type_named(&group.kind).unwrap_or_default(), column),
             (group.protocol.as_str(), column),
             ("", 0),
         ]));

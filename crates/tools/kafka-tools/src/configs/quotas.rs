@@ -153,10 +153,10 @@ pub(super) async fn alter(
 fn check(entities: &Entities, added: &BTreeMap<String, String>, deleted: &[String]) -> Result<()> {
     let kind = entities.first();
     let keys = added.keys().chain(deleted).map(String::as_str);
-    let known: &[&str] = if kind == EntityType::Ips {
-        &IP_QUOTAS
+    let (known, what): (&[&str], &str) = if kind == EntityType::Ips {
+        (&IP_QUOTAS, "connection quota")
     } else {
-        &USER_QUOTAS
+        (&USER_QUOTAS, "quota")
     };
     let unknown: Vec<&str> = keys.filter(|key| !known.contains(key)).collect();
     if unknown.is_empty() {
@@ -168,11 +168,6 @@ fn check(entities: &Entities, added: &BTreeMap<String, String>, deleted: &[Strin
             "Only quota and SCRAM credential configs can be added for '{name}' using --bootstrap-server. Unexpected config names: {unknown:?}"
         );
     }
-    let what = if kind == EntityType::Ips {
-        "connection quota"
-    } else {
-        "quota"
-    };
     bail!(
         "Only {what} configs can be added for '{name}' using --bootstrap-server. Unexpected config names: {}",
         unknown.join(",")

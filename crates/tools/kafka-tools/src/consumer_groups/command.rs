@@ -119,10 +119,6 @@ async fn execute(options: &Options, connection: &Connection) -> Result<()> {
 #[error("{0:#}")]
 pub(super) struct Wrapped(pub(super) Error);
 
-pub(super) fn wrapped(error: Error) -> Error {
-    Error::new(Wrapped(error))
-}
-
 pub(super) fn print_error(message: &str) -> Result<()> {
     write_line(&format!("\nError: {message}"))
 }

@@ -13,7 +13,7 @@ use types::ErrorCode;
 use wire::messages::consumer_group_describe_response::{Assignment, Member as ConsumerMember};
 use wire::messages::{ConsumerGroupDescribeRequest, DescribeGroupsRequest};
 
-use super::{print_error, wrapped};
+use super::{Wrapped, print_error};
 
 /// Partitions by topic.
 pub(super) type Partitions = BTreeMap<String, Vec<i32>>;
@@ -58,7 +58,10 @@ pub(super) async fn described(brokers: &mut Brokers, group: &str) -> Result<Desc
         by_either_protocol(brokers, coordinator, group).await
     })
     .await;
-    found.map_err(|error| if error.is::<Refusal>() { wrapped(error) } else { error })
+    match found {
+        Err(error) if error.is::<Refusal>() => Err(Wrapped(error).into()),
+        found => found,
+    }
 }
 
 async fn by_either_protocol(brokers: &mut Brokers, coordinator: i32, group: &str) -> Result<DescribedGroup> {

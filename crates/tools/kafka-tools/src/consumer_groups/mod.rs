@@ -15,4 +15,4 @@ mod state_tables;
 mod time_text;
 
 pub(super) use command::{OPTIONS, run};
-use command::{Wrapped, print_error, wrapped};
+use command::{Wrapped, print_error};

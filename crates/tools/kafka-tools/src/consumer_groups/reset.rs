@@ -6,7 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use admin::brokers::Brokers;
 use admin::connection::Connection;
-use admin::error_advice::{is_refused_with, refusal};
+use admin::error_advice::{accepted, is_refused_with};
 use admin::groups::{
     EARLIEST, FoundOffsets, LATEST, TopicPartition, commit_offsets, committed_offsets, current_leaders, offsets_at,
 };
@@ -240,10 +240,7 @@ impl Reset<'_> {
 fn found_at(found: &FoundOffsets, place: &TopicPartition) -> Result<Option<i64>> {
     match found.get(place) {
         Some(Ok(offset)) => Ok(*offset),
-        Some(Err(code)) => {
-            let what = format!("looking up {}-{}", place.0, place.1);
-            refusal(&what, *code, None).map_or(Ok(None), Err)
-        }
+        Some(Err(code)) => accepted(&format!("looking up {}-{}", place.0, place.1), *code, None).map(|()| None),
         None => Ok(None),
     }
 }
@@ -258,8 +255,7 @@ pub(super) fn topic_partitions(
         let all: BTreeSet<TopicPartition> = all.cloned().collect();
         if all.is_empty() {
             let what = format!("looking for topic {text}");
-            let unknown = refusal(&what, ErrorCode::UnknownTopicOrPartition.code(), None);
-            return unknown.map_or(Ok(all), Err);
+            accepted(&what, ErrorCode::UnknownTopicOrPartition.code(), None)?;
         }
         return Ok(all);
     };

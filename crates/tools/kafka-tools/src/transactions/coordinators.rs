@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use admin::brokers::Brokers;
-use admin::error_advice::{accepted, refusal};
+use admin::error_advice::accepted;
 use admin::groups::{at_transaction_coordinator, retrying};
 use admin::message_fields::str_bytes;
 use anyhow::{Context as _, Result};
@@ -98,8 +98,8 @@ pub(super) async fn description(brokers: &mut Brokers, id: &str) -> Result<Optio
         if found.error_code == ErrorCode::TransactionalIdNotFound.code() {
             return Ok(None);
         }
-        let what = format!("describing transactional id {id}");
-        refusal(&what, found.error_code, None).map_or(Ok(Some((coordinator, found))), Err)
+        accepted(&format!("describing transactional id {id}"), found.error_code, None)?;
+        Ok(Some((coordinator, found)))
     })
     .await
 }
