@@ -11,9 +11,10 @@ use std::time::{Duration, Instant};
 use admin::connection::CLIENT_ID;
 use admin::duration::parse_duration;
 use admin::file_limit::raise_file_limit;
+use admin::message_fields::topic_name;
 use admin::program::runtime;
 use admin::progress::thousands;
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use parking_lot::Mutex;
 use records::{BatchBuilder, NewRecord};
@@ -21,9 +22,8 @@ use serde::Serialize;
 use tokio::task::JoinSet;
 use types::{ErrorCode, TimestampMs};
 use wire::Client;
+use wire::messages::ProduceRequest;
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use wire::messages::{ProduceRequest, TopicName};
-use wire::protocol::StrBytes;
 
 use super::enough::fraction;
 use super::latencies::{Latencies, Percentiles, latency_table};
@@ -191,10 +191,10 @@ impl ConnectionsArgs {
                     let response = client.call_up_to(&request, NAMES_UNTIL, GIVE_UP_AFTER).await?;
                     let partitions = response.responses.iter().flat_map(|topic| &topic.partition_responses);
                     if let Some(refused) = partitions.map(|partition| partition.error_code).find(|code| *code != 0) {
-                        return Err(anyhow!(
+                        bail!(
                             "the broker refused a Produce request: {}",
                             ErrorCode::from_code(refused)
-                        ));
+                        );
                     }
                     latencies.lock().add(due.elapsed());
                     due += every;
@@ -219,8 +219,7 @@ impl ConnectionsArgs {
                 }
             }
         }
-        let all = latencies.lock().clone();
-        Ok(all)
+        Ok(latencies.lock().clone())
     }
 }
 
@@ -229,7 +228,7 @@ fn request(topic: &str, partition: i32, batch: &bytes::Bytes) -> ProduceRequest 
         .with_index(partition)
         .with_records(Some(batch.clone()));
     let topic = TopicProduceData::default()
-        .with_name(TopicName(StrBytes::from_string(topic.to_owned())))
+        .with_name(topic_name(topic))
         .with_partition_data(vec![data]);
     ProduceRequest::default()
         .with_acks(-1)

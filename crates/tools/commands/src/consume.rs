@@ -119,17 +119,14 @@ impl ConsumeArgs {
             .set("bootstrap.servers", self.connection.bootstrap())
             .set("client.id", CLIENT_ID)
             .set("group.id", self.group.as_deref().unwrap_or(NO_GROUP))
-            .set(
-                "enable.auto.commit",
-                if self.group.is_some() { "true" } else { "false" },
-            )
+            .set("enable.auto.commit", self.group.is_some().to_string())
             // Only the offsets of printed records are committed.
             .set("enable.auto.offset.store", "false")
             .set(
                 "auto.offset.reset",
                 if self.from_beginning { "earliest" } else { "latest" },
             )
-            .set("enable.partition.eof", if self.exit_at_end { "true" } else { "false" })
+            .set("enable.partition.eof", self.exit_at_end.to_string())
             .set("isolation.level", &self.isolation_level)
             .set("allow.auto.create.topics", "false")
             .set("socket.timeout.ms", self.connection.timeout_ms().max(1_000).to_string())
@@ -250,15 +247,14 @@ impl ConsumeArgs {
             let Ok(health) = TopicHealth::ask(&self.connection, &self.topic).await else {
                 continue;
             };
-            let unreadable = health.unreadable();
+            let mut unreadable = health.unreadable();
             let checked = unreadable.keys().copied().collect();
             let assigned = consumer.assignment().unwrap_or_default();
-            let mut lasting = unreadable;
-            lasting.retain(|partition, _| {
+            unreadable.retain(|partition, _| {
                 before.contains(partition) && assigned.find_partition(&self.topic, *partition).is_some()
             });
-            if !lasting.is_empty() {
-                return lasting;
+            if !unreadable.is_empty() {
+                return unreadable;
             }
             before = checked;
         }

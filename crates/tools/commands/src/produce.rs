@@ -148,10 +148,7 @@ impl ProduceArgs {
             .set("client.id", CLIENT_ID)
             .set("acks", acks)
             // Kafka's idempotent producer needs acks=all.
-            .set(
-                "enable.idempotence",
-                if self.acks == Acks::All { "true" } else { "false" },
-            )
+            .set("enable.idempotence", (self.acks == Acks::All).to_string())
             .set("compression.codec", &self.compression)
             .set("partitioner", "murmur2_random")
             .set("message.timeout.ms", self.connection.timeout_ms().to_string())
@@ -178,12 +175,8 @@ impl ProduceArgs {
             None => (None, line),
         };
         let mut record: BaseRecord<'_, [u8], [u8]> = BaseRecord::to(&self.topic).payload(value);
-        if let Some(key) = key {
-            record = record.key(key);
-        }
-        if let Some(partition) = self.partition {
-            record = record.partition(partition);
-        }
+        record.key = key;
+        record.partition = self.partition;
         if !self.headers.is_empty() {
             let headers = self.headers.iter().fold(OwnedHeaders::new(), |headers, (key, value)| {
                 headers.insert(Header {

@@ -110,11 +110,8 @@ const WORDS: &str =
     "use %k key, %v value, %t topic, %p partition, %o offset, %T timestamp, %h headers, %% a percent sign";
 
 fn write_headers<M: Message<Headers = BorrowedHeaders>>(record: &M, out: &mut Vec<u8>) {
-    let headers = record
-        .headers()
-        .map(|headers| headers.iter().collect::<Vec<_>>())
-        .unwrap_or_default();
-    for (at, header) in headers.iter().enumerate() {
+    let headers = record.headers().into_iter().flat_map(|headers| headers.iter());
+    for (at, header) in headers.enumerate() {
         if at > 0 {
             out.push(b',');
         }
@@ -134,18 +131,14 @@ pub(super) fn json_of<M: Message<Headers = BorrowedHeaders>>(record: &M) -> Valu
     object.insert("timestamp".to_owned(), json!(record.timestamp().to_millis()));
     insert_bytes(&mut object, "key", record.key());
     insert_bytes(&mut object, "value", record.payload());
-    let headers = record.headers().map(|headers| {
-        headers
-            .iter()
-            .map(|header| {
-                let mut one = Map::new();
-                one.insert("name".to_owned(), json!(header.key));
-                insert_bytes(&mut one, "value", header.value);
-                Value::Object(one)
-            })
-            .collect::<Vec<_>>()
+    let headers = record.headers().into_iter().flat_map(|headers| headers.iter());
+    let headers = headers.map(|header| {
+        let mut one = Map::new();
+        one.insert("name".to_owned(), json!(header.key));
+        insert_bytes(&mut one, "value", header.value);
+        Value::Object(one)
     });
-    object.insert("headers".to_owned(), Value::Array(headers.unwrap_or_default()));
+    object.insert("headers".to_owned(), Value::Array(headers.collect()));
     Value::Object(object)
 }
 

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use admin::connection::CLIENT_ID;
 use admin::file_limit::raise_file_limit;
+use admin::message_fields::topic_name;
 use admin::output::table;
 use admin::program::runtime;
 use admin::progress::thousands;
@@ -15,7 +16,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde::Serialize;
 use types::TransactionVersion;
 use wire::Client;
-use wire::messages::{ApiVersionsRequest, TopicName};
+use wire::messages::ApiVersionsRequest;
 use wire::protocol::StrBytes;
 
 use super::batches::templates;
@@ -98,7 +99,7 @@ impl TransactionsArgs {
         let leaders = session.topic.leaders()?;
         let load = Load {
             name: StrBytes::from_string(format!("klamm-bench-{:x}", rand::random::<u64>() >> 16)),
-            topic: TopicName(StrBytes::from_string(session.topic.name.clone())),
+            topic: topic_name(&session.topic.name),
             version: runtime
                 .block_on(self.version(&session, leaders.first().context("the topic has no partitions")?))?,
             leaders,

@@ -115,9 +115,7 @@ impl DrainArgs {
             let moved = carry_out(&self.connection, &mut brokers, wanted).await?;
             let done = targets.iter().filter(|(place, _)| moved.done.contains(*place));
             drained.moved.extend(done.map(|(place, to)| moves(place, to)));
-            drained.remaining.clear();
-            drained.remaining.extend(moved.remaining.iter().map(name));
-            drained.remaining.extend(moved.refused.keys().map(name));
+            drained.remaining = moved.remaining.iter().chain(moved.refused.keys()).map(name).collect();
             failures.retain(|place, _| !moved.done.contains(place));
             let failed = moved.refused.into_iter().chain(moved.missed);
             failures.extend(failed.map(|(place, error)| (place, error.to_string())));
@@ -236,6 +234,9 @@ async fn room(brokers: &mut Brokers, broker: i32) -> Option<u64> {
 
 /// Returns an error unless every replica can be moved, because a broker that keeps some replicas can't be removed.
 fn refuse_stuck_partitions(broker: i32, plan: &DrainPlan, moved: usize) -> Result<()> {
+    if plan.stuck.is_empty() {
+        return Ok(());
+    }
     let named = plan.stuck.iter().map(|(place, stuck)| match stuck {
         Stuck::TooFewBrokers { replicas, left } => {
             format!(
@@ -245,12 +246,8 @@ fn refuse_stuck_partitions(broker: i32, plan: &DrainPlan, moved: usize) -> Resul
         }
         Stuck::NoRoom { bytes } => format!("{} has {bytes} bytes, more than any other broker has free", name(place)),
     });
-    let named: Vec<String> = named.collect();
-    if named.is_empty() {
-        return Ok(());
-    }
-    let more = named.len().saturating_sub(NAMED);
-    let mut lines: Vec<String> = named.into_iter().take(NAMED).map(|line| format!("  {line}")).collect();
+    let mut lines: Vec<String> = named.take(NAMED).map(|line| format!("  {line}")).collect();
+    let more = plan.stuck.len().saturating_sub(NAMED);
     if more > 0 {
         lines.push(format!("  and {more} more partitions"));
     }
@@ -266,12 +263,7 @@ fn name(place: &TopicPartition) -> String {
 }
 
 fn shortened(names: &[String]) -> String {
-    let shown = names
-        .iter()
-        .take(NAMED)
-        .map(String::as_str)
-        .collect::<Vec<_>>()
-        .join(", ");
+    let shown = names[..names.len().min(NAMED)].join(", ");
     match names.len().saturating_sub(NAMED) {
         0 => shown,
         more => format!("{shown} and {more} more"),

@@ -104,12 +104,9 @@ impl State {
         let mut min_isr = min_isr_of(cluster, &topics).await?;
         let quorum = describe_quorum(cluster).await?;
         let mut nodes: BTreeSet<i32> = quorum.replicas.iter().map(|replica| replica.node).collect();
-        nodes.extend(
-            topics
-                .iter()
-                .flat_map(|topic| &topic.partitions)
-                .flat_map(|partition| partition.replicas.iter().copied()),
-        );
+        for partition in topics.iter().flat_map(|topic| &topic.partitions) {
+            nodes.extend(&partition.replicas);
+        }
         let topics = topics.into_iter().map(|topic| {
             let min_isr = min_isr.remove(&topic.topic).unwrap_or(1);
             (topic, min_isr)

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use admin::brokers::Brokers;
 use admin::connection::Connection;
 use admin::error_advice::refusal;
-use admin::output::{Output, join_ids, table};
+use admin::output::{Output, join_ids, or_dash, table};
 use admin::quorum::quorum_request;
 use anyhow::{Result, anyhow};
 use clap::Args;
@@ -57,8 +57,7 @@ impl VersionsArgs {
                     node.id.to_string(),
                     node.roles.join(","),
                     node.release.as_deref().unwrap_or("no answer").to_owned(),
-                    node.levels
-                        .map_or("-".to_owned(), |(oldest, newest)| format!("{oldest}-{newest}")),
+                    or_dash(node.levels.map(|(oldest, newest)| format!("{oldest}-{newest}"))),
                 ]
             });
             format!(

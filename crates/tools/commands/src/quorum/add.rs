@@ -7,10 +7,11 @@ use admin::output::Output;
 use admin::quorum::{describe_quorum, directory_of};
 use anyhow::{Result, anyhow};
 use clap::Args;
-use serde::Serialize;
 use wire::messages::AddRaftVoterRequest;
 use wire::messages::add_raft_voter_request::Listener;
 use wire::protocol::StrBytes;
+
+use super::quorum_command::ChangedVoter;
 
 /// The listener name in the AddRaftVoter request. The quorum ignores the name and uses only the address.
 const LISTENER: &str = "CONTROLLER";
@@ -36,13 +37,6 @@ pub struct AddArgs {
     output: Output,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct Added {
-    node: i32,
-    directory_id: String,
-}
-
 impl AddArgs {
     pub(crate) async fn run(self) -> Result<()> {
         let mut cluster = self.connection.connect().await?;
@@ -62,7 +56,7 @@ impl AddArgs {
         let response = cluster.call(&request).await?;
         let what = format!("adding node {} to the metadata quorum", self.node);
         accepted(&what, response.error_code, response.error_message.as_deref())?;
-        let added = Added {
+        let added = ChangedVoter {
             node: self.node,
             directory_id: directory.to_string(),
         };

@@ -3,6 +3,7 @@
 
 use anyhow::Result;
 use clap::Subcommand;
+use serde::Serialize;
 
 use super::add::AddArgs;
 use super::describe::DescribeArgs;
@@ -19,6 +20,14 @@ pub enum QuorumCommand {
     /// Remove a voter from the quorum.
     #[command(alias = "remove-controller")]
     Remove(RemoveArgs),
+}
+
+/// The result of adding or removing a voter.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct ChangedVoter {
+    pub(super) node: i32,
+    pub(super) directory_id: String,
 }
 
 impl QuorumCommand {

@@ -6,8 +6,9 @@ use admin::output::Output;
 use admin::quorum::{describe_quorum, directory_of};
 use anyhow::Result;
 use clap::Args;
-use serde::Serialize;
 use wire::messages::RemoveRaftVoterRequest;
+
+use super::quorum_command::ChangedVoter;
 
 /// `klamm quorum remove`.
 #[derive(Debug, Args)]
@@ -23,13 +24,6 @@ pub struct RemoveArgs {
     output: Output,
 }
 
-#[derive(Debug, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct Removed {
-    node: i32,
-    directory_id: String,
-}
-
 impl RemoveArgs {
     pub(crate) async fn run(self) -> Result<()> {
         let mut cluster = self.connection.connect().await?;
@@ -42,7 +36,7 @@ impl RemoveArgs {
         let response = cluster.call(&request).await?;
         let what = format!("removing node {} from the metadata quorum", self.node);
         accepted(&what, response.error_code, response.error_message.as_deref())?;
-        let removed = Removed {
+        let removed = ChangedVoter {
             node: self.node,
             directory_id: directory.to_string(),
         };

@@ -40,7 +40,7 @@ pub struct CreateArgs {
     output: Output,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct CreatedTopic {
     topic: String,
@@ -61,10 +61,8 @@ impl CreateArgs {
             if exists && self.if_not_exists {
                 results.push(CreatedTopic {
                     topic: name,
-                    topic_id: None,
-                    partitions: None,
-                    replication_factor: None,
                     created: false,
+                    ..CreatedTopic::default()
                 });
                 continue;
             }
