@@ -33,12 +33,11 @@ pub(super) struct Consumers {
 }
 
 impl Consumers {
-    /// Starts `plan.consumers` consumers. The run's history identifies them by consecutive numbers, starting at
-    /// `first`.
-    pub(super) fn start(plan: &Plan, recorder: &Recorder, first: u16) -> Result<Self> {
+    /// Starts `plan.consumers` consumers. The run's history identifies them by consecutive numbers, starting at 0.
+    pub(super) fn start(plan: &Plan, recorder: &Recorder) -> Result<Self> {
         let stop = Arc::<AtomicBool>::default();
         let (mut threads, mut positions) = (Vec::new(), Vec::new());
-        for reader in first..first + plan.consumers {
+        for reader in 0..plan.consumers {
             let consumer = assigned_consumer(plan)?;
             let own: Arc<Vec<AtomicU64>> = Arc::new((0..plan.partitions).map(|_| AtomicU64::new(0)).collect());
             positions.push(Arc::clone(&own));

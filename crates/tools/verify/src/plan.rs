@@ -10,6 +10,8 @@ use rdkafka::config::RDKafkaLogLevel;
 
 /// The producers' delivery timeout, longer than any fault. A record that times out has an unknown outcome.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(120);
+/// How long to wait for the delivery reports of all sent records.
+pub(super) const ANSWERS_WITHIN: Duration = DELIVERY_TIMEOUT.saturating_add(Duration::from_secs(10));
 /// The clients' request timeout. After it expires, a client tries another broker.
 const REQUEST_TIMEOUT_MS: u32 = 10_000;
 /// The session timeout of group members.
@@ -162,10 +164,5 @@ impl Plan {
     /// The name of a group.
     pub(super) fn group(&self, group: u16) -> String {
         format!("klamm-verify-{:x}-{group}", self.run)
-    }
-
-    /// How long to wait for the delivery reports of all sent records.
-    pub(super) fn answers_within(&self) -> Duration {
-        DELIVERY_TIMEOUT + Duration::from_secs(10)
     }
 }

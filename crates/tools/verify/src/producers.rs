@@ -17,7 +17,7 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::{DeliveryResult, Message as _};
 use rdkafka::producer::{BaseRecord, NoCustomPartitioner, Producer as _, ProducerContext, ThreadedProducer};
 
-use super::plan::Plan;
+use super::plan::{ANSWERS_WITHIN, Plan};
 use super::recorder::Recorder;
 
 /// The maximum number of unacknowledged records per producer and partition.
@@ -275,7 +275,7 @@ impl Sending {
                 burst = self.random.random_range(1..=BURST_MAX);
             }
         }
-        let flushed = self.client.flush(self.plan.answers_within());
+        let flushed = self.client.flush(ANSWERS_WITHIN);
         self.answers.flush();
         match flushed {
             Ok(()) | Err(KafkaError::Flush(_)) => Ok(()),
@@ -335,9 +335,7 @@ impl Sending {
         let mut record: BaseRecord<'_, str, [u8], _> =
             BaseRecord::with_opaque_to(&self.plan.topic, opaque).payload(&self.value);
         record = record.partition(i32::try_from(partition).unwrap_or(i32::MAX));
-        if let Some(key) = &key {
-            record = record.key(key);
-        }
+        record.key = key.as_deref();
         if let Err((error, _)) = self.client.send(record) {
             // The record was never queued, so it can't be in the log.
             self.answers.on_failed(partition, sequence, &error, true);

@@ -23,7 +23,6 @@ const QUEUE: usize = 100_000;
 /// Counters for the progress of the run.
 #[derive(Debug, Default)]
 pub(super) struct Counters {
-    pub(super) sent: AtomicU64,
     pub(super) acked: AtomicU64,
     pub(super) failed: AtomicU64,
     pub(super) read: AtomicU64,
@@ -191,12 +190,12 @@ fn count(event: &Event, counters: &Counters) {
         client.fetch_add(1, Ordering::Relaxed);
     }
     let (counter, more) = match event {
-        Event::Sent(records) => (&counters.sent, records.count),
         Event::Acked { records, .. } => (&counters.acked, records.count),
         Event::Refused { records, .. } | Event::Unknown { records, .. } => (&counters.failed, records.count),
         Event::Read { records, .. } => (&counters.read, records.count),
         Event::FaultBegan { .. } => (&counters.faults, 1),
         Event::Begin { .. }
+        | Event::Sent(_)
         | Event::Assigned { .. }
         | Event::Foreign { .. }
         | Event::OutOfRange { .. }

@@ -75,7 +75,7 @@ impl Run<'_> {
         let stopped = || self.stop.requested();
         plan.wait_until_whole(&self.state, &[], brokers, self.whole_within, stopped)
             .with_context(|| format!("topic {} was created, but its replicas aren't in sync", plan.topic))?;
-        let consumers = Consumers::start(plan, &recorder, 0)?;
+        let consumers = Consumers::start(plan, &recorder)?;
         let members = GroupMembers::start(plan, &recorder, plan.consumers)?;
         let producers = Producers::start(plan, &recorder, self.seed)?;
         let workload = plan
@@ -83,7 +83,7 @@ impl Run<'_> {
             .then(|| Workload::start(plan, &recorder, self.seed))
             .transpose()?;
         let chaos = injector(&recorder)?.map(Injector::start).transpose()?;
-        self.watch(progress, &recorder.counters, &recording, chaos.as_ref(), &producers)?;
+        self.watch(progress, &recorder.counters, &recording, chaos.as_ref(), &producers);
 
         progress.say("waiting for the last acknowledgements and until all replicas are in sync …");
         if let Some(chaos) = chaos {
@@ -133,7 +133,7 @@ impl Run<'_> {
         recording: &Recording,
         chaos: Option<&Injecting>,
         producers: &Producers,
-    ) -> Result<()> {
+    ) {
         let began = Instant::now();
         loop {
             let done = self.done(began.elapsed(), counters);
@@ -148,11 +148,11 @@ impl Run<'_> {
                 )
             });
             if done >= 1.0 || self.stop.requested() || chaos.is_some_and(Injecting::is_finished) {
-                return Ok(());
+                return;
             }
             if recording.is_finished() || producers.any_ended() {
                 // A thread has failed. Its error is returned later, when the thread is joined.
-                return Ok(());
+                return;
             }
             self.stop.wait(CHECK_INTERVAL);
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use admin::output::table;
+use admin::output::{or_dash, table};
 use admin::progress::thousands;
 use history::{Gap, Phase, Property, Timeline, Totals, Violations};
 use serde::Serialize;
@@ -240,7 +240,7 @@ impl Summary {
     }
 
     fn render_faults(&self) -> String {
-        let number = |value: Option<f64>| value.map_or_else(|| "-".to_owned(), |value| format!("{value:.1}"));
+        let number = |value: Option<f64>| or_dash(value.map(|value| format!("{value:.1}")));
         let rows = self.faults.iter().map(|fault| {
             [
                 fault.fault.to_string(),

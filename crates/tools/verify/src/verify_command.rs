@@ -249,11 +249,8 @@ impl VerifyArgs {
     /// Prints the summary. Returns an error if the run failed, so that the exit code shows the verdict.
     fn print(&self, summary: &Summary) -> Result<()> {
         self.output.write(summary, Summary::render)?;
-        if summary.passed {
-            Ok(())
-        } else {
-            bail!("{}", summary.verdict)
-        }
+        ensure!(summary.passed, "{}", summary.verdict);
+        Ok(())
     }
 
     fn list(&self) -> Result<()> {

@@ -12,7 +12,8 @@ use super::nodes::Nodes;
 /// Brokers that run as services of Docker Compose.
 #[derive(Debug)]
 pub(crate) struct ComposeNodes {
-    program: Vec<&'static str>,
+    /// Whether to run `docker compose` (version 2) instead of `docker-compose` (version 1).
+    has_plugin: bool,
     file: Option<PathBuf>,
     services: Vec<(i32, String)>,
 }
@@ -27,13 +28,8 @@ impl ComposeNodes {
             .args(["compose", "version"])
             .output()
             .is_ok_and(|output| output.status.success());
-        let program = if has_plugin {
-            vec!["docker", "compose"]
-        } else {
-            vec!["docker-compose"]
-        };
         let mut nodes = Self {
-            program,
+            has_plugin,
             file,
             services: Vec::new(),
         };
@@ -53,9 +49,8 @@ impl ComposeNodes {
     }
 
     fn command(&self, arguments: &[&str]) -> Command {
-        let mut program = self.program.iter();
-        let mut command = Command::new(program.next().unwrap_or(&"docker"));
-        command.args(program);
+        let mut command = Command::new(if self.has_plugin { "docker" } else { "docker-compose" });
+        command.args(self.has_plugin.then_some("compose"));
         if let Some(file) = &self.file {
             command.arg("-f").arg(file);
         }

@@ -296,13 +296,7 @@ impl Schedule {
 /// Plans a fault that runs the actions of `begin` on all `nodes`, and runs `end` on them after `hold`. Each action runs
 /// on every node before the next action starts.
 fn temporary(words: String, nodes: &[i32], begin: &[Action], end: Action, hold: Duration) -> Draft {
-    let of_all = |at: Duration, action: Action| {
-        nodes.iter().map(move |node| Step {
-            at,
-            action,
-            node: *node,
-        })
-    };
+    let of_all = |at: Duration, action: Action| nodes.iter().map(move |&node| Step { at, action, node });
     let mut steps: Vec<Step> = begin
         .iter()
         .flat_map(|action| of_all(Duration::ZERO, *action))

@@ -41,19 +41,12 @@ fn page(summary: &Summary, timeline: &Timeline) -> String {
     }
     let times = (timeline.bucket_us(), timeline.end_us());
     let faults = timeline.faults();
-    html += &chart(
-        "Throughput, records per second",
-        Scale::Linear,
-        &throughput(timeline),
-        faults,
-        times,
-    );
-    html += &chart(
+    let draw = |title: &str, scale: Scale, curves: &[Curve]| chart(title, scale, curves, faults, times);
+    html += &draw("Throughput, records per second", Scale::Linear, &throughput(timeline));
+    html += &draw(
         "Latency of acknowledgements, ms",
         Scale::Logarithmic,
         &latency(timeline),
-        faults,
-        times,
     );
     html += &gaps(summary.longest_gap_ms.len(), timeline.gaps(), faults, timeline.end_us());
     fault_table(&mut html, summary);
