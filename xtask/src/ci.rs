@@ -23,8 +23,7 @@ pub(crate) fn ci(root: &Path) -> anyhow::Result<()> {
     ];
     let result = cheap
         .into_iter()
-        .find(Result::is_err)
-        .unwrap_or(Ok(()))
+        .collect::<anyhow::Result<()>>()
         .and_then(|()| compile_and_test(root, &mut times));
     for (step, time) in times {
         eprintln!("xtask ci: {step:<12} {:>7.1} s", time.as_secs_f64());

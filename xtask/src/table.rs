@@ -31,7 +31,7 @@ pub(crate) fn table(document: &str, name: &str) -> anyhow::Result<Vec<Row>> {
 fn rows(line: &str) -> anyhow::Result<Vec<Row>> {
     let line = line.replace('`', "");
     let cells: Vec<&str> = line.trim().trim_matches('|').split('|').map(str::trim).collect();
-    let (Some(subjects), Some(list)) = (cells.first(), cells.get(1)) else {
+    let [subjects, list, ..] = cells[..] else {
         anyhow::bail!("this row doesn't have two cells: {line}");
     };
     let row = |subject| Row {

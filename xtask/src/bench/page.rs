@@ -173,15 +173,17 @@ fn pictures(results: &Results) -> Vec<(&'static str, String)> {
         ("consume 1 KiB", "consume"),
     ];
     let throughput = throughput.map(|(name, measurement)| (name, measurement, "mb"));
-    let percentiles = |measurement| {
-        [
+    let throughput = pairs(results, &throughput);
+    let latency = |title: &str, measurement: &'static str| {
+        let percentiles = [
             ("p50", "p50"),
             ("p90", "p90"),
             ("p99", "p99"),
             ("p99.9", "p999"),
             ("longest", "max"),
-        ]
-        .map(|(name, key)| (name, measurement, key))
+        ];
+        let figures = percentiles.map(|(name, key)| (name, measurement, key));
+        bars(title, "ms", Scale::Logarithmic, &pairs(results, &figures))
     };
     vec![
         (
@@ -190,26 +192,16 @@ fn pictures(results: &Results) -> Vec<(&'static str, String)> {
                 "Throughput, acks=all, three replicas",
                 "MB/s",
                 Scale::Linear,
-                &pairs(results, &throughput),
+                &throughput,
             ),
         ),
         (
             "latency.svg",
-            bars(
-                "Acknowledgement at 2,000 records/s, linger 0",
-                "ms",
-                Scale::Logarithmic,
-                &pairs(results, &percentiles("latency")),
-            ),
+            latency("Acknowledgement at 2,000 records/s, linger 0", "latency"),
         ),
         (
             "end-to-end.svg",
-            bars(
-                "From writing to reading, one record at a time",
-                "ms",
-                Scale::Logarithmic,
-                &pairs(results, &percentiles("end-to-end")),
-            ),
+            latency("From writing to reading, one record at a time", "end-to-end"),
         ),
     ]
 }
