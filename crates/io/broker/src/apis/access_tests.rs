@@ -305,7 +305,7 @@ async fn every_request_with_a_rule_is_refused_to_a_client_without_permissions() 
             r.error_code
         })
         .await;
-    // These three APIs never refuse a request. They omit the resources that the client may not describe.
+    // These three APIs return no authorization error. They omit the resources that the client may not describe.
     refusals.keys.insert(ApiKey::ListGroups as i16);
     refusals.keys.insert(ApiKey::DescribeDelegationToken as i16);
     refusals.keys.insert(ApiKey::ListTransactions as i16);

@@ -35,7 +35,7 @@ const LOST_FOR: Duration = Duration::from_secs(2);
 /// How long a fenced broker stays listed (PEER-2): long enough for each of its clients to request Metadata once.
 const LISTED_FOR: Duration = Duration::from_secs(5);
 /// A fenced broker counts as hanging if its open replication stream has been silent this long (PEER-2). This must be
-/// shorter than the session timeout, because a hanging broker is fenced after that much silence.
+/// shorter than the session timeout, because a hanging broker is fenced when its session times out.
 const HANGS_AFTER: Duration = Duration::from_secs(1);
 /// How long a Metadata request waits for an unreachable leader to be replaced (PEER-4). Fencing usually takes less
 /// time, even if the active controller died together with that leader. The wait also delays later responses on the

@@ -98,7 +98,7 @@ impl Session {
         }
     }
 
-    /// Sends a request that has only a version 0 header, with `id` as its correlation id, and no body.
+    /// Sends a request of API version 0, with `id` as its correlation id, no client id and no body.
     async fn send(&mut self, key: ApiKey, id: i32) {
         let mut frame = Vec::new();
         frame.extend_from_slice(&(key as i16).to_be_bytes());

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Maximum bytes of requests in progress on the whole node. This leaves room for several requests of the maximum size.
+/// Maximum bytes of requests in progress on the whole node. Two requests of the default
+/// `socket.request.max.bytes` fit.
 const NODE_REQUEST_BYTES: usize = 256 * 1024 * 1024;
 /// The budget is counted in KiB, because a semaphore's permits have 32 bits.
 const UNIT_BYTES: usize = 1024;

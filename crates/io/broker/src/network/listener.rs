@@ -6,8 +6,8 @@
 //!
 //! LISTEN-1: client requests are read only after the broker was unfenced for the first time, as in Kafka. Before that,
 //! its metadata lists no brokers, and a Metadata response without brokers would make librdkafka forget the cluster
-//! permanently. Clients can connect and wait. On a PLAINTEXT listener, other nodes are served at once. Logins wait too,
-//! because the users' credentials are stored in the metadata.
+//! permanently. Clients can connect and wait. Logins wait too, because the users' credentials are stored in the
+//! metadata. On a PLAINTEXT listener, other nodes are served at once.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};

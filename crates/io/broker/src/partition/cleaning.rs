@@ -30,8 +30,7 @@ impl Partition {
         self.uncleanable.load(Ordering::Acquire)
     }
 
-    /// Records whether the current compaction pass lacks disk space. Returns whether the previous pass also lacked
-    /// space.
+    /// Records whether the current compaction pass lacks disk space. Returns whether the previous pass lacked space.
     pub(crate) fn wants_room_to_clean(&self, lacks_room: bool) -> bool {
         self.cleaning_wants_room.swap(lacks_room, Ordering::AcqRel)
     }

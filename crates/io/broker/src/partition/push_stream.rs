@@ -10,8 +10,8 @@ pub(crate) trait PushStream: Debug + Send + Sync {
     /// Notifies the stream that the partition of replication session `follow` has records to send to the follower.
     fn mark_ready(&self, follow: FollowId);
 
-    /// Notifies the stream that the partition of replication session `follow` has no records to send, only a new high
-    /// watermark or log start offset (REPL-3).
+    /// Notifies the stream that the partition of replication session `follow` has a new high watermark or log start
+    /// offset to send (REPL-3).
     fn mark_moved(&self, follow: FollowId);
 
     /// Subtracts `bytes` from the stream's count of unacknowledged bytes, after an acknowledgement or when replication

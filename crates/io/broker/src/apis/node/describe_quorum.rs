@@ -20,7 +20,7 @@ use crate::context::{ApiRequest, BrokerContext};
 const FIRST_VERSION_WITH_TIMES: i16 = 1;
 const FIRST_VERSION_WITH_NODES: i16 = 2;
 /// Maximum wait for the active controller, chosen to be longer than an election. If the wait times out, the response
-/// reports that the quorum has no leader.
+/// has the error NOT_CONTROLLER.
 const WAIT: Duration = Duration::from_secs(2);
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {

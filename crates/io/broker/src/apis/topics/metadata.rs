@@ -30,9 +30,9 @@ const CLUSTER_OPERATIONS_UNTIL: i16 = 10;
 /// Maximum number of topics that one request auto-creates. A larger request would block the controller for too long,
 /// and is probably a mistake.
 const CREATED_TOPICS_MAX: usize = 1_000;
-/// A client counts as new for this long after it connects. A new client requests Metadata to discover the cluster, and
-/// an established client usually because a broker has died. The two wait differently for the probes that check whether
-/// the leaders are alive (PEER-3).
+/// A client counts as new for this long after it connects. A new client requests Metadata to discover the cluster. An
+/// established client usually requests it because a broker has died. The two wait differently for the probes that check
+/// whether the leaders are alive (PEER-3).
 const SETTLED: Duration = Duration::from_secs(1);
 
 pub(crate) async fn handle(broker: Arc<BrokerContext>, request: ApiRequest) -> Handled {
