@@ -11,8 +11,8 @@ use crate::raft::{AppliedImage, MetadataQuorum};
 /// Number of records in one snapshot chunk. It keeps a chunk far below the message size limit.
 const SNAPSHOT_CHUNK_RECORDS: usize = 2_000;
 
-/// Returns the metadata to send to a broker that has all records up to the offset `sent`. Also returns the offset up to
-/// which this controller has applied the metadata log.
+/// Returns the metadata to send to a broker that has all records up to the offset `sent`. Also returns the offset at
+/// which that metadata ends, which is the `sent` of the next call.
 pub(crate) fn chunks_after(quorum: &MetadataQuorum, sent: MetadataOffset) -> (Vec<MetadataChunk>, MetadataOffset) {
     // A broker without metadata always gets a snapshot. Replaying the history would make it act on outdated leaderships
     // and deletions.

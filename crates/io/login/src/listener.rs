@@ -45,8 +45,9 @@ pub struct Authenticated {
     pub principal: Principal,
     /// The session of the SASL login. `None` without SASL.
     pub session: Option<Box<Session>>,
-    /// `Ok` if the peer announced itself as a cluster node and its TLS certificate is trusted. `Err` has the reason if
-    /// such a certificate was refused, and no reason if the peer presented none as a node. `None` without TLS.
+    /// `Ok` if the peer announced itself as a cluster node and its TLS certificate is trusted. `Err(Some(_))` has the
+    /// reason why a node's certificate was refused. `Err(None)` if the peer presented no certificate, or didn't
+    /// announce itself as a node. `None` without TLS.
     pub(crate) node_certificate: Option<Result<(), Option<tls::HandshakeError>>>,
 }
 

@@ -17,8 +17,8 @@ use crate::environment::NodeEnvironment;
 use crate::error::{NodeError, NodeFault};
 use crate::ports::Ports;
 
-/// The timeout of a controlled shutdown. Without a timeout, the broker would never stop if it leads a partition that no
-/// other replica can lead.
+/// The timeout of a controlled shutdown. The broker keeps running while a follower may still catch up and become the
+/// leader of one of its partitions. Without a timeout, a follower that never catches up would block the shutdown.
 const CONTROLLED_SHUTDOWN: Duration = Duration::from_secs(20);
 /// A controlled shutdown is abandoned after this time without an active controller, because only the active controller
 /// can move leaderships.

@@ -76,7 +76,8 @@ fn write(pending: &PendingAppend, writing: &AtomicUsize, health: &DirectoryHealt
 }
 
 impl Partition {
-    /// Acquires the writer lock. Returns `None` if the log directory goes offline during the wait (WRITER-2).
+    /// Acquires the writer lock. Returns `None` if the wait ends because the log directory is offline, or because the
+    /// broker has dropped the replica after a disk failure (WRITER-2).
     pub(super) fn writer(&self) -> Option<MutexGuard<'_, ()>> {
         if let Some(place) = self.writer.try_lock() {
             return Some(place);

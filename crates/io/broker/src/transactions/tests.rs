@@ -159,7 +159,8 @@ impl Fixture {
         self.publish(&[change.into()]).await;
     }
 
-    /// Fetches with `read_committed`. Returns the last stable offset and the number of aborted transactions.
+    /// Fetches with `read_committed`, and waits up to [`IDLE`] for stable records. Returns the last stable offset and
+    /// the number of aborted transactions.
     async fn read_committed(&self) -> (i64, usize) {
         let topic = FetchTopic::default()
             .with_topic(messages::TopicName("a".into()))

@@ -42,7 +42,7 @@ pub enum QuorumError {
     /// The configuration is invalid.
     #[error("the configuration of the metadata quorum is invalid: {0}")]
     Config(String),
-    /// Raft failed to start because its storage is damaged.
+    /// Raft failed to start, for example because its storage is damaged.
     #[error("can't start the metadata quorum on this node: {0}")]
     Raft(String),
 }
@@ -141,7 +141,7 @@ pub enum MembershipError {
     Unreachable {
         /// The node.
         node: BrokerId,
-        /// Why the node is considered unreachable, or the node's own response.
+        /// The reason: the address doesn't answer, or it belongs to another node or cluster.
         why: String,
     },
     /// The node didn't catch up before the deadline. The voters are unchanged.

@@ -105,9 +105,9 @@ impl Node {
     }
 
     /// The remaining time during which no other controller can become active. After a voter has answered this leader,
-    /// that voter refuses to elect another leader for `election_max` (the leader's lease). The time counts from a
-    /// majority's last answer. The fast election (see `election`) ignores the lease, but it happens only after the
-    /// leader's process has ended.
+    /// that voter refuses to elect another leader for `election_max` (the leader's lease). The lease counts from when
+    /// this leader sent the last request that a majority answered. The fast election (see `election`) ignores the
+    /// lease, but it happens only after the leader's process has ended.
     pub(super) fn undisputed_for(&self) -> Duration {
         let metrics = self.metrics();
         let membership = metrics.membership_config.membership();

@@ -170,7 +170,7 @@ fn raft_config(config: &QuorumConfig) -> Result<Config, QuorumError> {
     raft.validate().map_err(|error| QuorumError::Config(error.to_string()))
 }
 
-/// Fails if entries were purged from the log that no snapshot contains.
+/// Fails if the log's purged entries aren't all contained in a snapshot.
 pub(super) fn check_history(log: &LogStore, snapshots: &Snapshots) -> Result<(), QuorumError> {
     let Some(purged) = log.purged() else { return Ok(()) };
     let newest = snapshots

@@ -200,8 +200,8 @@ impl Identity {
         self.cluster_id.subscribe()
     }
 
-    /// The cluster id for a new cluster. It is the configured id, else the id that this node stored before a crash,
-    /// else a random id.
+    /// The cluster id for a new cluster. It is the configured id, else the stored id, else a random id. A stored id
+    /// comes from `kafka-storage.sh format`, or from an attempt before a crash.
     pub(crate) fn choose_cluster_id(&self) -> ClusterId {
         self.configured
             .clone()

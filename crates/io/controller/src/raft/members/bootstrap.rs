@@ -9,8 +9,8 @@
 //! A member without contact to a leader also asks the listed voters. It may have been removed without knowing it, or
 //! the other members may have an outdated address for it.
 //!
-//! The node stops (`Node::report_fatal`) when most listed voters belong to another cluster, or when another live
-//! process has its node id. Waiting wouldn't help in these cases.
+//! The node stops (`Node::report_fatal`) when at least half of the listed voters belong to another cluster, or when
+//! another live process has its node id. Waiting wouldn't help in these cases.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -26,7 +26,7 @@ use crate::raft::proto::raft_request::Call;
 use crate::raft::proto::raft_response::Reply;
 use crate::raft::type_config::{Member, has_voter};
 
-/// The `hint` field of the log lines that report a metadata log without records that it had acknowledged.
+/// The `hint` field of the warnings that a member has lost acknowledged records. It names the usual cause.
 pub(crate) const LOST_ENTRIES_HINT: &str = "check whether the disk was restored from a copy";
 /// How long a restored voter waits for the leader's permission to rejoin with an empty directory. The leader asks every
 /// other voter first.
