@@ -114,7 +114,7 @@ impl Node {
                     %error,
                     effect = "the voter keeps its log and catches up on the lost records",
                     hint = LOST_ENTRIES_HINT,
-                    "refused to let a voter with lost records rejoin with an empty metadata log"
+                    "a voter that lost records asked to discard its metadata log, and this node refused"
                 );
                 proto::ReplaceResponse {
                     granted: false,
