@@ -19,8 +19,8 @@ use crate::{OAuthError, unsecured};
 const RENEW_AT_PERCENT: i64 = 80;
 /// The assumed lifetime of a token that doesn't state one.
 const DEFAULT_LIFETIME_MS: i64 = 60_000;
-/// The delay before a failed token request is retried. Nodes reconnect quickly, and each login would otherwise send
-/// another request to the identity provider.
+/// The delay before a failed token request is retried, if no valid token is cached. Nodes reconnect quickly, and each
+/// login would otherwise send another request to the identity provider.
 const RETRY_MS: i64 = 1000;
 
 /// Provides the OAuth tokens with which a client or a node logs in.

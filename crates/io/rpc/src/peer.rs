@@ -1,4 +1,4 @@
-//! Checks the cluster id and the Klamm release of every node that calls an internal service.
+//! Checks the cluster id and the Klamm release of a node that calls an internal service. Some calls check only one.
 //!
 //! The caller sends both in the header of its call. They aren't secret, so the check only guards against
 //! misconfiguration. Nodes of two clusters often connect by mistake, for example when two Docker Compose projects share

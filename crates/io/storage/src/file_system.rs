@@ -4,8 +4,8 @@
 //! - FS-1: written bytes are visible to all readers at once. They survive the end of the process, but not a power cut.
 //! - FS-2: the bytes of a file survive a power cut once `sync_data` has returned `Ok`. After an `Err` they may be lost.
 //!   Reads may still return those bytes, and later syncs may succeed without writing them to disk.
-//! - FS-3: the creation, renaming or removal of a file survives a power cut once `sync_dir` of its directory has
-//!   returned `Ok`.
+//! - FS-3: the creation, renaming or removal of a file or directory survives a power cut once `sync_dir` of its parent
+//!   directory has returned `Ok`.
 //! - FS-4: a rename replaces its target atomically.
 
 use std::fmt::Debug;

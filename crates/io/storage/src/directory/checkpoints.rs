@@ -1,7 +1,8 @@
 //! The checkpoints of a log directory, in Kafka's format: a line `topic partition offset` for each partition.
 //!
-//! Each file is replaced as a whole every few seconds, so its offsets can be outdated after a crash. That only makes
-//! the next startup slower.
+//! Each file is periodically replaced as a whole, so its offsets can be outdated after a crash. An outdated recovery
+//! point only makes the next startup slower. An outdated log start offset can make deleted records readable again, as
+//! in Kafka.
 
 use types::{Offset, PartitionIndex, TopicName, TopicPartition};
 

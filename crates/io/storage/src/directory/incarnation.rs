@@ -6,8 +6,8 @@
 //! - The file's boot id differs from the current boot id. The machine has restarted, so unsynced writes may be lost.
 //!   The file keeps the old boot id until the controller has committed the broker's new registration. So the loss is
 //!   still detected if the broker crashes again before that.
-//! - The file is missing. The broker removes it when a write or sync fails, because the page cache may then hold bytes
-//!   that aren't on disk. The broker also removes the file when it finds that a log has lost records.
+//! - The file is missing or invalid. The broker removes it when a write or sync fails, because the page cache may then
+//!   hold bytes that aren't on disk. The broker also removes the file when it finds that a log has lost records.
 //! - The file's actual creation time differs from the creation time stored in it. The directory is a copy, and may lack
 //!   later writes. A copy isn't recognised if an earlier release wrote the file, or if the file system records no
 //!   creation time.

@@ -16,8 +16,8 @@ impl ReadAt for CachedFile {
         Ok(buffer.len())
     }
 
-    /// A short read means that the remaining bytes aren't in the page cache. It never means the end of the file,
-    /// because callers only ask for bytes within the file.
+    /// A short read fails with `WouldBlock`. It usually means that the remaining bytes aren't in the page cache. A
+    /// truncation may also have shortened the file, which only a blocking read can tell.
     fn read_cached_at(&self, length: usize, position: u64) -> io::Result<Vec<u8>> {
         let bytes = self.0.read_cached_at(length, position)?;
         if bytes.len() != length {

@@ -44,8 +44,8 @@ impl ClosedSegment {
     /// Whether every record is older than `time`. `None` when the answer depends on timestamps that [`Self::learn_age`]
     /// hasn't read from disk yet.
     ///
-    /// If no batch has a timestamp, or a header's MaxTimestamp is too low, the file's modification time is compared
-    /// with `time` instead.
+    /// If no batch has a timestamp, the file's modification time is compared with `time` instead. If a header's
+    /// MaxTimestamp is too low, both the modification time and the largest indexed timestamp must be older than `time`.
     pub(crate) fn is_older(&self, time: TimestampMs) -> Option<bool> {
         match self.times.indexed()? {
             Some((largest, _)) if largest >= time => Some(false),
@@ -74,8 +74,8 @@ impl ClosedSegment {
         self.times.read_indexed(files, self.base_offset)
     }
 
-    /// The timestamps of the batches after the last entry of the offset index. The first call reads those batches'
-    /// headers from disk.
+    /// The timestamps of the batches after the last entry of the offset index. Reads those batches' headers from disk,
+    /// unless the timestamps are already in memory.
     pub(crate) fn tail(&self, files: &LogFiles) -> Result<Tail, LogError> {
         self.times.read_tail(files, self.base_offset, self.size_bytes)
     }
