@@ -135,8 +135,8 @@ impl Settings {
     }
 }
 
-/// Reads the secret file at `path`, without its trailing line break. `variable` is the environment variable that holds
-/// the path, for error messages.
+/// Reads the secret file at `path`, without its trailing line break. An error message starts with `variable`, the
+/// environment variable or configuration key for which the file is read.
 pub(crate) fn read_secret(variable: &str, path: &Path) -> Result<String> {
     let text = read_properties_text(path).with_context(|| variable.to_owned())?;
     Ok(text.trim_end_matches(['\n', '\r']).to_owned())

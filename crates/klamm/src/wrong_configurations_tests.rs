@@ -30,7 +30,7 @@ log.dirs=DIR/data
 ";
 
 /// Changes to `RIGHT` that are detected when the configuration is read, each with a title. Each line of a change
-/// replaces the line with the same key. A key without a value removes that line.
+/// replaces the line with the same key. A key without `=` removes that line.
 const READ: &[(&str, &str)] = &[
     ("a word for a number", "node.id=one"),
     ("quotes", "node.id=\"1\""),

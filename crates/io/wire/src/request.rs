@@ -35,8 +35,8 @@ pub enum DecodeError {
         /// The API key.
         api_key: i16,
     },
-    /// The API version isn't supported. The broker answers with `UNSUPPORTED_VERSION` (35) if the API's response can
-    /// carry that error code. For `ApiVersions`, the broker sends [`crate::api_versions_fallback`].
+    /// The API version isn't supported. The broker closes the connection, unless the request is `ApiVersions`. That
+    /// request gets [`crate::api_versions_fallback`], with `UNSUPPORTED_VERSION` (35).
     #[error("version {version} of api key {api_key} is not supported")]
     UnsupportedVersion {
         /// The API key.

@@ -36,7 +36,7 @@ impl NodeVariables {
         let allows_plaintext = self.variables.get("ALLOW_PLAINTEXT_LISTENER");
         let is_bitnamis = |name: &String| name.starts_with("KAFKA_CFG_") || is_bitnamis_variable(name);
         SecurityWishes {
-            // Bitnami's image applies no security defaults if the user has mounted a `server.properties`.
+            // Bitnami's image applies no security defaults if a `server.properties` is mounted at one of its paths.
             has_bitnamis_defaults: self.variables.keys().any(is_bitnamis) && !self.mounts.is_bitnamis_file,
             forbids_plaintext: allows_plaintext.is_some_and(|value| ["no", "false"].contains(&value.as_str())),
         }

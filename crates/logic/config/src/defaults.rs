@@ -121,8 +121,8 @@ impl BrokerDefaults {
         .filter_map(|(source, value)| Some((source, value?)))
     }
 
-    /// The value that applies to a topic that doesn't set this key itself, taken from the broker's configuration and
-    /// converted to the topic key's unit. `None` if the key is unknown or has no default.
+    /// The value for a topic that doesn't set this key itself, in the topic key's unit. It comes from the broker's
+    /// configuration, or else from the topic key's default. `None` if the key is unknown or has no default.
     #[must_use]
     pub fn topic_value(&self, topic_key_name: &str) -> Option<String> {
         let synonyms = broker_synonyms(topic_key_name);

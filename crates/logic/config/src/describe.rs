@@ -171,7 +171,8 @@ fn listeners_security(broker: &BrokerDefaults) -> Vec<ConfigEntry> {
 }
 
 /// All configurations of a group, ordered by name. A key that the group doesn't set gets its value from the
-/// corresponding broker key. Values set on the group itself have the source [`ConfigSource::Group`].
+/// corresponding broker key, or has its own default if there is no such broker key. Values set on the group itself have
+/// the source [`ConfigSource::Group`].
 #[must_use]
 pub fn describe_group<'a>(own: impl Fn(&str) -> Option<&'a str>, broker: &BrokerDefaults) -> Vec<ConfigEntry> {
     GROUP_KEYS

@@ -47,7 +47,7 @@ pub struct EnabledMechanism {
     /// What the client's credentials are checked against.
     pub verifier: Verifier,
     /// `connections.max.reauth.ms`: the longest time until a client must authenticate again. `None` if the setting is
-    /// 0, which disables re-authentication.
+    /// 0. A session that was opened with a token still ends when that token expires.
     pub max_session: Option<Duration>,
 }
 

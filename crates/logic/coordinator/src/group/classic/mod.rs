@@ -1,5 +1,5 @@
-//! One classic group: its members, its state machine and its timers. This module doesn't read or write the
-//! coordinator's log.
+//! One classic group: its members, its state machine and its timers. This module may produce records, but never
+//! accesses the coordinator's log.
 
 mod classic_group;
 mod member;
