@@ -45,7 +45,8 @@ pub enum MalformedHistory {
         /// The number of records that the producer sent to this partition before this one.
         sequence: u64,
     },
-    /// An event has too many records, or the `Begin` event declares too many partitions and clients.
+    /// An event's record count, sequence or offset is too large. Or the `Begin` event declares too many partitions and
+    /// clients.
     #[error("the history has a count, sequence or offset that is too large to check: {0}")]
     TooMuch(u64),
 }

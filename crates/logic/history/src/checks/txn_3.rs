@@ -3,8 +3,8 @@
 use crate::transactions::Transactions;
 use crate::violations::{Property, Violations};
 
-/// Finds transactions that were committed although a newer producer instance called InitProducerId while they were
-/// open.
+/// Finds transactions that were committed although a newer producer instance completed InitProducerId before their
+/// commit was requested.
 pub(crate) fn check(state: &Transactions, violations: &mut Violations) {
     for (id, transaction) in &state.all {
         if transaction.fenced && state.is_committed(transaction) {

@@ -39,7 +39,7 @@ pub struct PartitionRegistration {
     pub partition_epoch: PartitionEpoch,
     /// Replicas that a reassignment adds (KIP-455).
     pub adding: Vec<BrokerId>,
-    /// Replicas that a reassignment will remove once the replicas in `adding` are in sync.
+    /// Replicas that a reassignment will remove once all other replicas are in sync.
     pub removing: Vec<BrokerId>,
     /// Whether the leader has recovered from an unclean election.
     pub recovery: LeaderRecovery,

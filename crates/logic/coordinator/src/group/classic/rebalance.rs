@@ -174,8 +174,8 @@ impl ClassicGroup {
         });
     }
 
-    /// Ends the join phase early if all members have joined. A group that was empty always waits for the whole of
-    /// `group.initial.rebalance.delay.ms`.
+    /// Ends the join phase early if all members have joined. Does nothing for a group that was empty, which waits for
+    /// more members during `group.initial.rebalance.delay.ms`.
     pub(crate) fn maybe_complete_join(&mut self, turn: &mut Turn) {
         if self.state == GroupState::PreparingRebalance && self.previous_state != GroupState::Empty && self.all_joined()
         {
@@ -256,8 +256,8 @@ impl ClassicGroup {
             self.remove(&member_id);
         }
         if !self.members.is_empty() && !self.elect_joined_leader() {
-            // Only static members are left, and none has rejoined. The join phase continues until one of them rejoins
-            // or their sessions expire.
+            // Only static members are left, and none has rejoined. The join phase is extended by another rebalance
+            // timeout. This repeats until one of them has rejoined or their sessions have expired.
             self.await_joins(turn);
             return;
         }

@@ -25,8 +25,8 @@ pub(crate) struct Reconciliation<'a> {
     pub(crate) subscribed: &'a dyn Fn(TopicId) -> bool,
 }
 
-/// The member's next assignment. It equals the current assignment while the member has yet to confirm a revocation, or
-/// waits for other members to release partitions.
+/// The member's next assignment. It equals the current assignment while the member has yet to confirm a revocation. A
+/// member that waits for other members to release partitions gets each partition as soon as it is free.
 ///
 /// # Errors
 /// FENCED_MEMBER_EPOCH if a later release wrote a member state that this release doesn't recognize. The member must

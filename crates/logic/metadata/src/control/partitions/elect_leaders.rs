@@ -25,7 +25,7 @@ pub enum ElectLeadersError {
     /// down or unreachable.
     #[error("the preferred leader is out of sync, fenced, shutting down, unreachable, or on a full or failed disk")]
     PreferredLeaderNotAvailable,
-    /// No replica is on an active broker, that is, on a broker that is neither fenced nor shutting down.
+    /// Every replica is in an offline log directory, or on a broker that is fenced or shutting down.
     #[error("no eligible leader is available")]
     EligibleLeadersNotAvailable,
 }

@@ -120,8 +120,8 @@ const MAX_PENDING_MEMBERS: usize = 10_000;
 pub(in crate::group::shard) const FIRST_VERSION_REQUIRING_MEMBER_ID: i16 = 4;
 
 impl GroupShard {
-    /// Handles JoinGroup. The response is sent at the end of the join phase. It is sent at once if the request needs no
-    /// rebalance or is refused.
+    /// Handles JoinGroup. The response is sent at the end of the join phase, or at once if nothing changed or the
+    /// request is refused. A static member that rejoins without a rebalance waits until its new id is committed.
     pub fn join_group(
         &mut self,
         now: TimestampMs,

@@ -67,8 +67,8 @@ pub struct ConsumerGroupHeartbeatResponse {
     pub member_epoch: i32,
     /// Milliseconds until the next heartbeat. 0 if none is expected.
     pub heartbeat_interval_ms: i32,
-    /// The member's assignment. Present if it has changed, or if the heartbeat was a join or a full request with all
-    /// fields set.
+    /// The member's assignment. Present if it has changed, or if the member joins. Also present if the heartbeat has
+    /// the rebalance timeout, the subscription and the owned partitions.
     pub assignment: Option<Assignment>,
 }
 
