@@ -69,7 +69,9 @@ pub trait EpochLookup {
     fn log_start_offset(&self) -> Offset;
     /// The offset that the next appended record will get.
     fn log_end_offset(&self) -> Offset;
-    /// The largest epoch in the log that isn't above `epoch`, with its end offset. `None` if all epochs are above it.
+    /// The largest epoch in the log that isn't above `epoch`, with its end offset. If all epochs are above `epoch`, a
+    /// broker's log returns `epoch` with the start offset of its first epoch. `None` if the log has no epochs, or
+    /// `epoch` is negative.
     fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> Option<EpochEnd>;
     /// The epoch of the last record.
     fn latest_epoch(&self) -> Option<LeaderEpoch>;
@@ -99,7 +101,7 @@ pub(crate) fn reconcile(log: &dyn EpochLookup, request: &FollowRequest) -> Follo
             FollowAnswer::Append(request.offset)
         }
         Some(end) => FollowAnswer::Truncate(end),
-        // All epochs in the leader's log are newer than the replica's last epoch.
+        // The leader's log has no end offset for the replica's last epoch, so the two logs can't be compared.
         None if request.offset == log_start => FollowAnswer::Append(request.offset),
         None => FollowAnswer::RestartAtLogStart(log_start),
     }
@@ -125,7 +127,8 @@ pub fn truncation_target(log: &dyn EpochLookup, leader: EpochEnd) -> Offset {
 pub(crate) mod tests {
     use super::*;
 
-    /// A log for tests: its start and end offsets, and the start offset of each leader epoch.
+    /// A log for tests: its start and end offsets, and the start offset of each leader epoch. Unlike a broker's log, it
+    /// returns no end offset for an epoch that is older than all its epochs.
     #[derive(Debug, Clone)]
     pub(crate) struct Epochs {
         pub(crate) start: i64,

@@ -248,8 +248,8 @@ impl ReadView {
         }
     }
 
-    /// The end offset of `epoch`, for OffsetForLeaderEpoch. `None` if `epoch` is newer than the leader's epoch, or
-    /// older than every epoch in the log.
+    /// The end offset of `epoch`, for OffsetForLeaderEpoch. `None` if `epoch` is newer than the leader's epoch, or if
+    /// [`EpochLookup::end_offset_for_epoch`] finds no end offset for an older epoch.
     ///
     /// # Errors
     /// `epoch` is newer than the leader's epoch, and the controller may have elected another leader by now (LEASE-1).

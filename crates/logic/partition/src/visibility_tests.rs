@@ -176,7 +176,7 @@ fn a_diverged_client_learns_where_its_last_epoch_ends() {
     assert_eq!(fetch(&view, after(2, 11), &GOOD), ends(2, 10));
     // This log has no record of epoch 3.
     assert_eq!(fetch(&view, after(3, 10), &GOOD), ends(2, 10));
-    // Every epoch in this log is newer than the client's last fetched epoch, so the leader can't check for divergence.
+    // The test log has no end offset for an epoch older than all its epochs, so the leader can't check for divergence.
     assert_eq!(fetch(&view, after(0, 3), &GOOD), records(3, 12));
     assert_eq!(fetch(&follower(12), after(2, 11), &GOOD), records(11, 12));
 }

@@ -48,8 +48,8 @@ impl Rate {
         }
     }
 
-    /// Subtracts an amount that was recorded but not used after all from the latest window. The window's sum doesn't go
-    /// below 0.
+    /// Takes back an amount that was recorded but not used. The amount is subtracted from the latest window, whose sum
+    /// doesn't go below 0.
     pub fn take_back(&mut self, used: f64) {
         if let Some((_, sum)) = self.samples.back_mut() {
             *sum = (*sum - used).max(0.0);

@@ -8,7 +8,8 @@ pub enum SaslError {
     /// The message doesn't follow the mechanism's grammar.
     #[error("malformed message: {0}")]
     Malformed(&'static str),
-    /// The message's authorization id differs from its user name. Acting as another user isn't supported.
+    /// The message's authorization id differs from its user name, or from the subject of its OAUTHBEARER token. Acting
+    /// as another user isn't supported.
     #[error("the authorization id differs from the user name")]
     AuthorizationId,
     /// The client's password or SCRAM proof is wrong.

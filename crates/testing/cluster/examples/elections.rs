@@ -1,7 +1,12 @@
-//! Measures the time without an active controller, after `kill -9` of the controller and of all nodes at once.
+//! Measures how long a cluster of three nodes takes to elect an active controller. Each round runs two experiments:
 //!
-//! `cargo run --release -p cluster --example elections -- [ROUNDS]` prints the milliseconds from the kill (or the
-//! restart) until a node reports that it is the active controller.
+//! 1. The active controller is killed with `kill -9`. The time runs from the kill until another node reports that it is
+//!    the active controller.
+//! 2. All nodes are killed with `kill -9` at once, and then restarted. The time runs from the restart until a node
+//!    reports that it is the active controller.
+//!
+//! `cargo run --release -p cluster --example elections -- [ROUNDS]` prints each experiment's times in milliseconds. The
+//! default is 10 rounds.
 
 use std::time::Instant;
 

@@ -76,8 +76,9 @@ pub enum SequenceError {
         /// The producer.
         producer_id: ProducerId,
     },
-    /// The leader epoch or the producer's state changed while the broker was checking the transaction with its
-    /// coordinator. The client retries.
+    /// The leader dropped the batch's verification guard while it waited for the coordinator, usually because the
+    /// leader epoch changed. The producer retries. The replacement for a lost marker also gets this error if the
+    /// producer's state has changed (LOST-1).
     #[error(
         "the transaction of producer {producer_id} has to be verified again, because the leader epoch or the \
          producer's state has changed"

@@ -17,7 +17,7 @@ const PLAIN: &[u8] = b"\0\x05PLAIN";
 const GRPC: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 /// The header of a TLS record of 200 bytes, and the start of a ClientHello up to its version.
 const PARTIAL_CLIENT_HELLO: &[u8] = &[22, 3, 1, 0, 200, 1, 0, 0, 196, 3, 3];
-/// The maximum number of unfinished logins that a listener allows for one client address.
+/// The maximum number of logins that a listener runs at a time for one client address. Further logins wait.
 const LOGINS_PER_ADDRESS: usize = 256;
 const TOO_MANY_LOGINS: usize = LOGINS_PER_ADDRESS + 14;
 const JAAS: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required \
