@@ -151,8 +151,7 @@ fn a_full_disk_stops_no_writes_while_others_have_room_and_gets_its_leaderships_b
             world.run_for(1_000)?;
             let full = 1 + i32::try_from(world.scenario.seed % 3).unwrap_or(0);
             world.inflict(Fault::DiskFull(full, 0, 6_000))?;
-            // A replica notices the full disk only at its next append. Producers pause for at most 160 ms between
-            // writes.
+            // A replica notices the full disk at its next append. Producers pause for at most 160 ms between writes.
             let others: Vec<i32> = (1..=3).filter(|node| *node != full).collect();
             let handed_over = |world: &World| in_sync_and_led_by(world, &[full]) == (others.clone(), false);
             expect(

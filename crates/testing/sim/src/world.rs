@@ -82,7 +82,7 @@ pub(crate) struct Host {
     pub(crate) wiped: bool,
     /// Whether the host's disk is responding. It is false during a simulated disk stall.
     pub(crate) gate: watch::Sender<bool>,
-    /// Whether a disk fault was injected since the process started. If so, the process is allowed to exit on its own.
+    /// Whether a disk fault was active at any time since the process started. If so, the process may exit on its own.
     pub(crate) ailing: bool,
     /// When the disk's fault ends.
     pub(crate) heals_at: Option<u64>,

@@ -50,8 +50,8 @@ async fn transact(producer: &mut Producer, id: &str) -> Result<(), ErrorCode> {
 async fn write(producer: &mut Producer) -> Result<(), ErrorCode> {
     producer.begin(None);
     let dice = &mut producer.router.client.dice;
-    // Every transaction writes to `Place::Input`, which isn't compacted. If a commit gets no response, that record
-    // shows whether the commit succeeded.
+    // Every transaction of a writer has a record in `Place::Input`, which isn't compacted. If a commit gets no
+    // response, that record shows whether the commit succeeded.
     let mut places = vec![Place::Input];
     places.extend(
         Place::ALL

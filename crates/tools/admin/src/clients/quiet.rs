@@ -17,8 +17,7 @@ pub fn is_group_refused(error: &KafkaError) -> bool {
     error.rdkafka_error_code() == Some(RDKafkaErrorCode::GroupAuthorizationFailed)
 }
 
-/// A client context that disables librdkafka's log. Nothing is lost, because librdkafka also returns the important
-/// errors to the caller.
+/// A client context that disables librdkafka's log. librdkafka also returns the important errors to the caller.
 #[derive(Debug, Default)]
 pub struct Quiet {
     unreachable: UnreachableNote,

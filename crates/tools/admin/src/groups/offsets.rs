@@ -88,8 +88,8 @@ async fn fetch_offsets(
 }
 
 /// Looks up the leader of each partition. Call this after the group's coordinator has answered. If a dead broker was
-/// the previous coordinator, an answer shows that the failover is done, so that broker's partitions have new leaders
-/// too.
+/// the previous coordinator, an answer shows that the failover is done. The dead broker's partitions then have new
+/// leaders too.
 pub async fn current_leaders(brokers: &mut Brokers) -> Result<BTreeMap<TopicPartition, i32>> {
     retrying(brokers, async |brokers| Ok(leaders(&brokers.refresh(None).await?))).await
 }

@@ -75,8 +75,8 @@ impl PartitionDescription {
         let Some(moving) = moving else {
             return self.replicas.len();
         };
-        // Use `moving` only if it matches this replica list. The two come from separate requests, and the reassignment
-        // may have ended in between.
+        // Use `moving` only if this replica list has a replica that the reassignment adds or removes. The list and
+        // `moving` come from separate requests, and the reassignment may have ended in between.
         let mut changing = moving.adding.iter().chain(&moving.removing);
         if changing.any(|id| self.replicas.contains(id)) {
             moving.replicas.len() - moving.adding.len()

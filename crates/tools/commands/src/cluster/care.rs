@@ -256,8 +256,8 @@ impl Advisor<'_> {
         if count == 0 || count % 2 == 1 {
             return None;
         }
-        // The number of voters is even, so suggest one to remove. Prefer an unresponsive voter, and choose the leader
-        // only if there is no other voter.
+        // Choose the voter to suggest for removal, in case no observer can be added. Prefer an unresponsive voter, and
+        // choose the leader only if there is no other voter.
         let spare = voters.iter().max_by_key(|voter| {
             let leads = voter.role == QuorumRole::Leader;
             (!leads, !voter.as_voter().answers, voter.node)
