@@ -154,8 +154,8 @@ impl Loaded<'_> {
         })
     }
 
-    /// Measures how long it takes to create topics. This measurement runs last, because deleting so many partitions
-    /// would disturb later measurements.
+    /// Measures how long it takes to create topics. Deleting so many partitions would disturb later measurements, so
+    /// only `many` runs afterwards. `many` first waits for the deletions.
     pub(super) fn create_topics(&self, results: &mut Results) -> anyhow::Result<()> {
         for (name, partitions) in [("topics", CREATED), ("topics-3000", MANY), ("topics-10000", VERY_MANY)] {
             // Measure `VERY_MANY` partitions only for Klamm, because Apache Kafka would need many minutes to create

@@ -203,8 +203,8 @@ pub(super) const TOOLS: &[Tool] = &[
     },
 ];
 
-/// The tools whose Kafka versions parse their arguments with Java's argparse4j. These tools print their help to
-/// standard output and exit with 0. They also reject arguments that aren't options.
+/// The tools that imitate Java's argparse4j parser. They print their help to standard output and exit with 0. They also
+/// reject arguments that aren't options.
 pub(super) const LIKE_ARGPARSE: [&str; 3] = [
     "kafka-producer-perf-test",
     "kafka-verifiable-consumer",

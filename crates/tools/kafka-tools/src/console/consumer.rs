@@ -118,7 +118,7 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
             .subscribe(&[topic])
             .with_context(|| format!("subscribing to {topic} failed"))?,
         (None, include) => {
-            // `--include` is passed on unchanged, so librdkafka interprets it as a POSIX extended regular expression.
+            // librdkafka reads `--include` as a POSIX extended regular expression. Java's syntax isn't translated.
             let pattern = format!("^({})$", include.unwrap_or_default());
             consumer
                 .subscribe(&[&pattern])

@@ -127,7 +127,7 @@ fn terse_list(head: &str, refused: &BTreeMap<TopicPartition, Error>) -> Error {
     Error::new(Terse(format!("{head}{}", lines.collect::<String>())))
 }
 
-/// Validates the plan before any request is sent, with the same checks as Kafka's tool.
+/// Validates the plan without asking the cluster, with the same checks as Kafka's tool.
 fn check(plan: &[PlannedReplicas]) -> Result<()> {
     if plan.is_empty() {
         bail!("Partition reassignment list cannot be empty");

@@ -140,8 +140,8 @@ fn latency(timeline: &Timeline) -> Vec<Curve> {
     ]
 }
 
-/// The timeline's buckets up to `Timeline::end_us`. Later buckets contain only the reads of the final check, which the
-/// charts leave out.
+/// The timeline's buckets up to `Timeline::end_us`. Later buckets contain only the reads of consumers and groups that
+/// were still catching up. The charts leave these reads out.
 fn buckets(timeline: &Timeline) -> impl Iterator<Item = &Bucket> {
     let count = timeline.end_us().div_ceil(timeline.bucket_us().max(1)) as usize;
     timeline.buckets().iter().take(count)

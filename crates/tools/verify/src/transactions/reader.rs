@@ -17,8 +17,8 @@ use crate::recorder::Recorder;
 
 /// The time limit for fetching the group's offsets, and for a seek.
 const OFFSETS_WITHIN: Duration = Duration::from_secs(5);
-/// How often `resume` fetches the group's offsets while it waits for the probe offset that it has committed. `resume`
-/// fails after this many fetches. `PAUSE` is the time between two fetches.
+/// `resume` fails if this many fetches of the group's offsets don't return the probe offset that it has committed.
+/// `PAUSE` is the time between two fetches.
 const PROBE_FETCHES: u32 = 20;
 const PAUSE: Duration = Duration::from_millis(25);
 
