@@ -351,6 +351,7 @@ impl LogManager {
         at: usize,
         partitions: &[(TopicPartition, TopicId)],
     ) -> Result<Vec<RetiredPartition>, LogManagerError> {
+        let awaited = self.awaits_rewriting(at);
         for (name, topic_id) in partitions {
             self.forget(at);
             let id = TopicIdPartition {
@@ -360,7 +361,11 @@ impl LogManager {
             self.unopened.lock().remove(&(id, at));
         }
         let names: Vec<(&TopicPartition, Uuid)> = partitions.iter().map(|(name, id)| (name, id.0)).collect();
-        Ok(self.open_directory(at)?.retire_partitions(&names)?)
+        let retired = self.open_directory(at)?.retire_partitions(&names)?;
+        if awaited && retired.iter().all(Result::is_ok) {
+            self.catch_up_unless_waiting(at);
+        }
+        Ok(retired)
     }
 
     /// Takes the list of deleted partitions' directories that the previous broker process didn't remove.

@@ -10,7 +10,7 @@
 use std::collections::HashSet;
 
 use storage::{Checkpoint, CheckpointEntry, OpenInput};
-use types::{Offset, TimestampMs, TopicIdPartition, TopicName, TopicPartition};
+use types::{Offset, TimestampMs, TopicIdPartition, TopicPartition};
 
 use super::LogManager;
 
@@ -52,20 +52,13 @@ impl LogManager {
         places.find(|(_, log)| !log.is_open).map(|((_, at), _)| *at)
     }
 
-    /// Resets the checkpointed offsets of the unopened logs that `is_replaced` selects, and returns their directories.
-    /// These logs belong to deleted topics, so their offsets must not apply to a new topic of the same name.
-    pub(crate) fn reset_unopened(&self, is_replaced: impl Fn(&TopicIdPartition, &TopicName) -> bool) -> Vec<usize> {
-        let mut directories = Vec::new();
-        for ((id, at), log) in self.unopened.lock().iter_mut() {
-            if is_replaced(id, &log.partition.topic) {
-                log.input.recovery_point = Offset::ZERO;
-                log.input.high_watermark = Offset::ZERO;
-                log.input.log_start_offset = Offset::ZERO;
-                log.cleaned = None;
-                directories.push(*at);
-            }
-        }
-        directories
+    /// The id, name and directory of each unopened log.
+    pub(crate) fn unopened_logs(&self) -> Vec<(TopicIdPartition, TopicPartition, usize)> {
+        let unopened = self.unopened.lock();
+        let closed = unopened.iter().filter(|(_, log)| !log.is_open);
+        closed
+            .map(|((id, at), log)| (*id, log.partition.clone(), *at))
+            .collect()
     }
 
     /// Whether the directory holds an unopened log.
@@ -95,8 +88,14 @@ impl LogManager {
             log.is_open |= is_this;
             is_this || *place != at || log.partition != *partition
         });
-        if awaited
-            && !self.awaits_rewriting(at)
+        if awaited {
+            self.catch_up_unless_waiting(at);
+        }
+    }
+
+    /// Writes the directory's incarnation file, unless other unopened logs still have to be rewritten (UNOPENED-2).
+    pub(super) fn catch_up_unless_waiting(&self, at: usize) {
+        if !self.awaits_rewriting(at)
             && let Err(error) = self.catch_up(at)
         {
             tracing::warn!(

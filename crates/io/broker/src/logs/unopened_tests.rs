@@ -110,17 +110,23 @@ fn a_log_without_room_to_open_it_keeps_its_start_and_its_place() {
 #[test]
 fn a_directory_without_a_mark_gets_none_before_its_logs_are_open() {
     let (name, id) = replica();
-    let disk = with_a_log();
-    disk.remove_file(Path::new("/two/klamm.incarnation")).unwrap();
-    leave_no_room(&disk);
-    let (logs, found) = life(&disk);
-    assert!(found.unclean && found.unclean_partitions.contains(&id));
-    let is_marked = || disk.exists(Path::new("/two/klamm.incarnation")).unwrap();
-    logs.catch_up(1).unwrap();
-    assert!(!is_marked());
-    disk.heal();
-    logs.create(1, &name, id, LogConfig::default(), NOW).unwrap();
-    assert!(is_marked());
+    for is_deleted in [false, true] {
+        let disk = with_a_log();
+        disk.remove_file(Path::new("/two/klamm.incarnation")).unwrap();
+        leave_no_room(&disk);
+        let (logs, found) = life(&disk);
+        assert!(found.unclean && found.unclean_partitions.contains(&id));
+        let is_marked = || disk.exists(Path::new("/two/klamm.incarnation")).unwrap();
+        logs.catch_up(1).unwrap();
+        assert!(!is_marked());
+        disk.heal();
+        if is_deleted {
+            drop(logs.retire(1, &[(name.clone(), id.topic_id)]).unwrap());
+        } else {
+            logs.create(1, &name, id, LogConfig::default(), NOW).unwrap();
+        }
+        assert!(is_marked());
+    }
 }
 
 #[tokio::test]

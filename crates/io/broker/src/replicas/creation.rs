@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures::future::join_all;
 use metadata::{MetadataImage, PartitionRegistration};
 use storage::{Log, LogConfig};
-use types::{Offset, PartitionIndex, TopicId, TopicIdPartition, TopicName, TopicPartition};
+use types::{Offset, TopicId, TopicIdPartition, TopicName, TopicPartition};
 
 use super::removal::name_of;
 use super::replica_manager::ReplicaManager;
@@ -20,7 +20,7 @@ const MADE_AT_ONCE: usize = 64;
 
 /// For each new replica: the index of its log directory, and its log or the error of the creation. A replica has no
 /// entry if its directory went offline meanwhile.
-type MadeLogs = HashMap<TopicIdPartition, (usize, Result<Log, LogManagerError>)>;
+type MadeLogs = HashMap<TopicIdPartition, (usize, Result<Log, Arc<LogManagerError>>)>;
 
 /// A cache of topic settings, so that they are resolved once per topic and not for each partition.
 pub(super) type Settings = HashMap<TopicId, PartitionSettings>;
@@ -38,6 +38,7 @@ impl ReplicaManager {
         image: &Arc<MetadataImage>,
         ids: &BTreeSet<TopicIdPartition>,
     ) {
+        self.remove_replaced(image, ids).await;
         let ids: Vec<TopicIdPartition> = ids.iter().copied().collect();
         let (mut settings, mut news) = (Settings::new(), RoleNews::default());
         for ids in ids.chunks(MADE_AT_ONCE) {
@@ -123,15 +124,15 @@ impl ReplicaManager {
             let (logs, now) = (Arc::clone(&self.logs), self.shared.clock.now());
             let replicas = Arc::clone(self);
             let make = move || {
-                let make = |wanted: WantedLog| {
-                    // Create no log while the checkpoint files may still list a deleted replica of the same name. After
-                    // a kill, the old log start offset would apply to the new log, and delete its records.
-                    let forgotten = replicas
-                        .forget_removed(directory)
-                        .inspect_err(|_| logs.forget(directory));
-                    let log =
-                        forgotten.and_then(|()| logs.create(directory, &wanted.name, wanted.id, wanted.config, now));
-                    (wanted.id, log)
+                let forgotten = replicas.forget_removed(directory).map_err(Arc::new);
+                let make = |WantedLog { id, name, config }| match &forgotten {
+                    // Create no new log while the checkpoint files may still list a deleted replica of the same name.
+                    // After a kill, the old log start offset would apply to the new log, and delete its records.
+                    Err(error) if logs.directory_of_unopened(id).is_none() => {
+                        logs.forget(directory);
+                        (id, Err(Arc::clone(error)))
+                    }
+                    _ => (id, logs.create(directory, &name, id, config, now).map_err(Arc::new)),
                 };
                 wanted.into_iter().map(make).collect::<Vec<_>>()
             };
@@ -164,7 +165,6 @@ impl ReplicaManager {
     ) -> BTreeMap<usize, Vec<WantedLog>> {
         let mut wanted: BTreeMap<usize, Vec<WantedLog>> = BTreeMap::new();
         let mut missing = Vec::new();
-        let mut names: HashMap<(&TopicName, PartitionIndex), TopicIdPartition> = HashMap::new();
         {
             let (hosted, offline) = (self.hosted.read(), self.offline.lock());
             for id in ids {
@@ -174,30 +174,10 @@ impl ReplicaManager {
                 let local = registration.replicas.contains(&self.shared.local);
                 if local && !hosted.contains_key(id) && !offline.contains(id) {
                     missing.push((*id, registration, topic));
-                    names.insert((topic, id.partition), *id);
                 }
             }
         }
-        if missing.is_empty() {
-            return wanted;
-        }
-        let is_replaced = |id: &TopicIdPartition, topic: &TopicName| {
-            names.get(&(topic, id.partition)).is_some_and(|wanted| wanted != id)
-        };
-        for directory in self.logs.reset_unopened(is_replaced) {
-            self.note_removal(directory);
-        }
-        let mut found = self.found.lock();
-        // A log found at startup with this name but another topic id belongs to a deleted topic. That old log is closed
-        // here, and the new log replaces its directory. Otherwise the later removal of stray logs would delete the new
-        // directory (RM-1).
-        found.retain(|other, log| {
-            let is_replaced = is_replaced(other, &log.topic);
-            if is_replaced {
-                self.note_removal(log.directory);
-            }
-            !is_replaced
-        });
+        let found = self.found.lock();
         for (id, registration, topic) in missing {
             // The replica's log may be in an offline directory. Then no log is created, because an empty log would
             // replace the existing records.
@@ -276,11 +256,14 @@ fn registered(image: &MetadataImage, id: TopicIdPartition) -> Option<(&Partition
 mod tests {
     use std::io::ErrorKind;
     use std::path::{Path, PathBuf};
+    use std::time::Duration;
 
     use records::{BatchBuilder, NewRecord};
     use storage::testing::{MemoryFileSystem, Operation};
     use storage::{Checkpoint, CheckpointEntry, FileSystem, read_text};
-    use types::{BrokerId, TimestampMs, Uuid};
+    use tokio::task::yield_now;
+    use tokio::time::timeout;
+    use types::{BrokerId, PartitionIndex, TimestampMs, Uuid};
 
     use super::*;
     use crate::BlockingPool;
@@ -358,5 +341,21 @@ mod tests {
     #[tokio::test]
     async fn a_new_log_gets_no_checkpoint_of_an_old_log_that_had_no_room_to_open() {
         create_again_on_a_full_disk(Operation::Open, "/one/a-0/0000").await;
+    }
+
+    /// The old log may be what fills the disk. If its deletion waited for the checkpoints, the disk would stay full.
+    #[tokio::test]
+    async fn the_old_log_is_deleted_although_the_checkpoints_can_not_be_rewritten() {
+        let disk = with_deleted_topic("a");
+        disk.fail(Operation::Write, CHECKPOINT, ErrorKind::StorageFull);
+        let lone = LoneBroker::on_disk(&["a"], &["/one"], Arc::new(disk.clone()), BlockingPool::Inline).await;
+        let names = || disk.read_dir(Path::new("/one")).unwrap();
+        let deleted = async {
+            while names().iter().any(|name| name.starts_with("a-0")) {
+                assert!(!lone.context().replicas.make_room(0));
+                yield_now().await;
+            }
+        };
+        timeout(Duration::from_secs(30), deleted).await.unwrap();
     }
 }

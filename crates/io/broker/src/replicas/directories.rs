@@ -61,6 +61,10 @@ impl ReplicaManager {
         };
         let count = removals.count.load(Ordering::Acquire);
         if removals.checkpointed.load(Ordering::Acquire) <= count {
+            // Force a write of the cleaner checkpoint. The remembered entries don't include those of unopened logs.
+            if let Some(last_cleaned) = self.checkpoints.get(directory) {
+                *last_cleaned.lock() = None;
+            }
             self.write_checkpoints(directory)?;
             removals.checkpointed.fetch_max(count + 1, Ordering::AcqRel);
         }

@@ -1,7 +1,7 @@
 //! Removes replicas from this broker. Their directories are renamed immediately, in batches, and deleted after
 //! `file.delete.delay.ms`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -39,6 +39,44 @@ impl ReplicaManager {
                 delay: partition.settings().log.file_delete_delay,
                 ending: Some(partition),
             });
+        }
+        self.retire_directories(retiring).await;
+    }
+
+    /// Removes the logs from startup whose topic was deleted and created again while this broker was down (RM-1). Call
+    /// it before the replicas in `ids` are created, because a new log needs the directory name of the old one.
+    pub(super) async fn remove_replaced(self: &Arc<Self>, image: &MetadataImage, ids: &BTreeSet<TopicIdPartition>) {
+        let is_replaced = |old: TopicIdPartition, name: &TopicName| {
+            let topic_id = image.topic(name.as_str()).map_or(old.topic_id, |topic| topic.id);
+            let new = TopicIdPartition { topic_id, ..old };
+            let is_local = image
+                .partition(new)
+                .is_some_and(|new| new.replicas.contains(&self.shared.local));
+            new != old && is_local && ids.contains(&new)
+        };
+        let mut retiring: BTreeMap<usize, Vec<Retiring>> = BTreeMap::new();
+        let mut retire = |id: TopicIdPartition, name: TopicPartition, directory: usize| {
+            tracing::info!(
+                partition = %name,
+                old_topic_id = %id.topic_id,
+                "deleting the log of an earlier topic with the same name"
+            );
+            retiring.entry(directory).or_default().push(Retiring {
+                id,
+                name,
+                delay: Duration::ZERO,
+                ending: None,
+            });
+        };
+        for (id, log) in self.found.lock().extract_if(|id, log| is_replaced(*id, &log.topic)) {
+            retire(id, name_of(id, log.topic), log.directory);
+        }
+        for (id, name, directory) in self.logs.unopened_logs() {
+            if is_replaced(id, &name.topic) {
+                // The removal decrements the directory's partition count, which didn't include the unopened log.
+                self.logs.take_place(directory);
+                retire(id, name, directory);
+            }
         }
         self.retire_directories(retiring).await;
     }
@@ -91,7 +129,10 @@ impl ReplicaManager {
                 logs.retire(directory, &retiring.into_iter().map(end).collect::<Vec<_>>())
             };
             let retired = self.pool_of(directory).run(retire);
-            match self.unless_offline(directory, retired).await {
+            let retired = self.unless_offline(directory, retired).await;
+            // A checkpoint that was written meanwhile may still list an unopened log, which only `retire` has dropped.
+            self.note_removal(directory);
+            match retired {
                 Some(Ok(retired)) => {
                     let retired = delays.into_iter().zip(retired);
                     let removals =
