@@ -85,7 +85,7 @@ impl Node {
                 tracing::warn!(
                     reason = answer.message,
                     effect = "this voter keeps its log and catches up",
-                    "the leader refused to let this voter rejoin with an empty metadata log"
+                    "this voter asked to discard its metadata log, and the leader refused"
                 );
                 false
             }
@@ -156,7 +156,9 @@ impl Node {
             if !is_caught_up(&metrics, *id) {
                 return Err(MembershipError::NotCaughtUp(other.node_id));
             }
-            self.check_answers(other).await?;
+            if self.check_answers(other).await.is_err() {
+                return Err(MembershipError::Rejected(format!("voter {other} doesn't answer")));
+            }
         }
         Ok(())
     }
