@@ -70,6 +70,7 @@ pub struct Flushed {
     synced_end: Offset,
     truncations: u64,
     names_version: u64,
+    has_snapshot: bool,
 }
 
 impl FlushTask {
@@ -90,6 +91,7 @@ impl FlushTask {
             synced_end: self.up_to,
             truncations: self.version.truncations(),
             names_version: self.names_version,
+            has_snapshot: self.snapshot.is_some(),
         };
         if flushes.is_given_up() || progress.is_past(&self.version) {
             return Ok(flushed);
@@ -208,7 +210,9 @@ impl Log {
         }
         self.durability.on_flushed(flushed.synced_end, flushed.names_version);
         self.segments.on_synced(flushed.synced_end);
-        self.producers.on_flushed();
+        if flushed.has_snapshot {
+            self.producers.on_snapshot_flushed();
+        }
     }
 
     /// Plans and runs a flush, and raises the recovery point. Use it only where holding the log's lock during the sync

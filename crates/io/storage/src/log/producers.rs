@@ -105,10 +105,9 @@ impl LogProducers {
         (self.bytes_since_snapshot >= SNAPSHOT_INTERVAL_BYTES).then(|| encode_snapshot(&self.states))
     }
 
-    /// Resets `bytes_since_snapshot` after a flush, if it has reached `SNAPSHOT_INTERVAL_BYTES`. The flush wrote a
-    /// producer snapshot only if that limit was already reached when it was planned. After a reset, bytes that were
-    /// appended during the flush don't count towards the next snapshot.
-    pub(crate) fn on_flushed(&mut self) {
+    /// Resets `bytes_since_snapshot` after a flush has written a snapshot, unless another snapshot has already reset
+    /// it. Bytes that were appended during the flush don't count towards the next snapshot.
+    pub(crate) fn on_snapshot_flushed(&mut self) {
         if self.bytes_since_snapshot >= SNAPSHOT_INTERVAL_BYTES {
             self.bytes_since_snapshot = 0;
         }

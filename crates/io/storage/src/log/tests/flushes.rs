@@ -1,12 +1,13 @@
 //! Flushes raise the recovery point, except after a failed sync or a truncation.
 
 use std::io::ErrorKind;
+use std::path::Path;
 
 use types::Offset;
 
-use super::fixture::{NOW, batch, fill, open, small_segments, unclean};
+use super::fixture::{DIRECTORY, NOW, batch, fill, open, small_segments, unclean};
 use crate::testing::{MemoryFileSystem, Operation};
-use crate::{LogConfig, LogError};
+use crate::{FileSystem, LogConfig, LogError};
 
 #[test]
 fn a_failed_sync_is_never_retried() {
@@ -38,6 +39,21 @@ fn a_flush_raises_the_recovery_point_to_the_log_end_at_its_start() {
     log.flush_now().unwrap();
     assert_eq!(log.recovery_point(), Offset(63));
     assert!(log.flush_task().is_none());
+}
+
+/// With `flush.messages=1`, a flush is nearly always running. Without snapshots, the startup after a kill would replay
+/// the whole active segment.
+#[test]
+fn a_producer_snapshot_that_becomes_due_during_a_flush_is_written_by_the_next_flush() {
+    let disk = MemoryFileSystem::new();
+    let mut log = open(&disk, &LogConfig::default(), unclean(Offset(0)));
+    fill(&mut log, 1, 1);
+    let task = log.flush_task().unwrap();
+    log.append(&[batch(3, 1, 17, 1 << 20, 30)], NOW).unwrap();
+    log.on_flushed(task.run().unwrap());
+    log.flush_now().unwrap();
+    let snapshot = Path::new(DIRECTORY).join("00000000000000000020.snapshot");
+    assert!(disk.exists(&snapshot).unwrap());
 }
 
 #[test]
