@@ -204,6 +204,7 @@ impl ReplicaManager {
         settings: PartitionSettings,
         made: &mut MadeLogs,
     ) -> Option<Arc<Partition>> {
+        let _handover = self.handover.lock();
         let found = self.found.lock().remove(&id);
         let (log, directory, high_watermark) = match (found, made.remove(&id)) {
             (Some(mut found), _) => {

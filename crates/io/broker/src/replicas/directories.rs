@@ -92,7 +92,25 @@ impl ReplicaManager {
         let mut last_cleaned = self.checkpoints.get(directory).map(Mutex::lock);
         let (mut recovery, mut high, mut start) = (Vec::new(), Vec::new(), Vec::new());
         let mut cleaned = Vec::new();
-        for partition in self.partitions_in(directory) {
+        let handover = self.handover.lock();
+        // Keep the checkpoint entries of logs that were found on disk at startup, but aren't used by a replica yet.
+        for (id, found) in self
+            .found
+            .lock()
+            .iter()
+            .filter(|(_, found)| found.directory == directory)
+        {
+            let entry = |offset| checkpoint_entry(*id, &found.topic, offset);
+            recovery.push(entry(found.log.recovery_point()));
+            high.push(entry(found.high_watermark));
+            if found.log.log_start_offset() > Offset::ZERO {
+                start.push(entry(found.log.log_start_offset()));
+            }
+            cleaned.extend(found.log.cleaned_up_to().map(entry));
+        }
+        let partitions = self.partitions_in(directory);
+        drop(handover);
+        for partition in partitions {
             let status = partition.status();
             let entry = |offset| checkpoint_entry(partition.id(), partition.topic(), offset);
             recovery.push(entry(partition.recovery_point()));
@@ -109,21 +127,6 @@ impl ReplicaManager {
             high.push(entry(status.high_watermark));
             start.push(entry(status.log_start_offset));
             cleaned.extend(partition.cleaned_up_to().map(entry));
-        }
-        // Keep the checkpoint entries of logs that were found on disk at startup, but aren't used by a replica yet.
-        for (id, found) in self
-            .found
-            .lock()
-            .iter()
-            .filter(|(_, found)| found.directory == directory)
-        {
-            let entry = |offset| checkpoint_entry(*id, &found.topic, offset);
-            recovery.push(entry(found.log.recovery_point()));
-            high.push(entry(found.high_watermark));
-            if found.log.log_start_offset() > Offset::ZERO {
-                start.push(entry(found.log.log_start_offset()));
-            }
-            cleaned.extend(found.log.cleaned_up_to().map(entry));
         }
         for (checkpoint, entries) in [
             (Checkpoint::RecoveryPoint, &recovery),

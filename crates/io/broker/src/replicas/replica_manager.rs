@@ -44,6 +44,9 @@ pub struct ReplicaManager {
     pub(super) read_pools: Vec<BlockingPool>,
     pub(super) hosted: RwLock<HashMap<TopicIdPartition, Arc<Partition>>>,
     pub(super) found: Mutex<HashMap<TopicIdPartition, FoundLog>>,
+    /// Held while a log moves from `found` to `hosted`, and while the checkpoint writer lists both. Otherwise the
+    /// checkpoint files could omit the log.
+    pub(super) handover: Mutex<()>,
     /// Whether the stray logs (those that belong to no replica of this broker) have been removed. That happens once,
     /// with the first metadata image.
     pub(super) sorted_out: Mutex<bool>,
@@ -89,6 +92,7 @@ impl ReplicaManager {
             pool,
             hosted: RwLock::default(),
             found: Mutex::new(found),
+            handover: Mutex::default(),
             sorted_out: Mutex::new(false),
             checkpoints,
             removals,
