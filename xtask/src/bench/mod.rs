@@ -1,6 +1,6 @@
 //! `cargo xtask bench`: runs `klamm bench` against nodes of Klamm and of Apache Kafka with the same properties.
 //!
-//! - `rows`: the list of reported figures, with their goals.
+//! - `rows`: the list of reported metrics, with their goals.
 //! - `results`: the measured values, their spread, and the ratio of Klamm to Kafka. Like `rows`, it does no I/O.
 //! - `campaign`: repeats the measurements for both systems. `session`: all measurements of one system on new nodes.
 //! - `loads`, `transactions`, `secured`, `java_producer`: the measurements under load, of transactions, with TLS and

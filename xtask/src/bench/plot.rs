@@ -1,4 +1,4 @@
-//! Draws bar charts that compare Klamm with Kafka, including the spread across repetitions. Each figure has two
+//! Draws bar charts that compare Klamm with Kafka, including the spread across repetitions. Each metric has two
 //! horizontal bars, one above the other.
 
 use std::fmt::Write as _;
@@ -30,7 +30,7 @@ pub(super) enum Scale {
     Logarithmic,
 }
 
-/// The two bars of one figure, for Kafka and for Klamm.
+/// The two bars of one metric, for Kafka and for Klamm.
 #[derive(Debug)]
 pub(super) struct Pair {
     pub(super) name: String,

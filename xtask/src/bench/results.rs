@@ -1,4 +1,4 @@
-//! The results, by system, figure and run.
+//! The benchmark's measured values, by system (Kafka or Klamm), metric and repetition.
 
 use std::collections::BTreeMap;
 
@@ -65,7 +65,7 @@ pub(super) struct Line {
 }
 
 impl Results {
-    /// Adds the value that one repetition has measured for a figure.
+    /// Records one repetition's value for the metric `key` of a measurement.
     pub(super) fn add(&mut self, system: System, measurement: &'static str, key: &'static str, value: f64) {
         self.values.entry((system, measurement, key)).or_default().push(value);
     }
@@ -75,7 +75,7 @@ impl Results {
         self.others.entry(measurement).or_default().push(cores);
     }
 
-    /// The spread of a figure.
+    /// The lowest, median and highest value of a metric across the repetitions.
     pub(super) fn spread(&self, system: System, measurement: &'static str, key: &'static str) -> Option<Spread> {
         Spread::of(self.values(system, measurement, key))
     }
@@ -84,7 +84,7 @@ impl Results {
         self.values.get(&(system, measurement, key)).map_or(&[], Vec::as_slice)
     }
 
-    /// The rows of all measured figures.
+    /// The rows of all measured metrics.
     pub(super) fn lines(&self) -> Vec<Line> {
         ROWS.iter().filter_map(|row| self.line(*row)).collect()
     }

@@ -1,6 +1,6 @@
-//! The figures in the order of the table, with their goals.
+//! The benchmark's metrics and their goals, in the order of the result table.
 
-/// The goal of a figure.
+/// The value that a metric should reach.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) enum Goal {
     /// Klamm's value must be at least Kafka's value times this factor.
@@ -9,11 +9,11 @@ pub(super) enum Goal {
     AtMost(f64),
     /// At most this value, independent of Kafka.
     Below(f64),
-    /// No goal. The figure is only reported to explain other figures.
+    /// No goal. The metric is only reported to explain other metrics.
     None,
 }
 
-/// The definition of a figure, which is one measured quantity and one row of the result table.
+/// The definition of a metric, which is one measured quantity and one row of the result table.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Row {
     /// The name of its measurement, for `--only`.
@@ -38,7 +38,7 @@ const fn row(measurement: &'static str, key: &'static str, name: &'static str, u
 
 use Goal::{AtLeast, AtMost, Below};
 
-/// All figures.
+/// All metrics of the benchmark.
 #[rustfmt::skip]
 pub(super) const ROWS: &[Row] = &[
     row("start-one", "seconds", "start of one node with an empty disk", "s", AtMost(0.1)),

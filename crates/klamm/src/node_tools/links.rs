@@ -23,7 +23,8 @@ impl LinksArgs {
     pub(crate) fn run(&self) -> Result<()> {
         let target = match &self.target {
             Some(target) => target.clone(),
-            None => std::env::current_exe().context("can't find this program: give its path with --target")?,
+            None => std::env::current_exe()
+                .context("can't determine the path of the klamm executable: give its path with --target")?,
         };
         let links: Vec<PathBuf> = super::tool::names()
             .into_iter()

@@ -65,7 +65,8 @@ pub(super) fn run(words: &[OsString]) -> Result<ExitCode> {
 /// Builds the command that runs `klamm server`. `kafka-server-stop` recognizes a node's process by the words `klamm
 /// server` in its command line.
 pub(crate) fn server_command() -> Result<Command> {
-    let mut command = Command::new(std::env::current_exe().context("can't find this program")?);
+    let mut command =
+        Command::new(std::env::current_exe().context("can't determine the path of the klamm executable")?);
     command.arg0("klamm").arg("server");
     Ok(command)
 }

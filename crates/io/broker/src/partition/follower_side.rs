@@ -109,7 +109,8 @@ impl From<NotWritten> for PushError {
 }
 
 impl Partition {
-    /// From now on, refuses to start replication for any command older than `turn` (REPL-4).
+    /// Assigns this follower replica to a replication stream, and fences the streams that it was assigned to before.
+    /// `turn.number` orders these assignments, so that only one stream replicates the partition at a time (REPL-4).
     pub(crate) fn begin_turn(&self, turn: &FollowTurn) {
         self.turn.fetch_max(turn.number, Ordering::AcqRel);
     }

@@ -148,7 +148,8 @@ impl ReplicaManager {
         if !due.is_empty()
             && let Err(error) = self.write_checkpoints(directory)
         {
-            tracing::warn!(%error, effect = "compaction is postponed", "failed to write the checkpoint files");
+            let path = self.logs.path(directory).display();
+            tracing::warn!(%path, %error, effect = "compaction is postponed", "failed to write the checkpoint files");
             due.clear();
         }
         due

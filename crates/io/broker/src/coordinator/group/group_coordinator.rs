@@ -211,8 +211,8 @@ impl ImageListener for GroupCoordinator {
     fn on_image(&self, image: &Arc<MetadataImage>, delta: &ImageDelta) {
         self.runtime.on_image(image, delta);
         if !delta.topics_deleted.is_empty() {
-            // Committed offsets are stored by topic name. The offsets of a deleted topic are removed even if a new
-            // topic with the same name already exists.
+            // Remove the committed offsets of a deleted topic, even if a new topic already has its name. Offsets are
+            // stored by topic name, so the new topic would otherwise inherit them.
             let deleted: Vec<TopicName> = delta.topics_deleted.values().cloned().collect();
             self.runtime.on_topics_deleted(&deleted);
         }
