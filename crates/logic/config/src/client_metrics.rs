@@ -1,8 +1,9 @@
 //! Subscriptions to clients' metrics (KIP-714): the configuration of a `client-metrics` resource.
 
-use regex::{Regex, RegexBuilder};
+use regex::Regex;
 use thiserror::Error;
 
+use crate::pattern::compile_whole_match_within;
 use crate::value;
 
 /// The default of `interval.ms`.
@@ -144,11 +145,7 @@ fn pattern(entry: &str) -> Result<(ClientTrait, Regex), ClientMetricsError> {
             "longer than {PATTERN_BYTES_MAX} bytes"
         )));
     }
-    let whole = RegexBuilder::new(&format!("^(?:{})$", regex.trim()))
-        .size_limit(COMPILED_BYTES_MAX)
-        .dfa_size_limit(COMPILED_BYTES_MAX)
-        .build()
-        .map_err(|_| refused())?;
+    let whole = compile_whole_match_within(regex.trim(), COMPILED_BYTES_MAX).map_err(|_| refused())?;
     Ok((wanted, whole))
 }
 
@@ -198,7 +195,15 @@ mod tests {
         let many = many.join(",");
         let long = format!("client_id={}", "a".repeat(PATTERN_BYTES_MAX));
         let costly = "client_id=(\\w{200}){200}";
-        for value in ["nonsense", "client_age=7", "client_id=(", &many, &long, costly] {
+        for value in [
+            "nonsense",
+            "client_age=7",
+            "client_id=(",
+            "client_id=a)|(b",
+            &many,
+            &long,
+            costly,
+        ] {
             assert!(
                 matches!(refused("match", value), ClientMetricsError::Pattern(_)),
                 "{value}"

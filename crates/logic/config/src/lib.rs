@@ -25,6 +25,7 @@ mod host_limits;
 mod key;
 mod listeners;
 mod nearest;
+mod pattern;
 mod quorum;
 mod reader;
 #[cfg(test)]
@@ -48,6 +49,7 @@ pub use error::{ConfigError, ConfigErrors, Warning, shown_key};
 pub use host_limits::host_limits;
 pub use key::{ConfigKey, ConfigType, DefaultValue, Support, UpdateMode};
 pub use listeners::{Endpoint, Listener, Listeners, SecurityProtocol};
+pub use pattern::compile_whole_match;
 pub use quorum::{QuorumConfig, QuorumVoter};
 pub use server::{
     GroupConfig, LogConfig, NetworkConfig, ProcessRoles, QuotaConfig, ReplicationConfig, ServerConfig, SessionConfig,

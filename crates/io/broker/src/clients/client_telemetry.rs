@@ -204,8 +204,8 @@ impl State {
         self.configs = image.client_metrics().cloned().collect();
         let texts = |config: &Arc<ConfigMap>| {
             let texts = config.iter().map(|(key, text)| (key.as_str(), text.as_str()));
-            // Skips a subscription that can't be parsed. The controller has validated the subscription, so it must use
-            // syntax from a newer Klamm release.
+            // Skips a subscription that can't be parsed. The controller that accepted it ran another Klamm release, with
+            // other rules.
             ClientMetricsSubscription::parse(texts).ok()
         };
         let subscriptions = self.configs.iter().filter_map(texts).collect();

@@ -257,12 +257,12 @@ impl<'a> Providers<'a> {
     }
 }
 
-/// Compiles `allowlist.pattern`. The pattern is anchored, because Java's `matches` compares the whole name.
+/// Compiles `allowlist.pattern`. As in Kafka, it must match the whole name of a variable.
 fn read_pattern(parameter: Option<(String, &str)>) -> Result<Option<Regex>, ConfigError> {
     let Some((key, pattern)) = parameter else {
         return Ok(None);
     };
-    Regex::new(&format!("^(?:{pattern})$"))
+    crate::compile_whole_match(pattern)
         .map(Some)
         .map_err(|_| ConfigError::invalid(key, pattern, "expected a regular expression"))
 }
@@ -401,7 +401,7 @@ config.providers.vault.class=com.example.Vault
         }
         let mut properties = Properties::parse(SETUP);
         properties.set("config.providers.file.param.allowed.paths", "/nowhere");
-        properties.set("config.providers.env.param.allowlist.pattern", "(");
+        properties.set("config.providers.env.param.allowlist.pattern", "a)|(b");
         let errors = resolve_providers(&properties, &SOURCES).unwrap_err();
         assert_eq!(errors.0.len(), 2, "{errors}");
     }

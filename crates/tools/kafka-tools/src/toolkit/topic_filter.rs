@@ -15,8 +15,7 @@ impl TopicFilter {
         let quote = |letter: char| matches!(letter, '"' | '\'');
         let text = text.trim().replace(',', "|").replace(' ', "");
         let text = text.trim_start_matches(quote).trim_end_matches(quote);
-        let pattern = Regex::new(&format!("^(?:{text})$"));
-        let pattern = pattern.with_context(|| format!("{text} is an invalid regex."))?;
+        let pattern = config::compile_whole_match(text).with_context(|| format!("{text} is an invalid regex."))?;
         Ok(Self { pattern })
     }
 
@@ -41,5 +40,6 @@ mod tests {
         assert!(!filter.includes("bc") && !filter.includes("xa"));
         assert!(TopicFilter::all().unwrap().includes("any"));
         TopicFilter::parse("(").unwrap_err();
+        TopicFilter::parse("a)|(b").unwrap_err();
     }
 }
