@@ -69,9 +69,9 @@ pub trait EpochLookup {
     fn log_start_offset(&self) -> Offset;
     /// The offset that the next appended record will get.
     fn log_end_offset(&self) -> Offset;
-    /// The largest epoch in the log that isn't above `epoch`, with its end offset. If all epochs are above `epoch`, a
-    /// broker's log returns `epoch` with the start offset of its first epoch. `None` if the log has no epochs, or
-    /// `epoch` is negative.
+    /// The largest epoch in the log that isn't above `epoch`, with its end offset. If all epochs are above `epoch`, it
+    /// returns `epoch` with the start offset of the first epoch. `None` if the log has no epochs, or `epoch` is
+    /// negative.
     fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> Option<EpochEnd>;
     /// The epoch of the last record.
     fn latest_epoch(&self) -> Option<LeaderEpoch>;
@@ -127,8 +127,7 @@ pub fn truncation_target(log: &dyn EpochLookup, leader: EpochEnd) -> Offset {
 pub(crate) mod tests {
     use super::*;
 
-    /// A log for tests: its start and end offsets, and the start offset of each leader epoch. Unlike a broker's log, it
-    /// returns no end offset for an epoch that is older than all its epochs.
+    /// A log for tests: its start and end offsets, and the start offset of each leader epoch.
     #[derive(Debug, Clone)]
     pub(crate) struct Epochs {
         pub(crate) start: i64,
@@ -144,11 +143,15 @@ pub(crate) mod tests {
             Offset(self.end)
         }
         fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> Option<EpochEnd> {
-            let at = self.starts.iter().rposition(|&(known, _)| known <= epoch.0)?;
-            let end = self.starts.get(at + 1).map_or(self.end, |next| next.1);
+            if self.starts.is_empty() || epoch.0 < 0 {
+                return None;
+            }
+            let (older, newer) = self
+                .starts
+                .split_at(self.starts.partition_point(|start| start.0 <= epoch.0));
             Some(EpochEnd {
-                epoch: LeaderEpoch(self.starts[at].0),
-                end_offset: Offset(end),
+                epoch: older.last().map_or(epoch, |found| LeaderEpoch(found.0)),
+                end_offset: Offset(newer.first().map_or(self.end, |next| next.1)),
             })
         }
         fn latest_epoch(&self) -> Option<LeaderEpoch> {
@@ -206,10 +209,35 @@ pub(crate) mod tests {
             reconcile(&leader, &ask(5, 2)),
             FollowAnswer::RestartAtLogStart(Offset(8))
         );
+    }
+
+    #[test]
+    fn a_follower_whose_epoch_the_leader_has_deleted_truncates_to_the_log_start() {
+        let leader = Epochs {
+            start: 8,
+            end: 12,
+            starts: vec![(4, 8)],
+        };
+        let end = EpochEnd {
+            epoch: LeaderEpoch(2),
+            end_offset: Offset(8),
+        };
+        assert_eq!(reconcile(&leader, &ask(9, 2)), FollowAnswer::Truncate(end));
+        assert_eq!(reconcile(&leader, &ask(8, 2)), FollowAnswer::Append(Offset(8)));
+    }
+
+    #[test]
+    fn a_follower_starts_over_if_the_leader_has_no_epochs_to_compare() {
+        let leader = Epochs {
+            start: 8,
+            end: 8,
+            starts: vec![],
+        };
         assert_eq!(
             reconcile(&leader, &ask(9, 2)),
             FollowAnswer::RestartAtLogStart(Offset(8))
         );
+        assert_eq!(reconcile(&leader, &ask(8, 2)), FollowAnswer::Append(Offset(8)));
     }
 
     proptest::proptest! {

@@ -176,7 +176,8 @@ fn a_diverged_client_learns_where_its_last_epoch_ends() {
     assert_eq!(fetch(&view, after(2, 11), &GOOD), ends(2, 10));
     // This log has no record of epoch 3.
     assert_eq!(fetch(&view, after(3, 10), &GOOD), ends(2, 10));
-    // The test log has no end offset for an epoch older than all its epochs, so the leader can't check for divergence.
+    // An epoch older than all epochs of the log ends where the first one starts.
+    assert_eq!(fetch(&view, after(0, 4), &GOOD), ends(0, 3));
     assert_eq!(fetch(&view, after(0, 3), &GOOD), records(3, 12));
     assert_eq!(fetch(&follower(12), after(2, 11), &GOOD), records(11, 12));
 }
@@ -226,7 +227,8 @@ fn the_leaders_own_epoch_ends_at_the_log_end() {
             end_offset: Offset(end),
         }))
     };
-    assert_eq!(end(0, &GOOD), Ok(None));
+    assert_eq!(end(-1, &GOOD), Ok(None));
+    assert_eq!(end(0, &GOOD), ends(0, 3));
     assert_eq!(end(1, &GOOD), ends(1, 6));
     assert_eq!(end(3, &GOOD), ends(2, 10));
     assert_eq!(end(4, &LEASE_OVER), ends(4, 12));
