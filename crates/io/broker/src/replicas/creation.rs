@@ -259,6 +259,7 @@ mod tests {
     use std::path::{Path, PathBuf};
     use std::time::Duration;
 
+    use metadata::ImageDelta;
     use records::{BatchBuilder, NewRecord};
     use storage::testing::{MemoryFileSystem, Operation};
     use storage::{Checkpoint, CheckpointEntry, FileSystem, read_text};
@@ -268,15 +269,20 @@ mod tests {
 
     use super::*;
     use crate::BlockingPool;
-    use crate::apis::fixture::{LoneBroker, topic_id_of};
+    use crate::apis::fixture::{LoneBroker, image, topic_id_of};
     use crate::logs::LogManager;
 
     const CHECKPOINT: &str = "/one/log-start-offset-checkpoint";
 
-    /// A disk with the log of an earlier topic of this name. The log's checkpointed start offset is 1.
+    /// A disk with the log of an earlier topic of this name.
     fn with_deleted_topic(topic: &str) -> MemoryFileSystem {
+        with_log_of(topic, TopicId(Uuid::from_u128(77)))
+    }
+
+    /// A disk with the log of a topic's partition 0. The log's checkpointed start offset is 1.
+    fn with_log_of(topic: &str, topic_id: TopicId) -> MemoryFileSystem {
         let old = TopicIdPartition {
-            topic_id: TopicId(Uuid::from_u128(77)),
+            topic_id,
             partition: PartitionIndex(0),
         };
         let (name, now) = (name_of(old, TopicName::new(topic)), TimestampMs(1));
@@ -296,12 +302,7 @@ mod tests {
     }
 
     fn has_old_checkpoint(disk: &MemoryFileSystem) -> bool {
-        read_text(disk, Path::new(CHECKPOINT)).unwrap().as_deref()
-            != Some(
-                "0
-0
-",
-            )
+        read_text(disk, Path::new(CHECKPOINT)).unwrap().as_deref() != Some("0\n0\n")
     }
 
     /// If the old topic's checkpoint entry remained, its log start offset would hide the new log's first records after
@@ -358,5 +359,31 @@ mod tests {
             }
         };
         timeout(Duration::from_secs(30), deleted).await.unwrap();
+    }
+
+    fn has_log(disk: &MemoryFileSystem) -> bool {
+        disk.exists(Path::new("/one/a-0")).unwrap()
+    }
+
+    #[tokio::test]
+    async fn an_unopened_log_is_removed_if_its_topic_was_deleted_while_the_broker_was_down() {
+        let disk = with_deleted_topic("a");
+        disk.fail(Operation::Open, "/one/a-0/0000", ErrorKind::StorageFull);
+        let _lone = LoneBroker::on_disk(&["b"], &["/one"], Arc::new(disk.clone()), BlockingPool::Inline).await;
+        assert!(!has_log(&disk));
+    }
+
+    #[tokio::test]
+    async fn an_unopened_log_stays_until_its_topic_is_deleted() {
+        let disk = with_log_of("a", topic_id_of("a"));
+        disk.fail(Operation::Open, "/one/a-0/0000", ErrorKind::StorageFull);
+        let lone = LoneBroker::on_disk(&["a"], &["/one"], Arc::new(disk.clone()), BlockingPool::Inline).await;
+        assert!(has_log(&disk) && has_old_checkpoint(&disk));
+        let deletion = ImageDelta {
+            topics_deleted: [(topic_id_of("a"), TopicName::new("a"))].into(),
+            ..ImageDelta::default()
+        };
+        lone.context().replicas.apply(&Arc::new(image(&[])), &deletion).await;
+        assert!(!has_log(&disk));
     }
 }

@@ -11,7 +11,6 @@ use tokio::time::{Instant, sleep_until};
 use types::{TopicIdPartition, TopicName, TopicPartition};
 
 use super::ReplicaManager;
-use crate::logs::FoundLog;
 use crate::partition::Partition;
 
 struct Retiring {
@@ -23,10 +22,24 @@ struct Retiring {
     ending: Option<Arc<Partition>>,
 }
 
+impl Retiring {
+    fn without_delay(id: TopicIdPartition, name: TopicPartition) -> Self {
+        Self {
+            id,
+            name,
+            delay: Duration::ZERO,
+            ending: None,
+        }
+    }
+}
+
+/// The logs to remove, by the index of their log directory.
+type ByDirectory = BTreeMap<usize, Vec<Retiring>>;
+
 impl ReplicaManager {
     /// Removes these replicas. Returns after their directories have been renamed for deletion.
     pub(super) async fn remove(self: &Arc<Self>, leaving: Vec<(TopicIdPartition, TopicName)>) {
-        let mut retiring: BTreeMap<usize, Vec<Retiring>> = BTreeMap::new();
+        let mut retiring = ByDirectory::new();
         for (id, topic) in leaving {
             self.fetchers.unfollow(id);
             let Some(partition) = self.hosted.write().remove(&id) else {
@@ -49,40 +62,41 @@ impl ReplicaManager {
         let is_replaced = |old: TopicIdPartition, name: &TopicName| {
             let topic_id = image.topic(name.as_str()).map_or(old.topic_id, |topic| topic.id);
             let new = TopicIdPartition { topic_id, ..old };
-            let is_local = image
-                .partition(new)
-                .is_some_and(|new| new.replicas.contains(&self.shared.local));
-            new != old && is_local && ids.contains(&new)
+            new != old && self.is_assigned(image, new) && ids.contains(&new)
         };
-        let mut retiring: BTreeMap<usize, Vec<Retiring>> = BTreeMap::new();
-        let mut retire = |id: TopicIdPartition, name: TopicPartition, directory: usize| {
+        let mut retiring = ByDirectory::new();
+        for (id, log) in self.found.lock().extract_if(|id, log| is_replaced(*id, &log.topic)) {
+            let replaced = Retiring::without_delay(id, name_of(id, log.topic));
+            retiring.entry(log.directory).or_default().push(replaced);
+        }
+        self.add_unopened(&mut retiring, is_replaced);
+        for Retiring { id, name, .. } in retiring.values().flatten() {
             tracing::info!(
                 partition = %name,
                 old_topic_id = %id.topic_id,
                 "deleting the log of an earlier topic with the same name"
             );
-            retiring.entry(directory).or_default().push(Retiring {
-                id,
-                name,
-                delay: Duration::ZERO,
-                ending: None,
-            });
-        };
-        for (id, log) in self.found.lock().extract_if(|id, log| is_replaced(*id, &log.topic)) {
-            retire(id, name_of(id, log.topic), log.directory);
-        }
-        for (id, name, directory) in self.logs.unopened_logs() {
-            if is_replaced(id, &name.topic) {
-                // The removal decrements the directory's partition count, which didn't include the unopened log.
-                self.logs.take_place(directory);
-                retire(id, name, directory);
-            }
         }
         self.retire_directories(retiring).await;
     }
 
-    /// Removes the logs on disk that belong to no replica of this broker. Runs once, with the first metadata image that
-    /// holds this broker's registration.
+    /// Adds the unopened logs in online directories for which `is_unwanted` is true. They get no delay, because their
+    /// disk was full.
+    fn add_unopened(&self, retiring: &mut ByDirectory, is_unwanted: impl Fn(TopicIdPartition, &TopicName) -> bool) {
+        for (id, name, directory) in self.logs.unopened_logs() {
+            if is_unwanted(id, &name.topic) && !self.logs.health(directory).is_offline() {
+                // The removal decrements the directory's partition count, which didn't include the unopened log.
+                self.logs.take_place(directory);
+                retiring
+                    .entry(directory)
+                    .or_default()
+                    .push(Retiring::without_delay(id, name));
+            }
+        }
+    }
+
+    /// Removes the logs on disk that belong to no replica of this broker. Does nothing until the metadata image holds
+    /// this broker's registration, because an older image may lack some of its replicas.
     pub(super) async fn remove_strays(self: &Arc<Self>, image: &Arc<MetadataImage>) {
         if image
             .broker(self.shared.local)
@@ -90,17 +104,9 @@ impl ReplicaManager {
         {
             return;
         }
-        if std::mem::replace(&mut *self.sorted_out.lock(), true) {
-            return;
-        }
-        let strays: Vec<(TopicIdPartition, FoundLog)> = self.found.lock().drain().collect();
-        let mut partitions_of: BTreeMap<TopicName, Vec<i32>> = BTreeMap::new();
-        let mut retiring: BTreeMap<usize, Vec<Retiring>> = BTreeMap::new();
-        for (id, stray) in strays {
-            partitions_of
-                .entry(stray.topic.clone())
-                .or_default()
-                .push(id.partition.0);
+        *self.sorted_out.lock() = true;
+        let mut retiring = ByDirectory::new();
+        for (id, stray) in self.found.lock().drain() {
             retiring.entry(stray.directory).or_default().push(Retiring {
                 id,
                 name: name_of(id, stray.topic),
@@ -108,13 +114,24 @@ impl ReplicaManager {
                 ending: None,
             });
         }
+        // An unopened log has no replica that a later deletion or reassignment would remove. So each image is checked.
+        self.add_unopened(&mut retiring, |id, _| !self.is_assigned(image, id));
+        let mut partitions_of: BTreeMap<&TopicName, Vec<i32>> = BTreeMap::new();
+        for Retiring { name, .. } in retiring.values().flatten() {
+            partitions_of.entry(&name.topic).or_default().push(name.partition.0);
+        }
         for (topic, partitions) in partitions_of {
             tracing::info!(%topic, ?partitions, "deleting logs of partitions that aren't assigned to this broker");
         }
         self.retire_directories(retiring).await;
     }
 
-    async fn retire_directories(self: &Arc<Self>, retiring: BTreeMap<usize, Vec<Retiring>>) {
+    fn is_assigned(&self, image: &MetadataImage, id: TopicIdPartition) -> bool {
+        let registration = image.partition(id);
+        registration.is_some_and(|registration| registration.replicas.contains(&self.shared.local))
+    }
+
+    async fn retire_directories(self: &Arc<Self>, retiring: ByDirectory) {
         for (directory, retiring) in retiring {
             self.note_removal(directory);
             let logs = Arc::clone(&self.logs);

@@ -47,8 +47,8 @@ pub struct ReplicaManager {
     /// Held while a log moves from `found` to `hosted`, and while the checkpoint writer lists both. Otherwise the
     /// checkpoint files could omit the log.
     pub(super) handover: Mutex<()>,
-    /// Whether the stray logs (those that belong to no replica of this broker) have been removed. That happens once,
-    /// with the first metadata image.
+    /// Whether a metadata image with this broker's registration has been applied. From then on, no log is reported as
+    /// missing.
     pub(super) sorted_out: Mutex<bool>,
     /// One lock per directory, held while its checkpoints are collected and written, so that older offsets can't
     /// overwrite newer ones. The value is the cleaner checkpoint that was written last.
