@@ -1,7 +1,7 @@
 //! `klamm config alter`.
 
 use admin::brokers::Brokers;
-use admin::configs::{ConfigChange, ConfigOperation, alter_configs};
+use admin::configs::{ConfigChange, ConfigOperation, ResourceType, alter_configs};
 use admin::connection::Connection;
 use admin::output::Output;
 use anyhow::{Result, bail};
@@ -51,10 +51,10 @@ struct AlteredResource {
 impl AlterArgs {
     pub(crate) async fn run(self) -> Result<()> {
         let Some(resource) = self.subject.resource()? else {
-            bail!(
-                "name the {} to alter, or give --default for all brokers",
-                self.subject.kind.name()
-            );
+            match self.subject.kind {
+                ResourceType::Broker => bail!("name the broker to alter, or give --default for all brokers"),
+                kind => bail!("name the {} to alter", kind.name()),
+            }
         };
         let changes = self.changes();
         if changes.is_empty() {
