@@ -164,8 +164,8 @@ mod tests {
                 prop_assert!(wait >= 0);
                 now += wait.max(1);
             }
-            // The bound allows an initial burst of 11 windows' quota. It is doubled, because old usage expires from the
-            // windows during a long throttle time.
+            // The client may use `limit` per second, plus 11 seconds' worth at the start, when all windows are empty.
+            // The test allows twice that, because usage can expire from the windows before a long throttle time ends.
             let allowed = limit * (as_float(now) / 1_000.0 + 11.0) * 2.0;
             prop_assert!(used <= allowed, "{used} in {now} ms at {limit}");
         }

@@ -134,10 +134,10 @@ impl Peers {
         }
     }
 
-    /// Notes that `broker` has answered the liveness probe with the number `question`.
-    pub(crate) fn on_answered(&self, broker: BrokerId, question: u64) {
+    /// Notes that `broker` has replied to a liveness probe. Probes are numbered, and `probe` is this one's number.
+    pub(crate) fn on_answered(&self, broker: BrokerId, probe: u64) {
         if let Some(sign) = self.noticed.lock().signs.get_mut(&broker) {
-            sign.answered = sign.answered.max(question);
+            sign.answered = sign.answered.max(probe);
         }
         self.note_progress();
     }

@@ -23,7 +23,7 @@ pub(super) const KEYS: &[ConfigKey] = keys! {
     "connections.max.idle.ms": Long = "600000", Any; ReadOnly Acts;
         "Connections idle for longer are closed.";
     "connections.max.reauth.ms": Long = "0", Any; ReadOnly Acts;
-        "The time after which a SASL client must authenticate again; 0 means never.";
+        "The time after which a SASL client must authenticate again. With 0, it must do so only when its token expires.";
     "controller.quota.window.num": Int = "11", AtLeast(1); ReadOnly Acts;
         "The number of windows over which the quota for changes of topics is measured.";
     "controller.quota.window.size.seconds": Int = "1", AtLeast(1); ReadOnly Acts;

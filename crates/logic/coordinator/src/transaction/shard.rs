@@ -141,7 +141,7 @@ impl TransactionShard {
         }
     }
 
-    /// Decides a request, or queues it until the markers are written and earlier requests are decided (TXCO-4).
+    /// Executes a producer's request, or queues it while the producer's previous transaction is still ending (TXCO-4).
     /// The request gets CONCURRENT_TRANSACTIONS if the queue is full, or after `WAIT_MS` in the queue.
     fn admit(&mut self, token: ReplyToken, request: ProducerRequest, step: &mut Step) {
         let id = Arc::clone(&request.transactional_id);

@@ -114,7 +114,7 @@ impl Node {
                     %error,
                     effect = "the voter keeps its log and catches up on the lost records",
                     hint = LOST_ENTRIES_HINT,
-                    "a voter that lost records asked to discard its metadata log, and this node refused"
+                    "refused to give a new directory id to a voter that lost metadata records"
                 );
                 proto::ReplaceResponse {
                     granted: false,
