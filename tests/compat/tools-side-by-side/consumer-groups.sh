@@ -34,33 +34,38 @@ delete_group_offsets() {
   sorted groups --delete-offsets --group TWIN --topic TWIN:0 --topic TWIN:1 && wrote 'Successful' &&
     groups --delete-offsets --group TWIN --topic no-such-topic && groups --delete-offsets --group no-such-group --topic TWIN:0
 }
-# Both tools describe the same group with one member.
+# with_a_member PROTOCOL COMMAND..: runs the command while the group $live has one member. Each protocol has its own group.
 with_a_member() {
-  local member stable=false status=1
-  timeout 60 "$KLAMM_BIN" consume "$one" -b "$BOOTSTRAP" --group "live-$one" -X "group.protocol=$1" >/dev/null 2>&1 &
+  local live=live-$1-$one member stable=false status=1
+  timeout 120 "$KLAMM_BIN" consume "$one" -b "$BOOTSTRAP" --group "$live" -X "group.protocol=$1" >/dev/null &
   member=$!
   for _ in $(seq 100); do
-    "$KLAMM_BIN" group describe "live-$one" -b "$BOOTSTRAP" 2>/dev/null | grep -q 'Stable.* 1 members' &&
-      stable=true && break
+    owns_partitions && stable=true && break
     sleep 0.2
   done
   if "$stable"; then
     "${@:2}"
     status=$?
   else
-    echo "group live-$one (protocol $1) didn't become stable with one member within 20 s" >&2
+    echo "group $live didn't become stable with one member within 20 s" >&2
+    "$KLAMM_BIN" group describe "$live" -b "$BOOTSTRAP"
   fi
   kill "$member" && wait "$member" 2>/dev/null
   return "$status"
 }
+owns_partitions() {
+  local group
+  group=$("$KLAMM_BIN" group describe "$live" -b "$BOOTSTRAP" 2>/dev/null) &&
+    grep -q 'Stable.* 1 members' <<<"$group" && grep -q "^$one .* klamm-cli" <<<"$group"
+}
 describe_live() {
   local what
   for what in --members '--members --verbose' --state '--state --verbose' --offsets; do
-    groups --describe --group "live-$one" $what || return
+    groups --describe --group "$live" $what || return
   done
-  groups --describe --group "live-$one" --members && wrote '/127.0.0.1' || return
-  groups --reset-offsets --group "live-$one" --topic "$one" --to-latest --dry-run && wrote 'is inactive' || return
-  groups --delete --group "live-$one" && wrote 'GroupNotEmptyException'
+  groups --describe --group "$live" --members && wrote '/127.0.0.1' || return
+  groups --reset-offsets --group "$live" --topic "$one" --to-latest --dry-run && wrote 'is inactive' || return
+  groups --delete --group "$live" && wrote 'GroupNotEmptyException'
 }
 delete_groups() {
   groups --delete --group TWIN && wrote 'was successful' && groups --delete --group TWIN && wrote 'GroupIdNotFoundException'
