@@ -35,12 +35,14 @@ finish() {
 trap finish EXIT
 
 # A part prints 'ok NAME' and 'FAIL NAME' lines. If it ends with an error and without a FAIL line, that counts as one failure.
+# The reason of a failure follows its FAIL line, so it is printed there.
 part() {
   local name=$1 start=$SECONDS status bad
   shift
   "$@" >"$WORK/$name.out" 2>"$WORK/$name.err"
   status=$?
-  grep -E '^(ok|FAIL) ' "$WORK/$name.out" | sed "s/^[a-zA-Z]* /&$name: /"
+  awk -v name="$name" '/^(ok|FAIL) / { left = /^FAIL/ ? 30 : 0; sub(/ /, " " name ": "); print; next }
+    left-- > 0 { print "    " $0 }' "$WORK/$name.out"
   passed=$((passed + $(grep -c '^ok ' "$WORK/$name.out")))
   bad=$(grep -c '^FAIL ' "$WORK/$name.out")
   if [ "$status" -ne 0 ] || [ "$bad" -gt 0 ]; then
