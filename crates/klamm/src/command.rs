@@ -65,8 +65,10 @@ pub(crate) enum Command {
 /// of the entire `klamm` command line, which shell completion needs.
 #[must_use]
 pub(crate) fn run(command: Command, whole: clap::Command) -> ExitCode {
-    match execute(command, whole).and(admin::relay::finish()) {
-        Ok(()) => ExitCode::SUCCESS,
+    let executed = execute(command, whole);
+    let relayed = admin::relay::finish();
+    match executed.and_then(|code| relayed.map(|()| code)) {
+        Ok(code) => code,
         // `klamm consume … | head` closes the pipe early, which isn't an error.
         Err(error) if is_broken_pipe(&error) => ExitCode::SUCCESS,
         Err(error) => {
@@ -76,8 +78,8 @@ pub(crate) fn run(command: Command, whole: clap::Command) -> ExitCode {
     }
 }
 
-fn execute(command: Command, whole: clap::Command) -> anyhow::Result<()> {
-    match command {
+fn execute(command: Command, whole: clap::Command) -> anyhow::Result<ExitCode> {
+    let done = match command {
         Command::Topic(command) => runtime()?.block_on(command.run()),
         Command::Group(command) => runtime()?.block_on(command.run()),
         Command::Config(command) => runtime()?.block_on(command.run()),
@@ -86,12 +88,13 @@ fn execute(command: Command, whole: clap::Command) -> anyhow::Result<()> {
         Command::Acl(command) => runtime()?.block_on(command.run()),
         Command::User(command) => runtime()?.block_on(command.run()),
         Command::Produce(args) => args.run(&runtime()?),
-        Command::Consume(args) => runtime()?.block_on(args.run()),
+        Command::Consume(args) => return runtime()?.block_on(args.run()),
         Command::Verify(args) => args.run(),
         Command::Bench(command) => command.run(),
         Command::Healthcheck(args) => args.run(),
         Command::Links(args) => args.run(),
         Command::Container(command) => command.run(),
         Command::Completion(args) => args.run(whole),
-    }
+    };
+    done.map(|()| ExitCode::SUCCESS)
 }

@@ -1,21 +1,24 @@
 //! SIGINT, SIGTERM and SIGHUP for commands that run until they are stopped.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
 use anyhow::Context as _;
 use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::SetOnce;
 
 const SIGHUP: u8 = 1;
 const SIGINT: u8 = 2;
 const SIGTERM: u8 = 15;
 
+/// How long a consumer may take after a stop signal to commit its offsets and to leave its group.
+const CONSUMER_STOPS_WITHIN: Duration = Duration::from_secs(10);
+
 /// A shared flag that is set when this process receives a stop signal, such as SIGTERM.
 #[derive(Debug, Clone)]
 pub struct StopSignal {
-    /// The number of the signal, or 0.
-    requested: Arc<AtomicU8>,
+    /// The number of the first signal.
+    number: Arc<SetOnce<u8>>,
 }
 
 impl StopSignal {
@@ -24,10 +27,19 @@ impl StopSignal {
     /// # Errors
     /// The process can't register a signal handler, or can't start a thread.
     pub fn listen() -> anyhow::Result<Self> {
-        Self::register().context("can't listen for signals")
+        Self::register(None).context("can't listen for signals")
     }
 
-    fn register() -> std::io::Result<Self> {
+    /// Like [`listen`](Self::listen), but ends the process if it still runs ten seconds after the signal. A consumer
+    /// could otherwise wait for a coordinator that is down, or for a reader that no longer reads its output.
+    ///
+    /// # Errors
+    /// The same as for [`listen`](Self::listen).
+    pub fn listen_for_consumer() -> anyhow::Result<Self> {
+        Self::register(Some(CONSUMER_STOPS_WITHIN)).context("can't listen for signals")
+    }
+
+    fn register(exit_after: Option<Duration>) -> std::io::Result<Self> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (mut terminate, mut interrupt, mut hangup) = {
             let _entered = runtime.enter();
@@ -37,8 +49,10 @@ impl StopSignal {
                 Hangup::listen()?,
             )
         };
-        let requested = Arc::new(AtomicU8::new(0));
-        let flag = Arc::clone(&requested);
+        let stop = Self {
+            number: Arc::new(SetOnce::new()),
+        };
+        let shared = stop.clone();
         std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
             runtime.block_on(async {
                 let number = tokio::select! {
@@ -46,19 +60,28 @@ impl StopSignal {
                     _ = interrupt.recv() => SIGINT,
                     () = hangup.received() => SIGHUP,
                 };
-                flag.store(number, Ordering::SeqCst);
+                shared.request(number);
+                if let Some(time) = exit_after {
+                    tokio::time::sleep(time).await;
+                    std::process::exit(exit_code_after(number).into());
+                }
             });
         })?;
-        Ok(Self { requested })
+        Ok(stop)
+    }
+
+    fn request(&self, number: u8) {
+        // Only the first signal counts.
+        let _ = self.number.set(number);
     }
 
     /// Treats the end of standard input as a stop signal.
     pub fn watch_standard_input(&self) -> std::io::Result<()> {
-        let flag = Arc::clone(&self.requested);
+        let shared = self.clone();
         let watch = move || {
             // A read error counts as the end of standard input, too.
             let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
-            flag.store(SIGHUP, Ordering::SeqCst);
+            shared.request(SIGHUP);
         };
         std::thread::Builder::new()
             .name("stdin".to_owned())
@@ -74,8 +97,17 @@ impl StopSignal {
     /// The exit code that a JVM would use after the stop signal: 128 plus the signal's number. `None` if no signal has
     /// arrived.
     pub fn exit_code(&self) -> Option<u8> {
-        let number = self.requested.load(Ordering::SeqCst);
-        (number != 0).then_some(128 + number)
+        self.number.get().copied().map(exit_code_after)
+    }
+
+    /// Whether the stop signal was SIGINT, which Ctrl-C sends.
+    pub fn is_interrupt(&self) -> bool {
+        self.number.get() == Some(&SIGINT)
+    }
+
+    /// Waits for a stop signal, and returns its [`exit_code`](Self::exit_code).
+    pub async fn received(&self) -> u8 {
+        exit_code_after(*self.number.wait().await)
     }
 
     /// Parks the thread for at most `time`, without an async runtime. A stop signal doesn't wake the thread, so the
@@ -83,6 +115,10 @@ impl StopSignal {
     pub fn wait(&self, time: Duration) {
         std::thread::park_timeout(time);
     }
+}
+
+fn exit_code_after(signal_number: u8) -> u8 {
+    128 + signal_number
 }
 
 /// Listens for SIGHUP, which means that the terminal was closed. Under `nohup` the signal is ignored, as in a JVM.

@@ -4,6 +4,7 @@
 //! offsets of the printed records, so that the next run continues after them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::process::ExitCode;
 use std::time::Duration;
 
 use admin::clients::{NO_GROUP, Printed, Quiet, is_group_refused, is_passing};
@@ -11,6 +12,7 @@ use admin::connection::{CLIENT_ID, Cluster, Connection};
 use admin::message_fields::str_bytes;
 use admin::output::{Output, note};
 use admin::pair::parse_pair;
+use admin::stop_signal::StopSignal;
 use admin::topics::describe_topics;
 use anyhow::{Context as _, Result, anyhow, bail};
 use clap::Args;
@@ -66,10 +68,10 @@ pub struct ConsumeArgs {
 }
 
 impl ConsumeArgs {
-    /// Reads records and prints them.
-    pub async fn run(self) -> Result<()> {
+    /// Reads records and prints them. Returns the exit code.
+    pub async fn run(self) -> Result<ExitCode> {
         if self.max_messages == Some(0) {
-            return Ok(());
+            return Ok(ExitCode::SUCCESS);
         }
         // Connect with Klamm's own client first. It reports an unreachable cluster or a missing topic at once, while
         // librdkafka would keep retrying.
@@ -102,15 +104,19 @@ impl ConsumeArgs {
         consumer
             .fetch_metadata(Some(&self.topic), self.connection.timeout())
             .with_context(|| format!("finding the leaders of {} failed", self.topic))?;
+        let stop = StopSignal::listen_for_consumer()?;
         self.start(&consumer, &partitions)?;
-        let printed = self.print(&consumer, leaderless).await;
+        let printed = self.print(&consumer, leaderless, &stop).await;
         if self.group.is_some() {
             match consumer.commit_consumer_state(CommitMode::Sync) {
                 Ok(()) | Err(KafkaError::ConsumerCommit(RDKafkaErrorCode::NoOffset)) => {}
                 Err(error) => note(&format!("warning: the offsets were not committed: {error}")),
             }
         }
-        printed
+        printed?;
+        // Ctrl-C is the usual way to end this command. After another signal, a script must see that it was cut short.
+        let failure = stop.exit_code().filter(|_| !stop.is_interrupt());
+        Ok(failure.map_or(ExitCode::SUCCESS, ExitCode::from))
     }
 
     fn config(&self) -> ClientConfig {
@@ -162,10 +168,14 @@ impl ConsumeArgs {
         consumer.assign(&assignment).context("assigning partitions failed")
     }
 
-    /// Prints records until the requested end, or until Ctrl-C.
-    async fn print(&self, consumer: &StreamConsumer<Quiet>, leaderless: BTreeSet<i32>) -> Result<()> {
+    /// Prints records until the requested end, or until a stop signal arrives.
+    async fn print(
+        &self,
+        consumer: &StreamConsumer<Quiet>,
+        leaderless: BTreeSet<i32>,
+        stop: &StopSignal,
+    ) -> Result<()> {
         let format = self.format.clone().unwrap_or_else(|| RecordFormat::plain(self.key));
-        let mut interrupted = std::pin::pin!(tokio::signal::ctrl_c());
         let mut ended: BTreeSet<i32> = BTreeSet::new();
         let mut gathered = Printed::default();
         let mut printed = 0_u64;
@@ -174,10 +184,7 @@ impl ConsumeArgs {
             let received = tokio::select! {
                 biased;
                 // The signal branch must come first. While records keep arriving, later branches are never polled.
-                signal = &mut interrupted => {
-                    signal.context("can't listen for Ctrl-C")?;
-                    return gathered.flush(consumer);
-                }
+                _ = stop.received() => return gathered.flush(consumer),
                 received = consumer.recv() => received,
                 // No record is waiting, so print the buffered ones before sleeping.
                 () = std::future::ready(()), if !gathered.is_empty() => {
@@ -213,8 +220,6 @@ impl ConsumeArgs {
                     }
                     if gathered.is_full() {
                         gathered.flush(consumer)?;
-                        // Yield so that Ctrl-C is noticed. The runtime has only this thread to process signals.
-                        tokio::task::yield_now().await;
                     }
                 }
                 Err(KafkaError::PartitionEOF(partition)) => {

@@ -11,13 +11,13 @@ use admin::clients::{NO_GROUP, Printed, Quiet, is_group_refused, is_passing};
 use admin::connection::Connection;
 use admin::error_advice::is_refused_with;
 use admin::output::{note, write_line};
+use admin::stop_signal::StopSignal;
 use admin::topics::describe_topics;
 use anyhow::{Context as _, Result, bail};
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::{CommitMode, Consumer as _, StreamConsumer};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
-use tokio::signal::unix::{SignalKind, signal};
 use types::ErrorCode;
 
 use super::message_formatter::MessageFormatter;
@@ -324,8 +324,7 @@ async fn read(
 ) -> Result<ExitCode> {
     let limit = options.limit::<i64>("max-messages")?;
     let patience = patience(options)?;
-    let mut terminated = signal(SignalKind::terminate()).context("can't listen for signals")?;
-    let mut interrupted = signal(SignalKind::interrupt()).context("can't listen for signals")?;
+    let stop = StopSignal::listen_for_consumer()?;
     let mut gathered = Printed::default();
     let ended = loop {
         if limit.is_some_and(|limit| *count >= limit) {
@@ -333,10 +332,8 @@ async fn read(
         }
         let received = tokio::select! {
             biased;
-            // The signal branches must come first. While records keep arriving, the branches after `recv` are never
-            // polled.
-            _ = terminated.recv() => break Ok(ExitCode::from(143)),
-            _ = interrupted.recv() => break Ok(ExitCode::from(130)),
+            // The signal branch must come first. While records keep arriving, later branches are never polled.
+            code = stop.received() => break Ok(ExitCode::from(code)),
             received = consumer.recv() => received,
             // No record is waiting, so print the buffered ones before sleeping.
             () = std::future::ready(()), if !gathered.is_empty() => {
@@ -360,8 +357,6 @@ async fn read(
                 *count += 1;
                 if gathered.is_full() {
                     gathered.flush(consumer)?;
-                    // Yield so that the runtime can deliver signals. The runtime has no other thread that could do so.
-                    tokio::task::yield_now().await;
                 }
             }
             Err(error) if is_passing(&error) || is_missing(&error) => {}

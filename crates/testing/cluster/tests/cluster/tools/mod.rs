@@ -3,5 +3,6 @@
 mod bench;
 mod dev;
 mod metrics;
+mod stopped_consumers;
 mod transaction_tools;
 mod verify;
