@@ -45,7 +45,7 @@ share.coordinator.state.topic.replication.factor=3
 share.coordinator.state.topic.min.isr=2
 group.initial.rebalance.delay.ms=0
 log.cleaner.backoff.ms=500
-# This check deletes empty groups. It must not run between two tools that list them.
+# The check for expired offsets deletes empty groups. It must not run between two tools that list groups.
 offsets.retention.check.interval.ms=86400000
 X
 }

@@ -32,6 +32,7 @@ impl StopSignal {
 
     /// Like [`listen`](Self::listen), but ends the process if it still runs ten seconds after the signal. A consumer
     /// could otherwise wait for a coordinator that is down, or for a reader that no longer reads its output.
+    /// The process then has the signal's [`exit_code`](Self::exit_code), and prints nothing, because that could block.
     ///
     /// # Errors
     /// The same as for [`listen`](Self::listen).

@@ -113,10 +113,11 @@ impl ConsumeArgs {
                 Err(error) => note(&format!("warning: the offsets were not committed: {error}")),
             }
         }
-        printed?;
         // Ctrl-C is the usual way to end this command. After another signal, a script must see that it was cut short.
-        let failure = stop.exit_code().filter(|_| !stop.is_interrupt());
-        Ok(failure.map_or(ExitCode::SUCCESS, ExitCode::from))
+        match stop.exit_code() {
+            Some(code) if !stop.is_interrupt() => Ok(ExitCode::from(code)),
+            Some(_) | None => printed.map(|()| ExitCode::SUCCESS),
+        }
     }
 
     fn config(&self) -> ClientConfig {

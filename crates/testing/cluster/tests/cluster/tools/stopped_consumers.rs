@@ -72,7 +72,7 @@ fn a_stopped_consumer_commits_its_offsets_and_leaves_its_group() {
 }
 
 #[test]
-fn a_stopped_consumer_ends_even_if_nobody_reads_its_output() {
+fn a_stopped_consumer_ends_even_if_its_output_is_not_read() {
     // The record is larger than a pipe's buffer, so a consumer blocks while it prints the record.
     let cluster = cluster_with_record(&"x".repeat(100_000));
     std::thread::scope(|scope| {
