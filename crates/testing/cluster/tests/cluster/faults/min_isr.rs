@@ -46,7 +46,9 @@ fn with_one_replica_down_min_isr_3_refuses_writes_and_min_isr_2_accepts_them() {
             history.check(&read_all(&cluster, topic, 30).unwrap()).unwrap();
         }
         cluster.restart(follower).unwrap();
-        cluster.wait_for_isr(topic, 3, 60).unwrap();
+        // The restarted broker can have replicas of both topics, and they join their ISRs one after the other.
+        cluster.wait_for_isr(STRICT, 3, 60).unwrap();
+        cluster.wait_for_isr(USUAL, 3, 60).unwrap();
     }
     assert!(send(&cluster, STRICT, 100).not_acked().is_empty());
 }
