@@ -64,9 +64,10 @@ class Worker:
         return answer
 
     def serves(self):
+        """Whether the worker has finished its start. Other paths respond before it has created its internal topics."""
         assert self.process.poll() is None, f"{self.name} has ended: {self.process.returncode}"
         try:
-            return self.call("GET", "/connectors")[0] == 200
+            return self.call("GET", "/health")[0] == 200
         except (urllib.error.URLError, ConnectionError):
             return False
 
