@@ -29,8 +29,11 @@ trap finish EXIT
 clients=$(jars clients "$BROKER_VERSION")
 mkdir "$WORK/classes"
 javac -nowarn -d "$WORK/classes" -cp "$clients/*" "$here"/*.java
-# A consumer group is full with three members, and each node has its own rack.
+# A consumer group is full with three members, and each node has its own rack. The periodic checks must not delete a scenario's
+# records, whose timestamps are years old, or its empty groups.
 export MORE_PROPERTIES='group.consumer.max.size=3
+log.retention.check.interval.ms=86400000
+offsets.retention.check.interval.ms=86400000
 broker.rack=rack-NODE
 replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector'
 kafka=$(bash "$here/../../chaos/kafka.sh" "$WORK/kafka" up)

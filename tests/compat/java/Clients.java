@@ -123,7 +123,7 @@ public final class Clients {
     }
 
     private static void recordParts() throws Exception {
-        String topic = create("parts", 1, Map.of());
+        String topic = create("parts", 1, Map.of("retention.ms", "-1"));
         try (var producer = producer(Map.of())) {
             var record = new ProducerRecord<String, String>(topic, 0, 12345L, "k", null);
             record.headers().add("h", new byte[] {1, 2});
@@ -137,7 +137,7 @@ public final class Clients {
     }
 
     private static void listOffsets() throws Exception {
-        String topic = create("offsets", 1, Map.of());
+        String topic = create("offsets", 1, Map.of("retention.ms", "-1"));
         try (var producer = producer(Map.of())) {
             for (long time = 1000; time <= 3000; time += 1000) {
                 producer.send(new ProducerRecord<>(topic, 0, time, "k", "v")).get(30, TimeUnit.SECONDS);

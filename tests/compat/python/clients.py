@@ -13,7 +13,8 @@ BOOTSTRAP = sys.argv[1]
 RUN = f"python-{os.getpid()}"
 RECORDS = 500
 CLIENT = {"bootstrap.servers": BOOTSTRAP, "topic.metadata.refresh.interval.ms": 1000}
-ADMIN = AdminClient(CLIENT)
+# The admin client refreshes the metadata of every topic that it has asked for. By default, that creates a deleted topic again.
+ADMIN = AdminClient({**CLIENT, "allow.auto.create.topics": False})
 CHECKS = []
 
 
@@ -152,7 +153,7 @@ def bad_topics():
 
 
 def offsets():
-    topic = create("offsets", 1)
+    topic = create("offsets", 1, retention_ms="-1")
     producer = Producer(CLIENT)
     for stamp in (1000, 2000, 3000):
         producer.produce(topic, str(stamp), timestamp=stamp)
