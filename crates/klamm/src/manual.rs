@@ -210,7 +210,7 @@ fn metrics() -> String {
 #[test]
 fn the_generated_pages_are_current() {
     assert_eq!(SUBJECTS.len(), BROKER_TABLES.len());
-    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs");
+    let docs = Path::new("../../docs");
     for (name, page) in [("configuration.md", configuration()), ("metrics.md", metrics())] {
         let path = docs.join(name);
         if std::env::var_os("KLAMM_WRITE_DOCS").is_some() {

@@ -110,7 +110,7 @@ fn entry(origin: Origin, row: &Row) -> MetricEntry {
 }
 
 fn in_repository(path: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path)
+    Path::new("../..").join(path)
 }
 
 /// Compares the metrics with `names.txt`. That file is edited by hand, so this test fails if a released metric is

@@ -192,7 +192,7 @@ struct Sources {
 
 impl Sources {
     fn read() -> Self {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
+        let root = Path::new("../../..");
         let mut sources = Self::default();
         // Security keys affect the configuration's fields only on a secured listener. So for these keys, this test only
         // searches the sources for their names. `security/tests.rs` checks the fields.

@@ -19,9 +19,7 @@ use crate::{Accepted, Client, HandshakeError, Server, TlsError};
 pub(crate) const VERSIONS: [&str; 2] = ["TLSv1.3", "TLSv1.2"];
 
 pub(crate) fn path(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("testdata/generated")
-        .join(name)
+    Path::new("testdata/generated").join(name)
 }
 
 pub(crate) fn text(name: &str) -> String {

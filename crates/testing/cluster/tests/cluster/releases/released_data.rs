@@ -56,9 +56,7 @@ fn unpack(archive: &str) -> (Cluster, Answers) {
         .prepare_only()
         .unwrap();
     let folder = cluster.nodes()[0].directory(".");
-    let archive = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../../../tests/upgrade")
-        .join(archive);
+    let archive = Path::new("../../../tests/upgrade").join(archive);
     let output = Command::new("tar")
         .arg("-xzf")
         .arg(archive)

@@ -13,7 +13,7 @@ const METRICS: &str = include_str!("../../../../../klamm/src/metrics/names.txt")
 
 #[test]
 fn nothing_of_release_0_1_is_gone() {
-    let list = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/upgrade/0.1/interface.txt");
+    let list = Path::new("../../../tests/upgrade/0.1/interface.txt");
     let list = fs::read_to_string(list).unwrap();
     let build = Build::start();
     let gone: Vec<&str> = list.lines().filter(|line| !build.has(line)).collect();
@@ -121,7 +121,7 @@ fn lists(help: &str, word: &str) -> bool {
 /// Whether the source of the crate `config` defines this key. DescribeConfigs can't tell, as it omits internal
 /// settings.
 fn is_defined(key: &str) -> bool {
-    let tables = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../logic/config/src");
+    let tables = Path::new("../../logic/config/src");
     let row = format!("\"{key}\":");
     Command::new("grep")
         .args(["-rqF", &row])
